@@ -46,7 +46,7 @@ def create_archive(
             await flush()
             await next_slice()
 
-        await write_file(parts, file, from_ms, to_ms, wait, config.public_url or "")
+        await write_file(parts, file, from_ms, to_ms, wait=wait, url=config.public_url or "")
 
     async def open_archived(file: BinaryIO) -> Any:
         # Most daemons never need this module.

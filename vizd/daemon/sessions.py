@@ -48,7 +48,9 @@ def create_sessions(
     frames = FrameCache(log.epoch)
     present = Present(folds.silences, folds.cluster)
     updates = ClusterUpdates(folds.insight, folds.incidents, present, frames)
-    clients = Clients(log, max_clients, reactor, monotonic, updates.change_count, reactor_limit)
+    clients = Clients(
+        log, max_clients, reactor, monotonic, count_updates=updates.change_count, reactor_limit=reactor_limit
+    )
     read_scheduler = ReadScheduler(reactor)
     past_states = PastStates(log, folds.projection, folds.new_projection, read_scheduler)
     conflation_source = ConflationSource(log, frames, past_states.current_view, folds.projection.are_newest)

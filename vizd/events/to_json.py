@@ -2,7 +2,7 @@
 
 These *writers* run once per event, and nothing else in the daemon costs as much. A general function would have to look
 up how to read and write each field, and takes more than twice as long. Like ``dataclasses``, this module therefore
-generates Python code at import. For ``Swim.Alive``, ``writer_source`` returns this, shortened::
+generates Python code at import. For ``Swim.Alive``, ``writer_source`` returns this code, here shortened::
 
     def bind(node, facet_of):
         def write(event, message, now_ms, facets):

@@ -162,7 +162,10 @@ class SimulatedCluster:
         if idle_ms > 0:
             scheduler.postpone(idle_ms)
             self._readings_until_ms += idle_ms
-        while (due_ms := scheduler.next_due_ms()) is not None and due_ms <= to_ms:
+        while True:
+            due_ms = scheduler.next_due_ms()
+            if due_ms is None or due_ms > to_ms:
+                break
             self._add_readings_until(due_ms)
             scheduler.run_next_call()
         self._add_readings_until(to_ms)

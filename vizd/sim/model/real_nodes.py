@@ -3,12 +3,13 @@
 By default, the simulation has *planned* nodes, which report all kinds of events. The classes here change its parts into
 those of *today's* nodes.
 
-They report all Wal, Lsm and SlotHeat events, Compaction events without schedules and progress, and of Raft only
-``LeaderElected``. They do not report Swim, Shard and Cache yet. The node number in engine events is a hash of the node
-name. In ``LeaderElected`` it is a hash of the name of the node's Raft server, which differs for each shard, so the two
-never match.
+Today's nodes differ in three ways:
 
-Nodes report nothing about a shard that is not open. Such a shard is healthy.
+- They report all Wal, Lsm and SlotHeat events, Compaction events without schedules and progress, and of Raft only
+  ``LeaderElected``. They do not report Swim, Shard and Cache yet.
+- The node number in engine events is a hash of the node name. In ``LeaderElected`` it is a hash of the name of the
+  node's Raft server, which differs for each shard, so the two never match.
+- They open a shard at its first request. Until then they report nothing about it, although it is healthy.
 """
 
 from collections.abc import Callable, Mapping, Sequence, Set
