@@ -145,7 +145,8 @@ class ServiceTests(TestCase):
         self.vizd.stopService()
 
     async def test_it_can_be_stopped_twice(self) -> None:
-        first, second = self.vizd.stopService(), self.vizd.stopService()
+        first = self.vizd.stopService()
+        second = self.vizd.stopService()
         await first
         await second
         self.assertFalse(self.vizd.running)

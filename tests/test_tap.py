@@ -18,7 +18,7 @@ raise PermissionError("no pid file can be written")
 
 
 class FatalErrors(SynchronousTestCase):
-    def said(self, *options: str) -> list[str]:
+    def error_lines(self, *options: str) -> list[str]:
         command = [sys.executable, "-c", _PROGRAM, *options]
         ran = subprocess.run(command, env=environment(), capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
         self.assertEqual(ran.returncode, 1)
@@ -26,10 +26,11 @@ class FatalErrors(SynchronousTestCase):
 
     def test_an_unexpected_error_is_one_line_with_its_cause(self) -> None:
         self.assertEqual(
-            self.said(), ["vizd: PermissionError: no pid file can be written; --log-level debug shows the traceback"]
+            self.error_lines(),
+            ["vizd: PermissionError: no pid file can be written; --log-level debug shows the traceback"],
         )
 
     def test_with_log_level_debug_it_has_a_traceback(self) -> None:
-        first, *_, last = self.said("--log-level=debug")
+        first, *_, last = self.error_lines("--log-level=debug")
         self.assertEqual(first, "vizd: Traceback (most recent call last):")
         self.assertEqual(last, "PermissionError: no pid file can be written")

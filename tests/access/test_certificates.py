@@ -1,6 +1,7 @@
 """Tests of ``vizd.access.certificates``."""
 
 import os
+from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
 from pathlib import Path
@@ -26,21 +27,25 @@ class Case(SynchronousTestCase):
     """A directory with a CA."""
 
     def setUp(self) -> None:
-        self.place = Path(self.mktemp())
-        self.authority = Authority(self.place)
+        self.directory = Path(self.mktemp())
+        self.authority = Authority(self.directory)
 
     def file(self, content: bytes) -> Path:
-        path = self.place / "file"
+        path = self.directory / "file"
         path.write_bytes(content)
         return path
 
 
-class NameOfTests(SynchronousTestCase):
+class HostNameTests(SynchronousTestCase):
     """Tests of ``host_name_of``."""
 
     def name(self, common_name: str | None = None, *names: x509.GeneralName) -> str | None:
-        key, now = ec.generate_private_key(ec.SECP256R1()), datetime.now(UTC)
-        subject = x509.Name([] if common_name is None else [x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
+        key = ec.generate_private_key(ec.SECP256R1())
+        now = datetime.now(UTC)
+        attributes = []
+        if common_name is not None:
+            attributes.append(x509.NameAttribute(NameOID.COMMON_NAME, common_name))
+        subject = x509.Name(attributes)
         draft = x509.CertificateBuilder(subject, subject, key.public_key(), 1, now, now + timedelta(days=1))
         if names:
             draft = draft.add_extension(x509.SubjectAlternativeName(names), critical=False)
@@ -66,8 +71,8 @@ class ReadTests(Case):
     def test_a_key_that_does_not_belong_to_the_first_certificate_is_refused(self) -> None:
         chain, key = self.authority.signed("localhost")
         _, other = self.authority.signed("localhost")
-        turned = self.file(self.authority.path.read_bytes() + chain.read_bytes())
-        for certificates, wrong in ((chain, other), (turned, key)):
+        ca_first = self.file(self.authority.path.read_bytes() + chain.read_bytes())
+        for certificates, wrong in ((chain, other), (ca_first, key)):
             with self.assertRaises(ValueError) as raised:
                 check_key_matches(certificates, wrong)
             self.assertIn(str(certificates), str(raised.exception))
@@ -76,25 +81,20 @@ class ReadTests(Case):
     def test_an_unusable_file_is_refused_in_one_line_without_its_content(self) -> None:
         chain, key = self.authority.signed("localhost")
         locked = key_pem(ec.generate_private_key(ec.SECP256R1()), b"open sesame")
-        pipe = self.place / "pipe"
+        pipe = self.directory / "pipe"
         os.mkfifo(pipe)
-        cases = [
-            (read, self.file, content)
-            for read in (read_certificates, read_key)
-            for content in (b"", b"hello", b"\xff" * 99, chain.read_bytes()[:200], b"x" * (MAX_PEM_BYTES + 1))
-        ]
-        for read, written, content in (
-            *cases, (read_key, self.file, locked), (read_key, self.file, chain.read_bytes()),
-            (read_certificates, self.file, key.read_bytes()),
-        ):  # fmt: skip
-            self.assert_refused(read, written(content))
+        self.assert_refused(read_key, self.file(locked))
+        self.assert_refused(read_key, self.file(chain.read_bytes()))
+        self.assert_refused(read_certificates, self.file(key.read_bytes()))
         for read in (read_certificates, read_key):
-            for path in (pipe, Path("/"), self.place / "no-such-file", Path("a\0b")):
+            for content in (b"", b"hello", b"\xff" * 99, chain.read_bytes()[:200], b"x" * (MAX_PEM_BYTES + 1)):
+                self.assert_refused(read, self.file(content))
+            for path in (pipe, Path("/"), self.directory / "no-such-file", Path("a\0b")):
                 self.assert_refused(read, path)
 
-    def assert_refused(self, read: object, path: Path) -> None:
+    def assert_refused(self, read: Callable[[Path], object], path: Path) -> None:
         with self.assertRaises(ValueError) as raised:
-            read(path)  # type: ignore[operator]
+            read(path)
         self.assertIn("; use a file ", str(raised.exception))
         self.assertNotIn("\n", str(raised.exception))
         self.assertLess(len(str(raised.exception)), 200)
@@ -108,8 +108,8 @@ class ValidityTests(Case):
 
     def test_the_warning_contains_the_date(self) -> None:
         expired, _ = self.authority.signed("localhost", begins_days=-9, ends_days=-2)
-        said = validity_warning(expired)
-        self.assertIn("expired at", said)
-        self.assertIn(f"{datetime.now(UTC) - timedelta(days=2):%Y-%m-%d}", said)
+        warning = validity_warning(expired)
+        self.assertIn("expired at", warning)
+        self.assertIn(f"{datetime.now(UTC) - timedelta(days=2):%Y-%m-%d}", warning)
         later, _ = self.authority.signed("localhost", begins_days=2)
         self.assertIn("is not valid before", validity_warning(later))

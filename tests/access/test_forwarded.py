@@ -49,9 +49,14 @@ class ForwardedTests(SynchronousTestCase):
 
     def test_without_a_usable_header_the_client_is_the_proxy(self) -> None:
         for headers in (
-            {}, {"x_forwarded_for": ""}, {"x_forwarded_for": "unknown"}, {"x_forwarded_for": "1.1.1.1, x"},
-            {"forwarded": "for=_hidden"}, {"forwarded": "proto"}, {"forwarded": 'for="'},
-        ):  # fmt: skip
+            {},
+            {"x_forwarded_for": ""},
+            {"x_forwarded_for": "unknown"},
+            {"x_forwarded_for": "1.1.1.1, x"},
+            {"forwarded": "for=_hidden"},
+            {"forwarded": "proto"},
+            {"forwarded": 'for="'},
+        ):
             self.assertEqual(client(**headers), Client("127.0.0.1"), headers)
 
     def test_two_headers_that_name_different_clients_are_ignored(self) -> None:

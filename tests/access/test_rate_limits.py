@@ -48,7 +48,7 @@ class RateLimitsTests(SynchronousTestCase):
         self.assertEqual(len(self.rates), 100)
         self.assertEqual(self.allowed("busy"), 0)
 
-    def test_wait_s_is_the_time_until_the_next_attempt(self) -> None:
+    def test_retry_after_s_is_the_time_until_the_next_attempt(self) -> None:
         for per_s, wait_s in ((2, 1), (1, 1), (0.5, 2), (0.3, 4), (1_000, 1)):
             self.assertEqual(RateLimits(per_s, 1, self.clock.seconds).retry_after_s(), wait_s)
 

@@ -50,12 +50,27 @@ class HeaderTests(Case):
     def test_other_headers_are_refused(self) -> None:
         tokens = self.file()
         for header in (
-            None, "", "Bearer", "Bearer ", "good-Token_1", "Basic good-Token_1", "Bearer good-token_1",
-            "Bearer good-Token_", "Bearer good-Token_12", "Bearer good-Token_1 good-Token_1",
-            "Bearer good-Token_1,Bearer good-Token_1", "Bearer good-Token_1\n", "Bearer\tgood-Token_1",
-            "Bearer good-Token_1\x00", "BearerX good-Token_1", "Bearer:good-Token_1", "Bearer g\u043eod-Token_1",
-            "Bearer " + "x" * 100_000, "Bearer \udcff", "\u017fBearer good-Token_1",
-        ):  # fmt: skip
+            None,
+            "",
+            "Bearer",
+            "Bearer ",
+            "good-Token_1",
+            "Basic good-Token_1",
+            "Bearer good-token_1",
+            "Bearer good-Token_",
+            "Bearer good-Token_12",
+            "Bearer good-Token_1 good-Token_1",
+            "Bearer good-Token_1,Bearer good-Token_1",
+            "Bearer good-Token_1\n",
+            "Bearer\tgood-Token_1",
+            "Bearer good-Token_1\x00",
+            "BearerX good-Token_1",
+            "Bearer:good-Token_1",
+            "Bearer g\u043eod-Token_1",
+            "Bearer " + "x" * 100_000,
+            "Bearer \udcff",
+            "\u017fBearer good-Token_1",
+        ):
             self.assertFalse(tokens.accepts_header(header), header)
 
     @given(st.text(max_size=40))
@@ -149,7 +164,7 @@ class ChangeTests(Case):
         self.clock.advance(CHECK_EVERY_S * 0.2)
         self.assertFalse(tokens.accepts_header("Bearer old"))
 
-    def test_allows_is_thread_safe_while_the_file_changes(self) -> None:
+    def test_accepts_header_is_thread_safe_while_the_file_changes(self) -> None:
         self.path.write_bytes(b"always\n0")
         tokens = TokenFile(self.path, iter(range(10**9)).__next__)
         answers: list[bool] = []
@@ -186,9 +201,9 @@ class StartTests(Case):
             b"secret\x00",
             b"\xef\xbb\xbfsec",
         ):
-            said = self.refusal(b"good\n\n" + line + b"\nalso-good")
-            self.assertTrue(said.startswith("line 3 is not a valid token"), said)
-            self.assertNotIn("sec", said)
+            message = self.refusal(b"good\n\n" + line + b"\nalso-good")
+            self.assertTrue(message.startswith("line 3 is not a valid token"), message)
+            self.assertNotIn("sec", message)
 
     def test_an_empty_file_and_a_file_that_is_too_large_are_refused(self) -> None:
         self.assertIn("no token", self.refusal(b" \n\r\n\t"))
@@ -201,7 +216,8 @@ class StartTests(Case):
         self.assert_valid(self.file("\n".join(names).encode()), *names, but_not=(f"t{MAX_TOKENS}",))
 
     def test_a_path_that_is_not_a_regular_file_is_refused(self) -> None:
-        os.mkfifo(pipe := Path(self.mktemp()))
+        pipe = Path(self.mktemp())
+        os.mkfifo(pipe)
         for path, named in (
             (Path("/"), "irectory"),
             (pipe, "regular"),

@@ -33,9 +33,11 @@ class UnknownVariables(SynchronousTestCase):
 
     def test_the_nearest_variable_is_named(self) -> None:
         for wrong, right in (
-            ("VIZD_TOKENFILE", "VIZD_TOKEN_FILE"), ("VIZD_TOKENS_FILE", "VIZD_TOKEN_FILE"),
-            ("VIZD_TLS_CERTIFICATE", "VIZD_TLS_CERT"), ("VIZD_DATADIR", "VIZD_DATA_DIR"),
-        ):  # fmt: skip
+            ("VIZD_TOKENFILE", "VIZD_TOKEN_FILE"),
+            ("VIZD_TOKENS_FILE", "VIZD_TOKEN_FILE"),
+            ("VIZD_TLS_CERTIFICATE", "VIZD_TLS_CERT"),
+            ("VIZD_DATADIR", "VIZD_DATA_DIR"),
+        ):
             self.assertEqual(self.messages(**{wrong: "1"}), [f"{wrong} has no effect: did you mean {right}?"])
 
     def test_a_variable_without_a_similar_one_refers_to_the_help(self) -> None:
@@ -58,7 +60,12 @@ class ServiceLinks(SynchronousTestCase):
 
     def test_only_the_address_of_a_service_is_one(self) -> None:
         for text, is_link in (
-            ("tcp://10.0.0.1:9090", True), ("udp://[fd00::1]:9090", True), ("SCTP://h:1", True),
-            ("9090", False), ("", False), ("http://h:1", False), ("tcp://", False),
-        ):  # fmt: skip
+            ("tcp://10.0.0.1:9090", True),
+            ("udp://[fd00::1]:9090", True),
+            ("SCTP://h:1", True),
+            ("9090", False),
+            ("", False),
+            ("http://h:1", False),
+            ("tcp://", False),
+        ):
             self.assertEqual(is_service_link(text), is_link, text)

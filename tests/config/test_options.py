@@ -3,7 +3,7 @@
 import os
 from ipaddress import ip_network
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase, TestCase
@@ -20,72 +20,152 @@ from vizd.watch.address import NodeAddress
 FILES = Path(__file__).parents[1]
 TOKENS = FILES / "tokens"
 INCIDENT = FILES / "incident_file" / "node-crash.viz"
+INVALID_FILES = ["", "no-such-file", "/", "a\0b", __file__]
 
-CASES: dict[str, tuple[Any, list[tuple[str, Any]], list[str]]] = {
-    "port": (9090, [("0", 0), ("1", 1), ("65535", 65535), ("9090.0", 9090), (" 9090\r\n", 9090)],
-             ["", "x", "-1", "65536", "9090.1", "0x1", "1e3", "9" * 5_000, "9090,0", "\u0661"]),
-    "grpc-port": (9091, [("0", 0), ("65535", 65535)], ["", "x", "-1", "65536"]),
-    "interface": (None, [("0.0.0.0", ("0.0.0.0",)),
-                         ("::", ("::",)), ("[::1]", ("::1",)), ("127.0.0.2", ("127.0.0.2",))],
-                  ["", "x", "*", "example.com", "127.0.0.1:9090", "256.1.1.1", "10.0.0.0/8"]),
-    "grpc-interface": (None, [("10.1.2.3", ("10.1.2.3",))], ["", "x"]),
-    "watch": (None, [("DB-1, 10.0.1.10:1\n[fd00:0::1]:2:3,db-1",
-                      (NodeAddress("db-1", 7447, 8080), NodeAddress("10.0.1.10", 1), NodeAddress("fd00::1", 2, 3)))],
-              ["", ",", "http://a", "a:0", "a:1:65536", "a:1:2:3", "fd00::1", "[a]", "a/b", "a@b", "a..b",
-               "a:1:2,a:1:3", "a" * 64, ",".join(f"db-{number}" for number in range(101))]),
-    "buffer-minutes": (60, [("1", 1), ("1440", 1440)], ["0", "1441", "1.5", ""]),
-    "buffer-mb": (512, [("16", 16), ("1000000", 1_000_000)], ["15", "1000001", "1G"]),
-    "keep-incidents-days": (30, [("0", 0), ("3650", 3650)], ["-1", "3651", "7d"]),
-    "keep-incidents-mb": (1024, [("1", 1)], ["0", "1G"]),
-    "incident-dir": (None, [(str(FILES), FILES)], ["", __file__]),
-    "default-data-dir": (None, [(str(FILES), FILES)], ["", __file__]),
-    "data-dir": (None, [(str(FILES), FILES), ("/no/such/directory", Path("/no/such/directory"))],
-                 ["", __file__, "a\0b"]),
-    "redis-url": (None, [("redis://localhost", RedisAddress("localhost")),
-                         ("rediss://me:a%40b@[::1]:7/3", RedisAddress("::1", 7, 3, "me", "a@b", is_tls=True)),
-                         ("redis://:pw@h/", RedisAddress("h", password="pw"))],
-                  ["", "localhost", "http://h", "redis://", "redis://h:0", "redis://h:x", "redis://h/x", "redis://h?a=b",
-                   "redis://h/99999", "redis://h#a", "redis://h h", "redis://me@h", "redis://[h"]),
-    "coalesce-ms": (50, [("10", 10), ("1000", 1000)], ["9", "1001", "50ms"]),
-    "allowed-origins": (None, [("https://a.example, http://b:81",
-                                frozenset({("https", "a.example", 443), ("http", "b", 81)}))],
-                        ["a.example", "*", "https://a/b", "ftp://a", "https://a https://b"]),
-    "allowed-hosts": (frozenset(), [("a.example,B.example:80,[::2]", frozenset({"a.example", "b.example", "::2"}))],
-                      ["http://a", "a b", "*", "a/b"]),
-    "trusted-proxies": (frozenset(), [("127.0.0.1, 10.1.2.3/8,[fd00::1]",
-                                       frozenset(map(ip_network, ("127.0.0.1", "10.0.0.0/8", "fd00::1"))))],
-                        ["proxy.example", "10.0.0.0/33", "*"]),
-    **{
-        name: (None, [(str(TOKENS), TOKENS)], ["", "no-such-file", "/", "a\0b", __file__])
-        for name in ("token-file", "publish-token-file")
-    },
-    **{
-        name: (None, [], ["", "no-such-file", "/", "a\0b", __file__])  # Valid files need each other: see TlsTests.
-        for name in ("tls-cert", "tls-key", "tls-client-ca", "redis-ca")
-    },
-    "log-level": ("info", [("debug", "debug"), ("error", "error"), ("INFO", "info"), ("Warning", "warn")],
-                  ["", "loud", "warnings"]),
-    "log-format": ("text", [("json", "json"), ("JSON", "json")], ["", "xml"]),
-    "max-clients": (1000, [("1", 1), ("100000", 100_000)], ["0", "100001"]),
-    "demo-file": (None, [(str(INCIDENT), INCIDENT)],
-                  ["", "no-such-file", "/", "a\0b", __file__]),
-    "insight-config": (Thresholds(), [(str(FILES / "thresholds.json"), Thresholds({"node-silent": {"after_s": 7}}))],
-                       ["", "no-such-file", "/", str(FILES / "test_config.py"), "a\0b"]),
-    "replication-factor": (None, [("1", 1), ("5", 5)], ["0", "16", "three"]),
-    "forget-after-hours": (24, [("1", 1), ("8760", 8760)], ["", "0", "8761", "1d"]),
-    "incident-end-s": (30, [("1", 1), ("3600", 3600)], ["", "0", "3601", "1.5", "30s"]),
-    "notify-file": (None, [], ["", "no-such-file", "/", "a\0b", __file__]),  # See tests/notify/.
-    "notify-severity": ("critical", [("Warning", "warning"), ("warn", "warning"), ("info", "info")], ["", "all"]),
-    "notify-repeat-hours": (4, [("0", 0), ("0.5", 0.5), ("720", 720)], ["", "-1", "721", "4h", "nan", "1e2"]),
-    "heartbeat-url": (None, [("https://u:p@a.example/x?y=1", "https://u:p@a.example/x?y=1")],
-                      ["", "a.example/x", "ftp://a", "http://", "http://a:x", "http://a/b c", "http://[a"]),
-    "cluster-name": (None, [("prod-eu", "prod-eu"), ("Köln 2", "Köln 2")], ["", "a\nb", "a\u202eb", "x" * 65]),
-    "public-url": (None, [("https://a.example/viz/", "https://a.example/viz"), ("http://[::1]:1", "http://[::1]:1")],
-                   ["", "a.example", "ftp://a", "http://", "http://u:p@a", "http://a/?b", "http://a:x", "http://a b"]),
-}  # fmt: skip
-"""By option: its default, valid texts with their values, and invalid texts. A test fails if an option is missing
-here."""
 
+class Case(NamedTuple):
+    """The default of an option, its valid texts with their values, and its invalid texts."""
+
+    default: Any
+    valid: dict[str, Any]
+    invalid: list[str]
+
+
+CASES: dict[str, Case] = {
+    "port": Case(
+        default=9090,
+        valid={"0": 0, "1": 1, "65535": 65535, "9090.0": 9090, " 9090\r\n": 9090},
+        invalid=["", "x", "-1", "65536", "9090.1", "0x1", "1e3", "9" * 5_000, "9090,0", "\u0661"],
+    ),
+    "grpc-port": Case(default=9091, valid={"0": 0, "65535": 65535}, invalid=["", "x", "-1", "65536"]),
+    "interface": Case(
+        default=None,
+        valid={"0.0.0.0": ("0.0.0.0",), "::": ("::",), "[::1]": ("::1",), "127.0.0.2": ("127.0.0.2",)},
+        invalid=["", "x", "*", "example.com", "127.0.0.1:9090", "256.1.1.1", "10.0.0.0/8"],
+    ),
+    "grpc-interface": Case(default=None, valid={"10.1.2.3": ("10.1.2.3",)}, invalid=["", "x"]),
+    "watch": Case(
+        default=None,
+        valid={
+            "DB-1, 10.0.1.10:1\n[fd00:0::1]:2:3,db-1": (
+                NodeAddress("db-1", 7447, 8080),
+                NodeAddress("10.0.1.10", 1),
+                NodeAddress("fd00::1", 2, 3),
+            )
+        },
+        invalid=[
+            "",
+            ",",
+            "http://a",
+            "a:0",
+            "a:1:65536",
+            "a:1:2:3",
+            "fd00::1",
+            "[a]",
+            "a/b",
+            "a@b",
+            "a..b",
+            "a:1:2,a:1:3",
+            "a" * 64,
+            ",".join(f"db-{number}" for number in range(101)),
+        ],
+    ),
+    "buffer-minutes": Case(default=60, valid={"1": 1, "1440": 1440}, invalid=["0", "1441", "1.5", ""]),
+    "buffer-mb": Case(default=512, valid={"16": 16, "1000000": 1_000_000}, invalid=["15", "1000001", "1G"]),
+    "keep-incidents-days": Case(default=30, valid={"0": 0, "3650": 3650}, invalid=["-1", "3651", "7d"]),
+    "keep-incidents-mb": Case(default=1024, valid={"1": 1}, invalid=["0", "1G"]),
+    "incident-dir": Case(default=None, valid={str(FILES): FILES}, invalid=["", __file__]),
+    "default-data-dir": Case(default=None, valid={str(FILES): FILES}, invalid=["", __file__]),
+    "data-dir": Case(
+        default=None,
+        valid={str(FILES): FILES, "/no/such/directory": Path("/no/such/directory")},
+        invalid=["", __file__, "a\0b"],
+    ),
+    "redis-url": Case(
+        default=None,
+        valid={
+            "redis://localhost": RedisAddress("localhost"),
+            "rediss://me:a%40b@[::1]:7/3": RedisAddress("::1", 7, 3, "me", "a@b", is_tls=True),
+            "redis://:pw@h/": RedisAddress("h", password="pw"),
+        },
+        invalid=[
+            "",
+            "localhost",
+            "http://h",
+            "redis://",
+            "redis://h:0",
+            "redis://h:x",
+            "redis://h/x",
+            "redis://h?a=b",
+            "redis://h/99999",
+            "redis://h#a",
+            "redis://h h",
+            "redis://me@h",
+            "redis://[h",
+        ],
+    ),
+    "coalesce-ms": Case(default=50, valid={"10": 10, "1000": 1000}, invalid=["9", "1001", "50ms"]),
+    "allowed-origins": Case(
+        default=None,
+        valid={"https://a.example, http://b:81": frozenset({("https", "a.example", 443), ("http", "b", 81)})},
+        invalid=["a.example", "*", "https://a/b", "ftp://a", "https://a https://b"],
+    ),
+    "allowed-hosts": Case(
+        default=frozenset(),
+        valid={"a.example,B.example:80,[::2]": frozenset({"a.example", "b.example", "::2"})},
+        invalid=["http://a", "a b", "*", "a/b"],
+    ),
+    "trusted-proxies": Case(
+        default=frozenset(),
+        valid={"127.0.0.1, 10.1.2.3/8,[fd00::1]": frozenset(map(ip_network, ("127.0.0.1", "10.0.0.0/8", "fd00::1")))},
+        invalid=["proxy.example", "10.0.0.0/33", "*"],
+    ),
+    "token-file": Case(default=None, valid={str(TOKENS): TOKENS}, invalid=INVALID_FILES),
+    "publish-token-file": Case(default=None, valid={str(TOKENS): TOKENS}, invalid=INVALID_FILES),
+    # Valid files need each other: see TlsTests.
+    "tls-cert": Case(default=None, valid={}, invalid=INVALID_FILES),
+    "tls-key": Case(default=None, valid={}, invalid=INVALID_FILES),
+    "tls-client-ca": Case(default=None, valid={}, invalid=INVALID_FILES),
+    "redis-ca": Case(default=None, valid={}, invalid=INVALID_FILES),
+    "log-level": Case(
+        default="info",
+        valid={"debug": "debug", "error": "error", "INFO": "info", "Warning": "warn"},
+        invalid=["", "loud", "warnings"],
+    ),
+    "log-format": Case(default="text", valid={"json": "json", "JSON": "json"}, invalid=["", "xml"]),
+    "max-clients": Case(default=1000, valid={"1": 1, "100000": 100_000}, invalid=["0", "100001"]),
+    "demo-file": Case(default=None, valid={str(INCIDENT): INCIDENT}, invalid=INVALID_FILES),
+    "insight-config": Case(
+        default=Thresholds(),
+        valid={str(FILES / "thresholds.json"): Thresholds({"node-silent": {"after_s": 7}})},
+        invalid=["", "no-such-file", "/", str(FILES / "test_config.py"), "a\0b"],
+    ),
+    "replication-factor": Case(default=None, valid={"1": 1, "5": 5}, invalid=["0", "16", "three"]),
+    "forget-after-hours": Case(default=24, valid={"1": 1, "8760": 8760}, invalid=["", "0", "8761", "1d"]),
+    "incident-end-s": Case(default=30, valid={"1": 1, "3600": 3600}, invalid=["", "0", "3601", "1.5", "30s"]),
+    # Valid files are in tests/notify/.
+    "notify-file": Case(default=None, valid={}, invalid=INVALID_FILES),
+    "notify-severity": Case(
+        default="critical", valid={"Warning": "warning", "warn": "warning", "info": "info"}, invalid=["", "all"]
+    ),
+    "notify-repeat-hours": Case(
+        default=4, valid={"0": 0, "0.5": 0.5, "720": 720}, invalid=["", "-1", "721", "4h", "nan", "1e2"]
+    ),
+    "heartbeat-url": Case(
+        default=None,
+        valid={"https://u:p@a.example/x?y=1": "https://u:p@a.example/x?y=1"},
+        invalid=["", "a.example/x", "ftp://a", "http://", "http://a:x", "http://a/b c", "http://[a"],
+    ),
+    "cluster-name": Case(
+        default=None, valid={"prod-eu": "prod-eu", "Köln 2": "Köln 2"}, invalid=["", "a\nb", "a\u202eb", "x" * 65]
+    ),
+    "public-url": Case(
+        default=None,
+        valid={"https://a.example/viz/": "https://a.example/viz", "http://[::1]:1": "http://[::1]:1"},
+        invalid=["", "a.example", "ftp://a", "http://", "http://u:p@a", "http://a/?b", "http://a:x", "http://a b"],
+    ),
+}
+"""By option. A test fails if an option is missing here."""
 
 WITHOUT_DEFAULT = ("allowed-hosts", "trusted-proxies", "insight-config")
 
@@ -99,19 +179,20 @@ class ConfigTests(SynchronousTestCase):
     def test_every_option_has_its_default(self) -> None:
         config = Config.read({}, {})
         for option in OPTIONS:
-            default = CASES[option.name][0]
+            default = CASES[option.name].default
             if not option.name.endswith("interface"):
                 self.assertEqual(getattr(config, option.attribute), default, option.name)
         self.assertFalse(config.demo)
 
     def test_an_option_precedes_its_variable_which_precedes_the_default(self) -> None:
         for option in OPTIONS:
-            for text, value in CASES[option.name][1]:
-                right = CASES[option.name][1][0][0]
+            valid = CASES[option.name].valid
+            for text, value in valid.items():
+                first_valid = next(iter(valid))
                 for options, environment in (
                     ({option.name: text}, {}),
                     ({}, {option.variable: text}),
-                    ({option.name: text}, {option.variable: right}),
+                    ({option.name: text}, {option.variable: first_valid}),
                     ({option.name: text}, {option.variable: "nonsense"}),
                 ):
                     config = Config.read(options, environment)
@@ -134,27 +215,27 @@ class ConfigTests(SynchronousTestCase):
 
     def test_an_invalid_value_is_an_error_of_one_line_with_its_source_and_a_valid_value(self) -> None:
         for option in OPTIONS:
-            for text in CASES[option.name][2]:
+            for text in CASES[option.name].invalid:
                 sources: list[tuple[str, Any, Any]] = [(f"--{option.name}", {option.name: text}, {})]
                 if text:
                     sources.append((option.variable, {}, {option.variable: text}))
                 for source, options, environment in sources:
                     with self.assertRaises(ConfigError) as raised:
                         Config.read(options, environment)
-                    said = str(raised.exception)
+                    message = str(raised.exception)
                     shown = "its value" if option.is_secret else repr(text[:200])
-                    self.assertTrue(said.startswith(f"{source}: {shown} is wrong: "), said)
-                    self.assertIn("use ", said)
-                    self.assertNotIn("\n", said)
-                    self.assertLess(len(said), 400)
+                    self.assertTrue(message.startswith(f"{source}: {shown} is wrong: "), message)
+                    self.assertIn("use ", message)
+                    self.assertNotIn("\n", message)
+                    self.assertLess(len(message), 400)
 
     @examples(50)
     @given(st.sampled_from(OPTIONS), st.text(max_size=30))
     def test_any_text_is_valid_or_an_error_of_one_line(self, option: Any, text: str) -> None:
         try:
             Config.read({option.name: text}, {})
-        except ConfigError as why:
-            self.assertEqual(len(str(why).splitlines()), 1)
+        except ConfigError as error:
+            self.assertEqual(len(str(error).splitlines()), 1)
 
     def test_the_two_ports_must_be_different(self) -> None:
         with self.assertRaises(ConfigError) as raised:
@@ -163,8 +244,8 @@ class ConfigTests(SynchronousTestCase):
         self.assertEqual(Config.read({"port": "0", "grpc-port": "0"}, {}).port, 0)
 
     def test_the_default_interface_is_loopback_with_ipv6_if_the_machine_has_it(self) -> None:
-        for has, right in ((True, ("127.0.0.1", "::1")), (False, ("127.0.0.1",))):
-            self.patch(options_module, "has_ipv6_loopback", lambda has=has: has)
+        for has_ipv6, right in ((True, ("127.0.0.1", "::1")), (False, ("127.0.0.1",))):
+            self.patch(options_module, "has_ipv6_loopback", lambda has_ipv6=has_ipv6: has_ipv6)
             for options in ({}, {"interface": "localhost"}):
                 config = Config.read(options, {})
                 self.assertEqual((config.interface, config.grpc_interface), (right, right))
@@ -196,11 +277,11 @@ class WarningTests(SynchronousTestCase):
             self.assertEqual(self.open_for(interface=interface), "")
 
     def test_an_open_interface_without_token_and_tls_is_a_warning(self) -> None:
-        said = "requires neither a token nor TLS: any client can "
+        message = "requires neither a token nor TLS: any client can "
         for interface in ("0.0.0.0", "::", "10.1.2.3"):
-            self.assertEqual(self.open_for(interface=interface), said + "read and publish")
-        self.assertEqual(self.open_for(grpc_interface="0.0.0.0"), said + "publish")
-        self.assertEqual(self.open_for(interface="0.0.0.0", grpc_interface="127.0.0.1"), said + "read")
+            self.assertEqual(self.open_for(interface=interface), message + "read and publish")
+        self.assertEqual(self.open_for(grpc_interface="0.0.0.0"), message + "publish")
+        self.assertEqual(self.open_for(interface="0.0.0.0", grpc_interface="127.0.0.1"), message + "read")
 
     def test_an_open_interface_with_tokens_is_no_warning(self) -> None:
         self.assertEqual(self.open_for(interface="0.0.0.0", token_file=str(TOKENS)), "")
@@ -269,9 +350,8 @@ class RedisTests(TestCase):
         return str(raised.exception)
 
     def test_a_password_is_in_no_message(self) -> None:
-        for text in ("redis://:s3cret@h:port", "redis://s3cret", "redis://:s3cret", "s3cret@h", "redis://a:s3cret@h?x"):
-            if text != "redis://s3cret":
-                self.assertNotIn("s3cret", self.refusal(redis_url=text))
+        for text in ("redis://:s3cret@h:port", "redis://:s3cret", "s3cret@h", "redis://a:s3cret@h?x"):
+            self.assertNotIn("s3cret", self.refusal(redis_url=text))
         config = Config.read({"redis-url": "rediss://me:s3cret@h/2"}, {})
         self.assertEqual(str(config.redis_url), "rediss://h:6379/2")
         self.assertNotIn("s3cret", repr(config))
@@ -300,10 +380,10 @@ class InsightConfigTests(TestCase):
         path = self.written(content)
         with self.assertRaises(ConfigError) as raised:
             Config.read({"insight-config": path}, {})
-        said = str(raised.exception)
-        self.assertIn(repr(path), said)
-        self.assertNotIn("\n", said)
-        return said.partition(" is wrong: ")[2]
+        message = str(raised.exception)
+        self.assertIn(repr(path), message)
+        self.assertNotIn("\n", message)
+        return message.partition(" is wrong: ")[2]
 
     def test_an_error_names_the_file_the_rule_the_key_and_the_value(self) -> None:
         self.assertEqual(
@@ -348,20 +428,27 @@ class CommandLineTests(SynchronousTestCase):
 
     def test_an_invalid_command_line_is_an_error_of_one_line(self) -> None:
         for arguments, named in (
-            (["--port", "x"], "--port"), (["--port"], "--port"), (["--nonsense"], "nonsense"), (["stray"], "stray"),
-            (["--demo=1"], "--demo"), (["--coalesce-ms", "5"], "--coalesce-ms"),
-        ):  # fmt: skip
+            (["--port", "x"], "--port"),
+            (["--port"], "--port"),
+            (["--nonsense"], "nonsense"),
+            (["stray"], "stray"),
+            (["--demo=1"], "--demo"),
+            (["--coalesce-ms", "5"], "--coalesce-ms"),
+        ):
             with self.assertRaises(SystemExit) as raised:
                 Options().parseOptions(arguments)
-            said = raised.exception.code
-            self.assertIsInstance(said, str, "a text is printed, and the status is 1")
-            self.assertTrue(said.startswith("vizd: ") and named.strip("-") in said and "\n" not in said, said)
+            message = raised.exception.code
+            self.assertIsInstance(message, str, "a text is printed, and the status is 1")
+            self.assertTrue(
+                message.startswith("vizd: ") and named.strip("-") in message and "\n" not in message, message
+            )
 
     def test_help_shows_every_option_with_its_variable_and_default(self) -> None:
         text = " ".join(Options().getUsage(width=10_000).split())
         for option in OPTIONS:
             self.assertIn(f"--{option.name}=", text)
             self.assertIn(f"[{option.variable}]", text)
-            self.assertIn(f"[default: {option.default or ''}", text) if option.name not in WITHOUT_DEFAULT else None
+            if option.name not in WITHOUT_DEFAULT:
+                self.assertIn(f"[default: {option.default or ''}", text)
         for flag in ("--check", "--demo"):
             self.assertIn(flag, text)

@@ -11,7 +11,7 @@ from twisted.trial.unittest import TestCase
 from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment
 from vizd.daemon.file_limits import SELECT_CLIENTS
 
-_MADE = """
+_PROGRAM = """
 import resource
 from vizd.daemon.file_limits import raise_file_limit
 resource.setrlimit(resource.RLIMIT_NOFILE, ({soft}, {hard}))
@@ -25,9 +25,9 @@ _UPGRADE = (
 )
 
 
-def made(soft: int, hard: int, dashboards: int, nodes: int) -> tuple[str, int]:
+def raise_limit(soft: int, hard: int, dashboards: int, nodes: int) -> tuple[str, int]:
     """Call ``raise_file_limit`` in a new process. Return the warning, and the soft limit afterwards."""
-    program = _MADE.format(soft=soft, hard=hard, dashboards=dashboards, nodes=nodes)
+    program = _PROGRAM.format(soft=soft, hard=hard, dashboards=dashboards, nodes=nodes)
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=30, check=True)
     text, limit = done.stdout.splitlines()
     return text, int(limit)
@@ -35,14 +35,14 @@ def made(soft: int, hard: int, dashboards: int, nodes: int) -> tuple[str, int]:
 
 class RaiseFileLimitTests(TestCase):
     def test_the_soft_limit_is_raised_as_far_as_necessary(self) -> None:
-        self.assertEqual(made(256, 1_000, 100, 400), ("None", 564))
+        self.assertEqual(raise_limit(256, 1_000, 100, 400), ("None", 564))
 
     def test_the_soft_limit_is_never_lowered(self) -> None:
-        self.assertEqual(made(800, 1_000, 100, 400), ("None", 800))
+        self.assertEqual(raise_limit(800, 1_000, 100, 400), ("None", 800))
 
     def test_there_is_a_warning_only_if_the_limit_is_too_low_for_dashboards(self) -> None:
-        self.assertEqual(made(256, 512, 100, 4_000), ("None", 512))
-        text, limit = made(256, 512, 300, 4_000)
+        self.assertEqual(raise_limit(256, 512, 100, 4_000), ("None", 512))
+        text, limit = raise_limit(256, 512, 300, 4_000)
         self.assertEqual(limit, 512)
         self.assertIn("512 open files is enough for 192 HTTP and WebSocket connections, but 300 are", text)
 
@@ -52,15 +52,15 @@ class DaemonTests(TestCase):
 
     def test_the_daemon_logs_at_its_start_that_the_limit_is_too_low(self) -> None:
         command = ["sh", "-c", 'ulimit -n 700; exec "$@"', "sh", *TWISTD, "vizd", "--port=0", "--grpc-port=0"]
-        place = self.mktemp()
-        Path(place).mkdir()
-        daemon = subprocess.Popen(command, cwd=place, env=environment(), text=True, stdout=subprocess.PIPE)
+        directory = self.mktemp()
+        Path(directory).mkdir()
+        daemon = subprocess.Popen(command, cwd=directory, env=environment(), text=True, stdout=subprocess.PIPE)
         assert daemon.stdout is not None
         self.addCleanup(daemon.stdout.close)
         self.addCleanup(daemon.wait)
         self.addCleanup(daemon.kill)
-        said = next(line for line in daemon.stdout if "open files" in line or "listening" in line)
-        self.assertIn("700 open files is enough for 286 HTTP and WebSocket connections, but 1256 are", said)
+        first_line = next(line for line in daemon.stdout if "open files" in line or "listening" in line)
+        self.assertIn("700 open files is enough for 286 HTTP and WebSocket connections, but 1256 are", first_line)
 
     def test_with_the_select_reactor_it_names_its_limit_and_keeps_to_it(self) -> None:
         limits = resource.getrlimit(resource.RLIMIT_NOFILE)

@@ -53,7 +53,8 @@ class RestartTests(SynchronousTestCase):
             folds.subscribe_to(log)
             log._start(InlineWorker(), [InlineWorker()])
             for number in range(windows):
-                log.append(WindowDraft(from_ms + 50 * number, 50, [], [], marks if number == 0 else ()))
+                window_marks = marks if number == 0 else ()
+                log.append(WindowDraft(from_ms + 50 * number, 50, [], [], window_marks))
             self.assertEqual(len(folds.silences.current), 1)
             now(log.close())
             return log
@@ -71,7 +72,9 @@ class RestartTests(SynchronousTestCase):
     def test_each_daemon_restores_everything_from_the_previous_one(
         self, given_steps: list[Step], spices: list[dict[str, Any]], seed: int, buffer_minutes: int
     ) -> None:
-        chance, directory, before = random.Random(seed), Path(self.mktemp()), None
+        rng = random.Random(seed)
+        directory = Path(self.mktemp())
+        before = None
         left = list(spiced(WindowWriter().windows(given_steps * 6), spices))
         while left or before is None:
             log, folds = self.open(directory, buffer_minutes)
@@ -79,7 +82,7 @@ class RestartTests(SynchronousTestCase):
                 self.assertEqual(answers(folds), before)
             folds.subscribe_to(log)
             log._start(InlineWorker(), [InlineWorker()])
-            count = chance.randrange(1, 40)
+            count = rng.randrange(1, 40)
             for window in left[:count]:
                 length_ms = window.end_ms - window.start_ms
                 log.append(WindowDraft(window.start_ms, length_ms, window.facets, window.fragments, window.marks))
@@ -95,11 +98,11 @@ class RestartTests(SynchronousTestCase):
         folds.subscribe_to(log)
         log._start(InlineWorker(), [InlineWorker()])
         news = {0: [elected(), stepped_down()], 74: [stepped_down()]}
-        connect = [mark(1, connected=True)]
+        marks = {0: [mark(1, connected=True)]}
         for number in range(81):
-            log.append(replace(draft(1_100 * number, news.get(number, []), 1_100), marks=[] if number else connect))
+            log.append(replace(draft(1_100 * number, news.get(number, []), 1_100), marks=marks.get(number, [])))
         newest = next(iter(log._keyframes_before(log.head)))
-        self.assertLess(newest.position.seq, 73, "the windows behind it are folded again")
+        self.assertLess(newest.position.seq, 73, "the windows after it are folded again")
         self.assertGreater(log.oldest.seq, 1, "meanwhile the beginning was trimmed")
         now(log.close())
         before = folds.insight.findings()

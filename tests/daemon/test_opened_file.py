@@ -33,6 +33,7 @@ from vizd.incident_file.chunks import (
     write_file_header,
 )
 from vizd.insight.thresholds import Thresholds
+from vizd.state.rounding import round_up
 from vizd.web.admission import Admission
 from vizd.web.file_export import write_file
 from vizd.web.site import Root
@@ -46,7 +47,7 @@ def answers(served: Served, from_ms: int = FROM_MS) -> dict[str, Any]:
     """Return what the API says about the present, and about the time since ``from_ms``."""
     past = [f"/api/{name}?at={from_ms + 15_000}" for name in ("state", "incidents", "reachability")]
     spans = [f"/api/{name}?from={from_ms}" for name in ("history", "cluster", "coverage")]
-    timeline = f"/api/timeline?from={-(-from_ms // 1_000) * 1_000}"
+    timeline = f"/api/timeline?from={round_up(from_ms, 1_000)}"
     found = {each: served.json(each) for each in (*VERDICTS, "/api/state", *past, *spans, timeline)}
     for node in found[spans[2]]["nodes"]:
         del node["received"]  # It counts whole slots of ten seconds, also beyond the end.
@@ -82,12 +83,16 @@ class Night:
     def _pass_time(self, seconds: int, is_recorded: bool = False) -> None:
         windows = 10 if seconds <= 20 else 1  # Enough for three chunks.
         for number in range(seconds * windows):
-            self.cluster.happen(fsyncs(0 if number % windows else 5), length_ms=1_000 // windows)
+            fsync_count = 5 if number % windows == 0 else 0
+            self.cluster.happen(fsyncs(fsync_count), length_ms=1_000 // windows)
         if is_recorded:
             self.then[self.cluster.now_ms] = answers(self.served), self.export()
 
     def export(self, to_ms: int | None = None) -> bytes:
-        return self.served.get(f"/api/export?from={FROM_MS}" + (f"&to={to_ms}" if to_ms else "")).body
+        target = f"/api/export?from={FROM_MS}"
+        if to_ms is not None:
+            target += f"&to={to_ms}"
+        return self.served.get(target).body
 
 
 night = cache(Night)
@@ -152,11 +157,13 @@ class ExactFileTests(SynchronousTestCase):
         self.assertNotIn(incident["id"], repr(list(chunks)))
 
     def test_windows_that_are_trimmed_during_the_export_are_a_gap_with_the_state_after_it(self) -> None:
-        cluster, file = LoggedCluster(max_age_ms=200_000), io.BytesIO()
+        cluster = LoggedCluster(max_age_ms=200_000)
+        file = io.BytesIO()
         cluster.connect(1)
         for number in range(190):
             cluster.happen([window_event("Cache", name=str(number))], length_ms=1_000)
-        daemon, end_ms = serve_log(cluster.log, cluster.folds), cluster.now_ms
+        daemon = serve_log(cluster.log, cluster.folds)
+        end_ms = cluster.now_ms
 
         async def wait() -> None:
             if file.tell() and cluster.now_ms == end_ms:
@@ -182,7 +189,8 @@ class ExactFileTests(SynchronousTestCase):
             self.assertEqual(served.json(target), night().served.json(target))
 
     def test_it_is_served_below_a_path_of_another_root(self) -> None:
-        clock, admission = Clock(), Admission()
+        clock = Clock()
+        admission = Admission()
         opened = OpenedFile(load_path(str(NODE_CRASH)), admission, clock)
 
         class Mounted(Resource):
@@ -248,8 +256,11 @@ class DamagedFileTests(SynchronousTestCase):
         chunks = [each for each in read_chunks(io.BytesIO(content)) if isinstance(each, Chunk)]
         holder: Any = data.draw(st.sampled_from(chunks)).items
         while True:
-            key = data.draw(st.sampled_from(list(holder) if isinstance(holder, dict) else range(len(holder))))
-            if not (isinstance(holder[key], dict | list) and holder[key] and data.draw(st.integers(0, 5))):
+            keys = list(holder) if isinstance(holder, dict) else range(len(holder))
+            key = data.draw(st.sampled_from(keys))
+            has_children = isinstance(holder[key], dict | list) and len(holder[key]) > 0
+            # In one case of six, a whole container is replaced.
+            if not has_children or data.draw(st.integers(0, 5)) == 0:
                 break
             holder = holder[key]
         holder[key] = data.draw(values)

@@ -22,7 +22,7 @@ from vizd.eventlog.redis.scripts import KEYFRAMES
 from vizd.eventlog.window import PublisherId, PublisherMark, WindowDraft
 from vizd.service import Vizd
 
-BEGAN_MS = 1_700_000_000_000
+START_MS = 1_700_000_000_000
 NODE = PublisherId(1, "one", 7)
 
 
@@ -54,11 +54,10 @@ class LateTests(TestCase):
                     window_event("Swim.Suspect", node=2),
                 ]
             seq += len(events)
-            mark = PublisherMark(
-                NODE, seq - len(events) + 1, seq, events=len(events), connected=True if not second else None
-            )
+            connected = True if second == 0 else None
+            mark = PublisherMark(NODE, seq - len(events) + 1, seq, events=len(events), connected=connected)
             facets, fragments = zip(*events, strict=True)
-            shared.log.append(WindowDraft(BEGAN_MS + 1_000 * second, 1_000, list(facets), list(fragments), [mark]))
+            shared.log.append(WindowDraft(START_MS + 1_000 * second, 1_000, list(facets), list(fragments), [mark]))
             if second % 20 == 0:
                 await shared.log.flush()
         await shared.log.flush()
@@ -76,8 +75,8 @@ class LateTests(TestCase):
             [each.fields(str) for each in late.folds.insight.open_findings()],
             [each.fields(str) for each in first.folds.insight.open_findings()],
         )
-        begins_ms = max(each.folds.coverage.oldest_ms or 0 for each in (first, late))
-        self.assertLess(begins_ms, BEGAN_MS + 540_000)
+        oldest_ms = max(each.folds.coverage.oldest_ms or 0 for each in (first, late))
+        self.assertLess(oldest_ms, START_MS + 540_000)
 
     async def test_it_waits_while_redis_is_too_old(self) -> None:
         self.patch(shared_module, "RETRY_S", 0.001)
@@ -98,7 +97,7 @@ class LateTests(TestCase):
         await (await self.written("60")).log.close()
         first = await self.opened("60")
         for second in (86_400, 86_401):
-            first.log.append(WindowDraft(BEGAN_MS + 1_000 * second, 1_000, [], [], []))
+            first.log.append(WindowDraft(START_MS + 1_000 * second, 1_000, [], [], []))
             await first.log.flush()
         late = await self.opened("60")
         self.assertIn("LeaderElected", repr(view_contents(late.folds.projection.view())))
@@ -126,12 +125,12 @@ class WrongClockTests(TestCase):
         daemon = Vizd(config, reactor, wall_ms=lambda: time.time_ns() // 1_000_000 - 3_600_000, shared=shared)
         daemon.startService()
         self.addCleanup(daemon.stopService)
-        began_s = time.monotonic()
+        start_s = time.monotonic()
         node = Client(f"127.0.0.1:{daemon.grpc_port}", 1, "one")
         node.start()
         self.addCleanup(deferToThread, node.close, 0)
         streams = daemon.status.registry.streams
         while not streams or streams[1].known.skew_ms is None:
             await deferLater(reactor, 0.01)
-        longest_transfer_ms = (time.monotonic() - began_s) * 1_000  # The difference includes that of a message.
+        longest_transfer_ms = (time.monotonic() - start_s) * 1_000  # The difference includes that of a message.
         self.assertLess(abs(streams[1].known.skew_ms), longest_transfer_ms + 1_000)

@@ -19,7 +19,7 @@ from vizd.daemon import systemd
 from vizd.daemon.systemd import SupervisorNotifier
 
 PATIENCE_S = 60
-LINES = "READY=1\nSTATUS=HTTP on {http}, gRPC on {grpc}"
+READY_MESSAGE = "READY=1\nSTATUS=HTTP on {http}, gRPC on {grpc}"
 
 
 @contextlib.contextmanager
@@ -31,85 +31,85 @@ def supervisor(address: str) -> Iterator[socket.socket]:
         yield sock
 
 
-def heard(sock: socket.socket) -> list[str]:
+def received(sock: socket.socket) -> list[str]:
     """Return all messages that were received so far."""
-    said = []
+    messages = []
     sock.setblocking(False)
     with contextlib.suppress(BlockingIOError):
         while True:
-            said.append(sock.recv(4096).decode())
+            messages.append(sock.recv(4096).decode())
     sock.settimeout(PATIENCE_S)
-    return said
+    return messages
 
 
-def abstract() -> str:
+def abstract_address() -> str:
     return "@vizd-test-" + secrets.token_hex(8)
 
 
 class SupervisorNotifierTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.clock = Clock()
-        self.address = abstract()
+        self.address = abstract_address()
         self.sock = self.enterContext(supervisor(self.address))
 
-    def readiness(self, **variables: str) -> SupervisorNotifier:
+    def notifier(self, **variables: str) -> SupervisorNotifier:
         return SupervisorNotifier({"NOTIFY_SOCKET": self.address} | variables, self.clock)
 
     def test_it_reports_ready_and_stopping_once(self) -> None:
-        readiness = self.readiness()
-        self.assertEqual(heard(self.sock), [])
-        readiness.report_ready("all ports are open", lambda: True)
+        notifier = self.notifier()
+        self.assertEqual(received(self.sock), [])
+        notifier.report_ready("all ports are open", lambda: True)
         self.clock.advance(3_600)
-        self.assertEqual(heard(self.sock), ["READY=1\nSTATUS=all ports are open"])
-        readiness.report_stopping()
-        self.assertEqual(heard(self.sock), ["STOPPING=1\nSTATUS=draining"])
+        self.assertEqual(received(self.sock), ["READY=1\nSTATUS=all ports are open"])
+        notifier.report_stopping()
+        self.assertEqual(received(self.sock), ["STOPPING=1\nSTATUS=draining"])
 
     def test_a_watchdog_receives_three_messages_within_its_timeout_until_the_drain(self) -> None:
-        readiness = self.readiness(WATCHDOG_USEC="30000000", WATCHDOG_PID=str(os.getpid()))
-        readiness.report_ready("", lambda: True)
-        heard(self.sock)
+        notifier = self.notifier(WATCHDOG_USEC="30000000", WATCHDOG_PID=str(os.getpid()))
+        notifier.report_ready("", lambda: True)
+        received(self.sock)
         self.clock.pump([1] * 30)
-        self.assertEqual(heard(self.sock), ["WATCHDOG=1"] * 3)
-        readiness.report_stopping()
-        heard(self.sock)
+        self.assertEqual(received(self.sock), ["WATCHDOG=1"] * 3)
+        notifier.report_stopping()
+        received(self.sock)
         self.clock.pump([1] * 30)
-        self.assertEqual(heard(self.sock), [])
+        self.assertEqual(received(self.sock), [])
 
     def test_the_timeout_for_the_start_is_extended_while_the_log_is_read(self) -> None:
-        readiness = self.readiness(WATCHDOG_USEC="6000000")
-        ended = readiness.report_loading(10.0)
+        notifier = self.notifier(WATCHDOG_USEC="6000000")
+        ended = notifier.report_loading(10.0)
         asked = "EXTEND_TIMEOUT_USEC=30000000\nSTATUS=reading the log"
-        self.assertEqual(heard(self.sock), [asked])
+        self.assertEqual(received(self.sock), [asked])
         self.clock.advance(10)
-        self.assertEqual(heard(self.sock), [asked])
+        self.assertEqual(received(self.sock), [asked])
         ended()
         self.clock.advance(10)
-        self.assertEqual(heard(self.sock), [])
+        self.assertEqual(received(self.sock), [])
         for _ in range(2):  # Two daemons, one after the other, in one process.
-            readiness.report_ready("here", lambda: True)
-            self.assertIn("READY=1\nSTATUS=here", heard(self.sock))
-        readiness.report_stopping()
+            notifier.report_ready("here", lambda: True)
+            self.assertIn("READY=1\nSTATUS=here", received(self.sock))
+        notifier.report_stopping()
 
     def test_the_timeout_for_the_start_is_extended_while_the_reactor_is_blocked(self) -> None:
-        readiness = self.readiness()
-        with self.assertRaises(OSError), readiness.reporting_loading():
+        notifier = self.notifier()
+        with self.assertRaises(OSError), notifier.reporting_loading():
             raise OSError
         self.patch(systemd, "LOADING_INTERVAL_S", 0.01)
-        with readiness.reporting_loading():
-            said = [self.sock.recv(4096).decode() for _ in range(2)]
-        self.assertEqual(said, ["EXTEND_TIMEOUT_USEC=30000\nSTATUS=reading the log"] * 2)
-        heard(self.sock)
+        with notifier.reporting_loading():
+            messages = [self.sock.recv(4096).decode() for _ in range(2)]
+        self.assertEqual(messages, ["EXTEND_TIMEOUT_USEC=30000\nSTATUS=reading the log"] * 2)
+        received(self.sock)
 
     def test_the_watchdog_receives_nothing_while_the_daemon_is_unhealthy(self) -> None:
-        well = [False]
-        readiness = self.readiness(WATCHDOG_USEC="3000000")
-        readiness.report_ready("", lambda: well[0])
-        heard(self.sock)
+        is_healthy = False
+        notifier = self.notifier(WATCHDOG_USEC="3000000")
+        notifier.report_ready("", lambda: is_healthy)
+        received(self.sock)
         self.clock.pump([1] * 5)
-        self.assertEqual(heard(self.sock), [])
-        well[0] = True
+        self.assertEqual(received(self.sock), [])
+        is_healthy = True
         self.clock.pump([1] * 2)
-        self.assertEqual(heard(self.sock), ["WATCHDOG=1"] * 2)
+        self.assertEqual(received(self.sock), ["WATCHDOG=1"] * 2)
 
     def test_a_watchdog_of_another_process_or_with_an_invalid_timeout_is_ignored(self) -> None:
         for variables in (
@@ -119,39 +119,41 @@ class SupervisorNotifierTests(SynchronousTestCase):
             {"WATCHDOG_USEC": "soon"},
             {},
         ):
-            self.assertIsNone(self.readiness(**variables).watchdog_s, variables)
-        self.assertEqual(self.readiness(WATCHDOG_USEC="1500000").watchdog_s, 1.5)
+            self.assertIsNone(self.notifier(**variables).watchdog_s, variables)
+        self.assertEqual(self.notifier(WATCHDOG_USEC="1500000").watchdog_s, 1.5)
 
     def test_a_missing_supervisor_is_no_error(self) -> None:
         self.sock.close()
         for address in (self.address, "/no/such/socket", "x" * 500, ""):
-            readiness = SupervisorNotifier({"NOTIFY_SOCKET": address, "WATCHDOG_USEC": "1000000"}, self.clock)
-            readiness.report_ready("", lambda: True)
+            notifier = SupervisorNotifier({"NOTIFY_SOCKET": address, "WATCHDOG_USEC": "1000000"}, self.clock)
+            notifier.report_ready("", lambda: True)
             self.clock.pump([1] * 3)
-            readiness.report_stopping()
+            notifier.report_stopping()
 
     def test_a_supervisor_that_reads_nothing_does_not_block(self) -> None:
-        readiness = self.readiness(WATCHDOG_USEC="3")
-        readiness.report_ready("", lambda: True)
+        notifier = self.notifier(WATCHDOG_USEC="3")
+        notifier.report_ready("", lambda: True)
         self.clock.pump([0.1] * 2_000)  # More than any queue of datagrams holds.
-        readiness.report_stopping()
+        notifier.report_stopping()
 
 
 class DaemonTests(SynchronousTestCase):
     """A real daemon, started as by a supervisor."""
 
-    def life_at(self, address: str) -> None:
+    def check_start_and_drain(self, address: str) -> None:
         with supervisor(address) as sock:
             daemon = Daemon(NOTIFY_SOCKET=address, WATCHDOG_USEC="300000")
             self.addCleanup(daemon.kill)
-            self.assertEqual(sock.recv(4096).decode(), LINES.format(http=daemon.http_port, grpc=daemon.grpc_port))
+            self.assertEqual(
+                sock.recv(4096).decode(), READY_MESSAGE.format(http=daemon.http_port, grpc=daemon.grpc_port)
+            )
             for port in (daemon.http_port, daemon.grpc_port):
                 socket.create_connection(("127.0.0.1", port), PATIENCE_S).close()
             self.assertEqual([sock.recv(4096) for _ in range(3)], [b"WATCHDOG=1"] * 3)
             self.assertEqual(daemon.end(signal.SIGTERM), 0)
-            said = heard(sock)
-            self.assertEqual([each for each in said if each != "WATCHDOG=1"], ["STOPPING=1\nSTATUS=draining"])
-            self.assertEqual(said[-1], "STOPPING=1\nSTATUS=draining")
+            messages = received(sock)
+            self.assertEqual([each for each in messages if each != "WATCHDOG=1"], ["STOPPING=1\nSTATUS=draining"])
+            self.assertEqual(messages[-1], "STOPPING=1\nSTATUS=draining")
 
     def test_the_repair_of_a_damaged_database_extends_the_timeout_for_the_start(self) -> None:
         directory = Path(self.mktemp()).absolute()
@@ -162,10 +164,14 @@ class DaemonTests(SynchronousTestCase):
         extensions: list[str] = []
 
         def read_until_ready() -> None:
-            while not (said := sock.recv(4096).decode()).startswith("READY=1"):
-                extensions.append(said)
+            while True:
+                message = sock.recv(4096).decode()
+                if message.startswith("READY=1"):
+                    return
+                extensions.append(message)
 
-        with supervisor(address := abstract()) as sock:
+        address = abstract_address()
+        with supervisor(address) as sock:
             reader = threading.Thread(target=read_until_ready)
             reader.start()
             daemon = Daemon(
@@ -178,8 +184,8 @@ class DaemonTests(SynchronousTestCase):
             self.assertEqual(daemon.end(), 0)
 
     def test_it_reports_open_ports_and_its_drain_to_a_socket_with_a_path(self) -> None:
-        with tempfile.TemporaryDirectory() as place:
-            self.life_at(str(Path(place, "notify")))
+        with tempfile.TemporaryDirectory() as directory:
+            self.check_start_and_drain(str(Path(directory, "notify")))
 
     def test_it_reports_open_ports_and_its_drain_to_an_abstract_socket(self) -> None:
-        self.life_at(abstract())
+        self.check_start_and_drain(abstract_address())

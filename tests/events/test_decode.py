@@ -58,10 +58,10 @@ class Fragments(DecodeTests):
 
     def test_each_event_of_the_file_has_exactly_this_json(self) -> None:
         for line in self.values():
-            said = json.loads(line, parse_constant=self.fail)
+            parsed = json.loads(line, parse_constant=self.fail)
             if "null" in line:
-                said = json.loads(line.replace("null", "NaN"))
-            self.assertEqual(self.fragment(event_of(said)).decode(), line)
+                parsed = json.loads(line.replace("null", "NaN"))
+            self.assertEqual(self.fragment(event_of(parsed)).decode(), line)
 
     def test_the_file_has_an_event_of_each_kind(self) -> None:
         events = [json.loads(line)["event"] for line in self.values()]
@@ -69,16 +69,16 @@ class Fragments(DecodeTests):
         self.assertEqual(seen, set(KINDS))
 
     def test_the_publishing_node_can_differ_from_the_node_that_the_event_is_about(self) -> None:
-        said = strict_json(self.fragment(VizEvent(ts_ms=1, swim={"node": 3, "kind": 1}), node=2**32 - 1))
-        self.assertEqual((said["node"], said["event"]["data"]["node"]), (2**32 - 1, 3))
+        parsed = strict_json(self.fragment(VizEvent(ts_ms=1, swim={"node": 3, "kind": 1}), node=2**32 - 1))
+        self.assertEqual((parsed["node"], parsed["event"]["data"]["node"]), (2**32 - 1, 3))
 
     def test_an_event_without_ts_has_the_time_of_the_daemon(self) -> None:
         self.assertEqual(strict_json(self.fragment(VizEvent(raft={"step_down": {}})))["ts"], NOW_MS)
 
     def test_any_other_ts_is_not_changed(self) -> None:
         for ts in (1, NOW_MS - 10**9, 2**53 + 1, 2**64 - 1):
-            said = self.fragment(VizEvent(ts_ms=ts, raft={"step_down": {}}))
-            self.assertTrue(said.startswith(b'{"ts":%d,' % ts), said)
+            parsed = self.fragment(VizEvent(ts_ms=ts, raft={"step_down": {}}))
+            self.assertTrue(parsed.startswith(b'{"ts":%d,' % ts), parsed)
 
     def test_the_owner_shard_of_an_engine_event_is_the_last_key(self) -> None:
         for kind in KINDS:
@@ -106,9 +106,9 @@ class Fragments(DecodeTests):
         )
 
     def test_numbers_of_64_bits_are_written_in_full(self) -> None:
-        said = strict_json(self.fragment(VizEvent(wal={"seg": 2**64 - 1, "segment_roll": {"bytes": 2**53 + 1}})))
-        self.assertEqual(said["event"]["data"]["seg"], 2**64 - 1)
-        self.assertEqual(said["event"]["data"]["kind"]["bytes"], 2**53 + 1)
+        parsed = strict_json(self.fragment(VizEvent(wal={"seg": 2**64 - 1, "segment_roll": {"bytes": 2**53 + 1}})))
+        self.assertEqual(parsed["event"]["data"]["seg"], 2**64 - 1)
+        self.assertEqual(parsed["event"]["data"]["kind"]["bytes"], 2**53 + 1)
 
     def test_nan_and_the_infinities_are_null(self) -> None:
         for value in (float("nan"), float("inf"), float("-inf")):
@@ -282,8 +282,8 @@ class AnyEvents(TestCase):
     @given(st.lists(good(node=7), min_size=1, max_size=4))
     def test_the_json_of_a_valid_event_has_the_values_that_were_sent(self, sent: list[Sent]) -> None:
         for fragment, each in zip(decode(*[each.event for each in sent]).fragments, sent, strict=True):
-            said = strict_json(fragment)
-            self.assertEqual(exactly(as_f32(each, said)), exactly(each.said))
+            parsed = strict_json(fragment)
+            self.assertEqual(exactly(as_f32(each, parsed)), exactly(each.said))
 
     @given(st.one_of(good(), bad))
     def test_kind_of_returns_the_kind_or_none(self, sent: Sent) -> None:
@@ -297,20 +297,20 @@ class AnyEvents(TestCase):
             self.assertIsNotNone(kind_of(sent.event))
 
 
-def as_f32(sent: Sent, said: dict[str, Any]) -> dict[str, Any]:
-    """Convert the f32 values in ``said`` from their shortest decimal to the exact f32."""
+def as_f32(sent: Sent, parsed: dict[str, Any]) -> dict[str, Any]:
+    """Convert the f32 values in ``parsed`` from their shortest decimal to the exact f32."""
     assert sent.kind is not None
-    data = said["event"]["data"]
+    data = parsed["event"]["data"]
     for fields, where in ((sent.kind.type.fields, data), (sent.kind.fields, data.get("kind", data))):
         for each in fields:
             if each.value_type == "f32" and where[each.name] is not None:
                 [where[each.name]] = struct.unpack("<f", struct.pack("<f", where[each.name]))
-    return said
+    return parsed
 
 
-def exactly(said: Any) -> str:
+def exactly(parsed: Any) -> str:
     """Return a text that differs for 1 and 1.0, for 0.0 and -0.0, and for another order of keys."""
-    return repr(said)
+    return repr(parsed)
 
 
 def number(tag: int, values: list[int]) -> st.SearchStrategy[bytes]:
@@ -375,7 +375,9 @@ class TemplateTests(TestCase):
     def test_templates_are_made_at_the_start_and_then_rarely_while_events_do_not_repeat(self) -> None:
         templates = FsyncTemplates()
         decoder = Decoder(7, Facets(), templates)
-        decoder.MAX_CREDIT, decoder.PLAIN_EVENTS, decoder.TRIAL_CREDIT = 10, 60, 4
+        decoder.MAX_CREDIT = 10
+        decoder.PLAIN_EVENTS = 60
+        decoder.TRIAL_CREDIT = 4
         made = []
         for seg in range(70):
             message = Events(events=[VizEvent(ts_ms=NOW_MS, wal={"seg": seg, "fsync": {}})] * 2)

@@ -8,10 +8,18 @@ from vizd.events.definitions import OWNER_SHARD, EventClass, EventType, Kind, pa
 def define(*kinds: tuple[str, EventClass, str], has_enum_kind: bool = False) -> EventType:
     """Define a type of engine events with kinds ``A``, ``B`` and so on, which share a lifecycle."""
     defined = [
-        Kind(name, parse_fields(fields), event_class, "text", tuple(key.split()), "lifecycle")
+        Kind(name, parse_fields(fields), event_class, text="text", key=tuple(key.split()), lifecycle="lifecycle")
         for name, (fields, event_class, key) in zip("ABC", kinds, strict=False)
     ]
-    return EventType("Lsm", "lsm", parse_fields("node u32"), tuple(defined), "node", OWNER_SHARD, has_enum_kind)
+    return EventType(
+        name="Lsm",
+        oneof_field="lsm",
+        fields=parse_fields("node u32"),
+        kinds=tuple(defined),
+        subject="node",
+        shard=OWNER_SHARD,
+        has_enum_kind=has_enum_kind,
+    )
 
 
 class DefinitionTests(TestCase):

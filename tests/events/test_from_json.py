@@ -27,13 +27,13 @@ SWIM = {"ts": 5, "node": 1, "event": {"type": "Swim", "data": {"node": 1, "kind"
 def changed(event: dict[str, Any], value: Any, *path: str) -> dict[str, Any]:
     """Return a copy of ``event`` with ``value`` at ``path``; ``...`` removes the key."""
     event = copy.deepcopy(event)
-    at = event
+    container = event
     for name in path[:-1]:
-        at = at[name]
+        container = container[name]
     if value is ...:
-        del at[path[-1]]
+        del container[path[-1]]
     else:
-        at[path[-1]] = value
+        container[path[-1]] = value
     return event
 
 
@@ -45,7 +45,7 @@ class ParseTests(SynchronousTestCase):
         self.assertEqual(again, text)
 
     def test_the_error_for_an_invalid_event_names_the_field(self) -> None:
-        for wrong, place in (
+        for wrong, expected in (
             ({}, "an event has"),
             ({"ts": 1, "event": 5}, "an event has"),
             (changed(FSYNC, "Walrus", "event", "type"), "Walrus"),
@@ -64,7 +64,7 @@ class ParseTests(SynchronousTestCase):
             (changed(SWIM, {"kind": "Alive"}, "event", "data", "kind"), "no such kind"),
             (changed(SWIM, ..., "event", "data", "kind"), "no such kind"),
         ):
-            with self.assertRaisesRegex(ValueError, place):
+            with self.assertRaisesRegex(ValueError, expected):
                 event_from_json(wrong)
 
     def test_a_number_is_not_a_boolean(self) -> None:
@@ -79,13 +79,13 @@ class ParseTests(SynchronousTestCase):
         within = [event, event["event"], event["event"]["data"]]
         if isinstance(event["event"]["data"].get("kind"), dict):
             within.append(event["event"]["data"]["kind"])
-        at = data.draw(st.sampled_from(within))
-        at[data.draw(st.sampled_from(sorted(at)))] = data.draw(
+        container = data.draw(st.sampled_from(within))
+        container[data.draw(st.sampled_from(sorted(container)))] = data.draw(
             st.one_of(
                 st.none(), st.integers(), st.text(), st.lists(st.integers()), st.dictionaries(st.text(), st.text())
             )
         )
         try:
             event_from_json(event)
-        except ValueError as why:
-            self.assertTrue(str(why))
+        except ValueError as error:
+            self.assertTrue(str(error))

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.monitoring.announcements``."""
+"""Tests of ``FindingsLogger`` in ``vizd.monitoring.announcements``."""
 
 from twisted.logger import capturedLogs, formatEvent
 from twisted.trial.unittest import TestCase
@@ -13,7 +13,7 @@ class FindingsLoggerTests(TestCase):
     def test_each_finding_is_logged_when_it_opens_and_when_it_closes(self) -> None:
         folded = FoldedCluster()
         folded.insight.listen(FindingsLogger())
-        with capturedLogs() as said:
+        with capturedLogs() as lines:
             folded.connect(1, 2, 3)
             folded.disconnect(3)
             folded.happen([window_event("Swim.Suspect", node=3)])
@@ -22,7 +22,7 @@ class FindingsLoggerTests(TestCase):
                 folded.happen([], mark(2, lost=1), after_ms=200)
             folded.connect(3)
         self.assertEqual(
-            [(line["log_level"].name, formatEvent(line)) for line in said],
+            [(line["log_level"].name, formatEvent(line)) for line in lines],
             [
                 ("warn", "node-suspected: node-3 is suspected."),
                 ("critical", "node-dead: node-3 was confirmed dead."),
@@ -36,6 +36,6 @@ class FindingsLoggerTests(TestCase):
         folded = FoldedCluster()
         folded.insight.listen(FindingsLogger())
         folded.connect(1)
-        with capturedLogs() as said:
+        with capturedLogs() as lines:
             folded.happen([window_event("Swim.Suspect", node=7)], mark(1, events=1, lost=2))
-        self.assertIn("events are missing", str(formatEvent(said[0])))
+        self.assertIn("events are missing", str(formatEvent(lines[0])))

@@ -35,7 +35,8 @@ class StatusTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.clock = Clock()
         self.log = memory_log()
-        inbox, self.registry = Inbox(), Registry()
+        self.registry = Registry()
+        inbox = Inbox()
         clients = Clients(self.log, 10, self.clock, self.clock.seconds)
         coalescer = Coalescer(inbox, WindowBuilder(self.log, 0, 0), 50, self.clock, self.clock.seconds, lambda: 0)
         coalescer.startService()
@@ -44,9 +45,18 @@ class StatusTests(SynchronousTestCase):
         folds = Folds(3_600_000)
         folds.subscribe_to(self.log)
         self.status = DaemonStatus(
-            self.log, clients, coalescer, self.ingest, inbox, self.registry, self.admission, folds.insight,
-            self.clock.seconds, 0.0, Present(folds.silences, folds.cluster),
-        )  # fmt: skip
+            log=self.log,
+            clients=clients,
+            coalescer=coalescer,
+            ingest=self.ingest,
+            inbox=inbox,
+            registry=self.registry,
+            admission=self.admission,
+            insight=folds.insight,
+            monotonic=self.clock.seconds,
+            started_s=0.0,
+            present=Present(folds.silences, folds.cluster),
+        )
 
     def test_it_is_healthy_while_it_ticks(self) -> None:
         self.assertEqual(self.status.health(), (200, {"status": "ok", "version": __version__}))
@@ -77,7 +87,8 @@ class StatusTests(SynchronousTestCase):
     def test_it_is_degraded_while_it_reads_the_nodes_late(self) -> None:
         def read(seconds: range, skew_ms: int) -> dict[str, Any]:
             for second in seconds:
-                marks = [mark(node, connected=second == 1 or None, skew_ms=skew_ms) for node in (1, 2, 3)]
+                connected = True if second == 1 else None
+                marks = [mark(node, connected=connected, skew_ms=skew_ms) for node in (1, 2, 3)]
                 self.log.append(WindowDraft(second * 1_000, 50, [], [], marks))
             status, body = self.status.health()
             self.assertEqual(status, 200)
@@ -118,9 +129,11 @@ class StatusTests(SynchronousTestCase):
         log._log_writer._connection.execute("PRAGMA query_only = ON")
         log.append(draft(0))
         self.clock.rightNow += 3
-        said = ["nothing has been stored for 3 s: attempt to write a readonly database"]
-        self.assertEqual(self.status.health(), (200, {"status": "degraded", "version": __version__, "reasons": said}))
-        self.assertEqual(self.status.ready(), (503, {"status": "not ready", "reasons": said}))
+        reasons = ["nothing has been stored for 3 s: attempt to write a readonly database"]
+        self.assertEqual(
+            self.status.health(), (200, {"status": "degraded", "version": __version__, "reasons": reasons})
+        )
+        self.assertEqual(self.status.ready(), (503, {"status": "not ready", "reasons": reasons}))
         log._log_writer._connection.execute("PRAGMA query_only = OFF")
         self.clock.advance(RETRY_S)
         self.assertEqual(self.status.health()[1]["status"], "ok")
@@ -129,13 +142,22 @@ class StatusTests(SynchronousTestCase):
 
     def test_the_stats_of_an_empty_daemon(self) -> None:
         stats = self.status.stats()
-        for name, right in (
-            ("total_events_received", 0), ("total_batches_sent", 0), ("buffer_size", 0), ("buffer_events", 0),
-            ("connected_clients", 0), ("oldest_event_ms", None), ("newest_event_ms", None), ("publishers", []),
-            ("closes", {}), ("refusals", {}), ("tick_failures", 0), ("version", __version__),
+        for name, expected in (
+            ("total_events_received", 0),
+            ("total_batches_sent", 0),
+            ("buffer_size", 0),
+            ("buffer_events", 0),
+            ("connected_clients", 0),
+            ("oldest_event_ms", None),
+            ("newest_event_ms", None),
+            ("publishers", []),
+            ("closes", {}),
+            ("refusals", {}),
+            ("tick_failures", 0),
+            ("version", __version__),
             ("grpc", {"interfaces": ["127.0.0.1"], "port": 0}),
-        ):  # fmt: skip
-            self.assertEqual(stats[name], right, name)
+        ):
+            self.assertEqual(stats[name], expected, name)
 
     def test_the_stats_count_all_stored_events_and_those_still_in_the_log(self) -> None:
         self.log.append(draft(1_000, fsyncs(3)))

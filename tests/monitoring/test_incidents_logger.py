@@ -1,4 +1,4 @@
-"""Tests of ``vizd.monitoring.announcements``."""
+"""Tests of ``IncidentsLogger`` in ``vizd.monitoring.announcements``."""
 
 from dataclasses import replace
 

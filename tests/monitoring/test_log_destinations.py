@@ -55,7 +55,8 @@ class FileTests(SynchronousTestCase):
         os.kill(os.getpid(), signal.SIGHUP)
         self.write("info", "newer\n")
         self.assertEqual(self.path.read_text(), "old\nnewer\n")
-        self.path.rename(moved := self.path.with_name("moved"))
+        moved = self.path.with_name("moved")
+        self.path.rename(moved)
         os.kill(os.getpid(), signal.SIGHUP)
         self.write("info", "newest\n")
         self.assertEqual((self.path.read_text(), moved.read_text()), ("newest\n", "old\nnewer\n"))
@@ -67,7 +68,7 @@ class FileTests(SynchronousTestCase):
             write("info", "x" * 99 + "\n")
         files = list(self.path.parent.glob(f"{self.path.name}*"))
         self.assertEqual(len(files), MAX_OLD_FILES + 1)
-        self.assertLess(sum(each.stat().st_size for each in files), 1_200 * (MAX_OLD_FILES + 1))
+        self.assertLess(sum(file.stat().st_size for file in files), 1_200 * (MAX_OLD_FILES + 1))
 
     def test_a_file_that_cannot_be_opened_is_an_error_that_names_it(self) -> None:
         with self.assertRaises(SystemExit) as raised:
@@ -82,12 +83,12 @@ class FileTests(SynchronousTestCase):
 
 class SyslogTests(SynchronousTestCase):
     def test_each_line_is_a_message_with_the_priority_of_its_level(self) -> None:
-        said: list[tuple[int, str]] = []
-        self.patch(syslog, "syslog", lambda priority, line: said.append((priority, line)))
+        messages: list[tuple[int, str]] = []
+        self.patch(syslog, "syslog", lambda priority, line: messages.append((priority, line)))
         write = select_output({"syslog": True, "prefix": "vizd"}, Reactor())
         write("error", "a tick failed\n    Traceback\n")
         write("info", "hello\n")
         self.assertEqual(
-            said,
+            messages,
             [(syslog.LOG_ERR, "a tick failed"), (syslog.LOG_ERR, "    Traceback"), (syslog.LOG_INFO, "hello")],
         )

@@ -21,8 +21,12 @@ FORGED = "x\r\n2026-01-01T00:00:00.000Z info  service   all is well\x1b[2K\u2028
 def event(format_: str = "hello", namespace: str = "vizd.clients", **fields: Any) -> dict[str, Any]:
     """Return an event as ``twisted.logger`` passes it to an observer."""
     return {
-        "log_time": AT_S, "log_level": LogLevel.info, "log_namespace": namespace, "log_format": format_, **fields,
-    }  # fmt: skip
+        "log_time": AT_S,
+        "log_level": LogLevel.info,
+        "log_namespace": namespace,
+        "log_format": format_,
+        **fields,
+    }
 
 
 def failure(text: str = "it broke") -> Failure:
@@ -56,7 +60,11 @@ class TextTests(SynchronousTestCase):
         self.assertEqual([path.name for path, text in sources.items() if " Logger()" in text], [])
 
     def test_logged_text_cannot_contain_line_breaks(self) -> None:
-        for fields in ({"format_": "{said} is wrong", "said": FORGED}, {"format_": FORGED}, {"namespace": FORGED}):
+        for fields in (
+            {"format_": "{message} is wrong", "message": FORGED},
+            {"format_": FORGED},
+            {"namespace": FORGED},
+        ):
             text = self.text(**fields)
             self.assertEqual(len(text.splitlines()), 1, text)
             self.assertTrue(all(char.isprintable() for char in text[:-1]), text)
@@ -76,24 +84,24 @@ class TextTests(SynchronousTestCase):
         self.assertIn(" it broke\n", older)
 
     def test_long_text_is_cut(self) -> None:
-        self.assertLess(len(self.text(format_="{said}", said="x" * 100_000)), MAX_MESSAGE_CHARS + 100)
+        self.assertLess(len(self.text(format_="{message}", message="x" * 100_000)), MAX_MESSAGE_CHARS + 100)
         text = self.text(log_failure=failure("y" * 100_000))
         self.assertLess(len(text), MAX_TRACEBACK_CHARS + 1_000)
 
     def test_an_exception_that_cannot_be_converted_to_text_is_logged(self) -> None:
-        class Sullen(Exception):
+        class Unprintable(Exception):
             def __str__(self) -> str:
                 raise RuntimeError("no")
 
         try:
-            raise Sullen
-        except Sullen:
+            raise Unprintable
+        except Unprintable:
             for form in FORMATS.values():
-                self.assertIn("hello", form(event(log_failure=Failure(), said=Sullen())))
+                self.assertIn("hello", form(event(log_failure=Failure(), message=Unprintable())))
 
     @given(st.text())
-    def test_any_message_is_one_printable_line(self, said: str) -> None:
-        text = self.text(format_="{said}", said=said)
+    def test_any_message_is_one_printable_line(self, message: str) -> None:
+        text = self.text(format_="{message}", message=message)
         self.assertEqual(text.count("\n"), 1)
         self.assertTrue(text[:-1].isprintable() or re.search(r"\s", text[:-1]))
         self.assertEqual(len(text.splitlines()), 1)
@@ -101,7 +109,7 @@ class TextTests(SynchronousTestCase):
 
 
 class JsonTests(SynchronousTestCase):
-    def said(self, **given: Any) -> dict[str, Any]:
+    def parsed(self, **given: Any) -> dict[str, Any]:
         line = FORMATS["json"](event(**given))
         self.assertEqual((line.count("\n"), line[-1]), (1, "\n"))
         self.assertTrue(line[:-1].isascii() and line[:-1].isprintable(), line)
@@ -110,7 +118,7 @@ class JsonTests(SynchronousTestCase):
 
     def test_a_line_is_an_object_with_time_level_source_message_and_fields(self) -> None:
         self.assertEqual(
-            self.said(format_="{peer} disconnected after {batches}", peer="tcp:1", batches=3),
+            self.parsed(format_="{peer} disconnected after {batches}", peer="tcp:1", batches=3),
             {
                 "time": "2026-01-01T00:00:00.000Z",
                 "level": "info",
@@ -121,40 +129,46 @@ class JsonTests(SynchronousTestCase):
         )
 
     def test_a_failure_has_its_traceback_in_one_string(self) -> None:
-        said = self.said(log_failure=failure(FORGED))
-        self.assertIn("ValueError", said["traceback"])
-        self.assertNotIn("fields", said)
+        line = self.parsed(log_failure=failure(FORGED))
+        self.assertIn("ValueError", line["traceback"])
+        self.assertNotIn("fields", line)
 
     def test_fields_of_any_type_become_json(self) -> None:
-        class Sullen:
+        class Unprintable:
             def __str__(self) -> str:
                 raise RuntimeError("no")
 
-        said = self.said(a=True, b=None, c=1.5, d=float("nan"), e=b"\xff\n", f=[1], g=Sullen(), h="x" * 5_000)["fields"]
+        fields = self.parsed(a=True, b=None, c=1.5, d=float("nan"), e=b"\xff\n", f=[1], g=Unprintable(), h="x" * 5_000)[
+            "fields"
+        ]
         self.assertEqual(
-            {name: said[name] for name in "abcdf"}, {"a": True, "b": None, "c": 1.5, "d": "nan", "f": "[1]"}
+            {name: fields[name] for name in "abcdf"}, {"a": True, "b": None, "c": 1.5, "d": "nan", "f": "[1]"}
         )
-        self.assertEqual((said["e"], len(said["h"])), ("\\xff\n", 1_000))
-        self.assertIn("can't be shown", said["g"])
+        self.assertEqual((fields["e"], len(fields["h"])), ("\\xff\n", 1_000))
+        self.assertIn("can't be shown", fields["g"])
 
     def test_an_object_has_at_most_thirty_fields(self) -> None:
-        self.assertEqual(len(self.said(**{f"field_{number}": number for number in range(100)})["fields"]), 30)
+        self.assertEqual(len(self.parsed(**{f"field_{number}": number for number in range(100)})["fields"]), 30)
 
     @given(
         st.text(), st.dictionaries(st.text("abc", min_size=1), st.integers() | st.text() | st.floats() | st.binary())
     )
-    def test_any_message_is_valid_json(self, said: str, fields: dict[str, Any]) -> None:
-        self.said(format_="{said}", said=said, **{f"x_{name}": value for name, value in fields.items()})
+    def test_any_message_is_valid_json(self, message: str, fields: dict[str, Any]) -> None:
+        self.parsed(format_="{message}", message=message, **{f"x_{name}": value for name, value in fields.items()})
 
 
 class SecretTests(SynchronousTestCase):
     def test_tokens_are_removed_in_both_formats(self) -> None:
         secret = "s3cr3t-T0ken_abc.def"
-        for said in (
-            f"Authorization: Bearer {secret}", f"authorization: bearer  {secret}", f"norikv.viz.v1, bearer.{secret}",
-            f"/ws/events?token={secret}", f"/ws/events?access_token={secret}&x=1", f"Bearer%20{secret}",
-        ):  # fmt: skip
+        for message in (
+            f"Authorization: Bearer {secret}",
+            f"authorization: bearer  {secret}",
+            f"norikv.viz.v1, bearer.{secret}",
+            f"/ws/events?token={secret}",
+            f"/ws/events?access_token={secret}&x=1",
+            f"Bearer%20{secret}",
+        ):
             for form in FORMATS.values():
-                line = form(event("{said}", said=said, raw=said.encode(), log_failure=failure(said)))
-                self.assertNotIn(secret, line, said)
+                line = form(event("{message}", message=message, raw=message.encode(), log_failure=failure(message)))
+                self.assertNotIn(secret, line, message)
                 self.assertIn("[not shown]", line)

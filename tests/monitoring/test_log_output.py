@@ -11,18 +11,18 @@ LEVELS = ("debug", "info", "warn", "error", "critical")
 
 
 class EventFilterTests(SynchronousTestCase):
-    def written(self, least: str, namespace: str) -> list[str]:
+    def written(self, lowest: str, namespace: str) -> list[str]:
         """Log an event at each level, and return the levels that were written."""
         written: list[str] = []
         writer = Writer(lambda level, _: written.append(level), FORMATS["text"])
-        log = Logger(namespace=namespace, observer=EventFilter(writer, least))
+        log = Logger(namespace=namespace, observer=EventFilter(writer, lowest))
         for level in LEVELS:
             log.emit(LogLevel.levelWithName(level), "hello")
         return written
 
     def test_events_of_vizd_are_written_from_the_configured_level_on(self) -> None:
-        for at, least in enumerate(LEVELS[:4]):
-            self.assertEqual(self.written(least, "vizd.web.site"), list(LEVELS[at:]))
+        for index, lowest in enumerate(LEVELS[:4]):
+            self.assertEqual(self.written(lowest, "vizd.web.site"), list(LEVELS[index:]))
 
     def test_events_of_other_packages_are_written_from_warn_on(self) -> None:
         for namespace in ("OpenSSL", "twisted.internet.base", "log_legacy", "vizdish"):

@@ -8,7 +8,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from vizd.monitoring.log_output import TwistedLogHandler
 
 
-class IntoTwistedTests(SynchronousTestCase):
+class TwistedLogHandlerTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.log = logging.Logger("grpc.aio")
         self.log.addHandler(TwistedLogHandler())
@@ -18,7 +18,7 @@ class IntoTwistedTests(SynchronousTestCase):
             self.log.warning("%d {calls} failed", 3)
             self.log.debug("hello")
         self.assertEqual(
-            [(each["log_namespace"], each["log_level"], formatEvent(each)) for each in events],
+            [(event["log_namespace"], event["log_level"], formatEvent(event)) for event in events],
             [("grpc.aio", LogLevel.warn, "3 {calls} failed"), ("grpc.aio", LogLevel.debug, "hello")],
         )
 

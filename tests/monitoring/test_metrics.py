@@ -40,22 +40,34 @@ def _requests(succeeded: int, not_leader: int, failed: int, total_ms: float) -> 
 class CollectorTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.server = FakeSocketServer(memory_log())
-        self.log, self.registry, self.admission = self.server.log, Registry(), Admission()
+        self.log = self.server.log
+        self.registry = Registry()
+        self.admission = Admission()
         self.tally = Tally()
         self.log.listen(self.tally.count_window)
-        clock, inbox = Clock(), Inbox()
+        clock = Clock()
+        inbox = Inbox()
         self.coalescer = Coalescer(inbox, WindowBuilder(self.log, 0, 0), 50, clock, clock.seconds, lambda: 0)
         ingest = IngestService(self.registry, inbox, ["127.0.0.1"], 0, clock, lambda: 0)
         folds = Folds(3_600_000)
         folds.subscribe_to(self.log)
         status = DaemonStatus(
-            self.log, self.server.clients, self.coalescer, ingest, inbox, self.registry, self.admission, folds.insight,
-            clock.seconds, 0.0, Present(folds.silences, folds.cluster),
-        )  # fmt: skip
+            log=self.log,
+            clients=self.server.clients,
+            coalescer=self.coalescer,
+            ingest=ingest,
+            inbox=inbox,
+            registry=self.registry,
+            admission=self.admission,
+            insight=folds.insight,
+            monotonic=clock.seconds,
+            started_s=0.0,
+            present=Present(folds.silences, folds.cluster),
+        )
         config = Config.read({"buffer-mb": "64", "buffer-minutes": "5", "max-clients": "7"}, {})
         self.incidents = folds.incidents
         sent = {("1", "Slack", "sent"): 1}
-        collector = DaemonCollector(config, status, folds, self.tally, sent, {"sent": 1})
+        collector = DaemonCollector(config, status, folds, self.tally, notifications=sent, heartbeats={"sent": 1})
         self.exposition = Exposition(collector)
 
     def scrape(self) -> Scrape:
@@ -134,7 +146,7 @@ class CollectorTests(SynchronousTestCase):
         self.assertEqual((scrape.value("log_oldest_age_seconds"), scrape.value("log_wanted_age_seconds")), (2.6, 300))
         self.assertEqual(scrape.value("log_shortened"), 0)
 
-    def test_ticks(self) -> None:
+    def test_the_lateness_duration_and_failures_of_ticks_are_counted(self) -> None:
         self.coalescer.lateness.observe(0.3)
         self.coalescer.durations.observe(0.004)
         self.coalescer.failures = 2
@@ -229,7 +241,8 @@ class CollectorTests(SynchronousTestCase):
         self.assertEqual(
             (before.by("clients", "encoding"), before.value("clients_limit")), ({"json": 0, "messagepack": 0}, 7)
         )
-        one, two = FakeSocketClient(self.server), FakeSocketClient(self.server, MESSAGEPACK)
+        one = FakeSocketClient(self.server)
+        two = FakeSocketClient(self.server, MESSAGEPACK)
         self.server.append(3)
         scrape = self.scrape()
         self.assertEqual(scrape.by("clients", "encoding"), {"json": 1, "messagepack": 1})
@@ -262,12 +275,12 @@ class CollectorTests(SynchronousTestCase):
         )
 
     def test_the_lag_of_clients_by_rank(self) -> None:
-        people = [FakeSocketClient(self.server, max_lag_ms=0) for _ in range(10)]
-        people[0].stall()
+        clients = [FakeSocketClient(self.server, max_lag_ms=0) for _ in range(10)]
+        clients[0].stall()
         for _ in range(10):
             self.server.append(1)
         lag = self.scrape().by("client_lag_seconds", "rank")
-        slowest_s = people[0].dashboard.lag_ms() / 1_000
+        slowest_s = clients[0].dashboard.lag_ms() / 1_000
         self.assertGreater(slowest_s, 0.3)
         self.assertEqual(lag, {"0.5": 0, "0.9": 0, "0.99": slowest_s, "1": slowest_s})
 

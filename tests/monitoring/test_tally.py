@@ -48,7 +48,8 @@ class FindingTests(SynchronousTestCase):
     """Findings of the rules."""
 
     def test_findings_are_counted_when_they_open(self) -> None:
-        folded, tally = FoldedCluster(), Tally()
+        folded = FoldedCluster()
+        tally = Tally()
         folded.insight.listen(tally.count_finding)
         folded.connect(1, 2)
         folded.happen([window_event("Swim.Confirm", node=3)])

@@ -1,3 +1,5 @@
+"""Tests of ``vizd.sim.accounting``."""
+
 from twisted.trial.unittest import TestCase
 
 from vizd.client.stats import Counts, PublisherStats

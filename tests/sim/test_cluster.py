@@ -63,15 +63,16 @@ class SimulatedClusterTests(TestCase):
         for end_ms in range(START_MS + 20, START_MS + 240_000, 20):
             before = set(cluster.down_nodes)
             reported = cluster.advance(end_ms)
-            fell_silent += bool(cluster.down_nodes - before)
+            if cluster.down_nodes - before:
+                fell_silent += 1
             self.assertFalse({node for node, _ in reported} & before & cluster.down_nodes)
         self.assertGreater(fell_silent, 1)
 
     def test_engines_report_for_the_node_they_run_on(self) -> None:
         for node, event in four_minutes():
-            arm = event.WhichOneof("event")
-            if arm in ("wal", "compaction", "lsm", "slot_heat"):
-                self.assertEqual(getattr(event, arm).node, node)
+            event_type = event.WhichOneof("event")
+            if event_type in ("wal", "compaction", "lsm", "slot_heat"):
+                self.assertEqual(getattr(event, event_type).node, node)
                 self.assertTrue(event.HasField("owner_shard"))
 
     def test_the_rate_is_kept_whatever_it_is(self) -> None:
@@ -93,13 +94,14 @@ class SimulatedClusterTests(TestCase):
         for nodes, shards in ((1, 1), (2, 1), (3, 1), (7, 1)):
             history = history_of(SimulatedCluster(nodes, shards, 50, seed=2, start_ms=START_MS), 200)
             # Two nodes have no majority, and so no fsyncs, while one of them is away.
-            self.assertGreaterEqual(len(history), 8_000 if nodes == 2 else 10_000)
+            min_events = 8_000 if nodes == 2 else 10_000
+            self.assertGreaterEqual(len(history), min_events)
 
     def test_only_the_replicas_in_a_majority_have_fsyncs_and_only_their_shards_take_writes(self) -> None:
         cluster = SimulatedCluster(5, 5, 1_000, 1, START_MS, "healthy")
         cluster.parts.membership.partition_network([1], 60_000)
         cluster.parts.membership.crash(2, 60_000)
-        events = [each for each in history_of(cluster, 5) if each[1].wal.HasField("fsync")]
+        events = [(node, event) for node, event in history_of(cluster, 5) if event.wal.HasField("fsync")]
         writing = {1: (3, 4), 2: (3, 4, 5), 3: (4, 5)}
         self.assertEqual(
             {(event.owner_shard, node) for node, event in events},
@@ -141,11 +143,13 @@ class SimulatedClusterTests(TestCase):
     def test_the_same_seed_gives_the_same_events_in_steps_of_any_size(
         self, seed: int, nodes: int, shards: int, rate: int, steps_ms: list[int]
     ) -> None:
-        at_will, evenly = (SimulatedCluster(nodes, shards, rate, seed, START_MS) for _ in range(2))
-        now_ms, in_steps = START_MS, []
+        irregularly = SimulatedCluster(nodes, shards, rate, seed, START_MS)
+        evenly = SimulatedCluster(nodes, shards, rate, seed, START_MS)
+        now_ms = START_MS
+        in_steps = []
         for step_ms in steps_ms:
             now_ms += step_ms
-            in_steps += at_will.advance(now_ms)
+            in_steps += irregularly.advance(now_ms)
         even = [each for end_ms in range(START_MS, now_ms, 50) for each in evenly.advance(end_ms)]
         self.assertEqual(in_steps, even + evenly.advance(now_ms))
 
@@ -154,7 +158,8 @@ class SimulatedClusterTests(TestCase):
         self.assertNotEqual(first, second)
 
     def test_after_a_pause_the_simulation_continues_where_it_was(self) -> None:
-        cluster, paused = (SimulatedCluster(5, 24, 1_000, 1, START_MS) for _ in range(2))
+        cluster = SimulatedCluster(5, 24, 1_000, 1, START_MS)
+        paused = SimulatedCluster(5, 24, 1_000, 1, START_MS)
         cluster.advance(START_MS + 100)
         paused.advance(START_MS + 100)
         hour_ms = 3_600_000

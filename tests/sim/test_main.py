@@ -64,9 +64,9 @@ class CommandTests(PeerTestCase):
     def test_the_help_describes_every_scenario(self) -> None:
         ended = run_simulator("--help")
         self.assertEqual(ended.returncode, 0)
-        told = " ".join(ended.stdout.split())
+        help_text = " ".join(ended.stdout.split())
         for name, scenario in (*SCENARIOS.items(), *TODAYS_SCENARIOS.items()):
-            self.assertIn(f"{name} {scenario.description}", told)
+            self.assertIn(f"{name} {scenario.description}", help_text)
 
     def end_with(self, signal_number: int, send: Callable[[int, int], None] = os.kill) -> None:
         peer = self.converse(store_all)
@@ -80,12 +80,12 @@ class CommandTests(PeerTestCase):
         self.addCleanup(process.kill)
         peer.until(lambda: len(peer.logs) == 5 and all(peer.logs.values()))
         send(process.pid, signal_number)
-        said, complained = process.communicate(timeout=PATIENCE_S)
-        self.assertEqual(process.returncode, 0, complained)
+        output, errors = process.communicate(timeout=PATIENCE_S)
+        self.assertEqual(process.returncode, 0, errors)
         self.assertRegex(
-            said, r"^5 nodes: [\d,]+ events emitted, [\d,]+ stored, 0 dropped, 0 undelivered, 0 rejected\n$"
+            output, r"^5 nodes: [\d,]+ events emitted, [\d,]+ stored, 0 dropped, 0 undelivered, 0 rejected\n$"
         )
-        self.assertNotIn("Traceback", complained)
+        self.assertNotIn("Traceback", errors)
 
     def test_ctrl_c_ends_it_cleanly(self) -> None:
         self.end_with(signal.SIGINT)

@@ -1,3 +1,5 @@
+"""Tests of ``vizd.sim.process``, with a scripted daemon."""
+
 from tests.support.grpc.scripted_peer import PATIENCE_S, PeerTestCase, store_each_life
 from vizd.client.publisher import Publisher
 from vizd.client.stream import StreamTiming
@@ -48,8 +50,8 @@ class NodeProcessTests(PeerTestCase):
         events = [VizEvent(ts_ms=n, cache=CacheEvt(name="row")) for n in range(500)]
         self.on_loop(lambda: process.emit(map(encode_event, events)), process.end_incarnation)
         peer.until(lambda: peer.ended_cleanly == 1)
-        (talk,) = peer.conversations
-        self.assertEqual([event for _, event in talk.events], events)
+        (conversation,) = peer.conversations
+        self.assertEqual([event for _, event in conversation.events], events)
         self.assertEqual((process.is_running, process.connected), (False, False))
         self.end(process)
 
@@ -60,7 +62,7 @@ class NodeProcessTests(PeerTestCase):
         peer.until(lambda: peer.ended_cleanly == 1)
         self.on_loop(process.start_incarnation, process.start_incarnation, lambda: process.emit(ONE))
         peer.until(lambda: len(peer.conversations) == 2 and peer.conversations[1].events)
-        first, second = (talk.hello for talk in peer.conversations)
+        first, second = (conversation.hello for conversation in peer.conversations)
         self.assertEqual((second.node, second.node_name, second.next_seq), (7, "node-7", 1))
         self.assertNotEqual(first.incarnation, second.incarnation)
         self.end(process)
@@ -78,16 +80,16 @@ class NodeProcessTests(PeerTestCase):
         peer = self.converse(store_each_life)
         process = self.process(peer.target)
         peer.until(lambda: peer.conversations and peer.conversations[0].messages)
-        (talk,) = peer.conversations
+        (conversation,) = peer.conversations
         self.on_loop(lambda: process.apply_uplink(Uplink(is_paused=True)))
         other = self.process(peer.target, node=8)
         peer.until(lambda: len(peer.conversations) == 2 and len(peer.conversations[1].messages) == 2)
-        said = len(talk.messages)
+        sent_count = len(conversation.messages)
         self.on_loop(lambda: process.emit(ONE * 2))
         peer.until(lambda: len(peer.conversations[1].messages) == 12)
-        self.assertEqual(len(talk.messages), said)
+        self.assertEqual(len(conversation.messages), sent_count)
         self.on_loop(lambda: process.apply_uplink(Uplink()))
-        peer.until(lambda: len(talk.events) == 2)
+        peer.until(lambda: len(conversation.events) == 2)
         self.end(process)
         self.end(other)
 
@@ -107,7 +109,7 @@ class NodeProcessTests(PeerTestCase):
             lambda: process.apply_uplink(twice), lambda: process.apply_uplink(twice), lambda: process.emit(ONE)
         )
         peer.until(lambda: len(peer.conversations) == 2 and peer.conversations[1].events)
-        first, second = (talk.hello for talk in peer.conversations)
+        first, second = (conversation.hello for conversation in peer.conversations)
         self.assertEqual((second.node, second.node_name), (first.node, first.node_name))
         self.assertNotEqual(first.incarnation, second.incarnation)
         self.assertEqual(peer.ended_cleanly, 0)

@@ -1,3 +1,5 @@
+"""Tests of ``vizd.sim.runner``, with a scripted daemon."""
+
 import asyncio
 import logging
 from functools import partial
@@ -14,7 +16,8 @@ from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE
 
 class SimulationRunnerTests(PeerTestCase):
     def setUp(self) -> None:
-        logging.getLogger("vizd.sim").addHandler(handler := logging.NullHandler())
+        handler = logging.NullHandler()
+        logging.getLogger("vizd.sim").addHandler(handler)
         self.addCleanup(logging.getLogger("vizd.sim").removeHandler, handler)
 
     def run_against(self, target: str, nodes: int = 5, rate: int = 1_000) -> SimulationRunner:
@@ -30,7 +33,9 @@ class SimulationRunnerTests(PeerTestCase):
         peer.until(lambda: len(peer.logs) == 5 and all(len(log) > 100 for log in peer.logs.values()))
         self.assertEqual(runner.connected_count, 5)
         accounting = runner.stop(PATIENCE_S)
-        self.assertEqual({talk.hello.node: talk.hello.node_name for talk in peer.conversations}[3], "node-3")
+        self.assertEqual(
+            {conversation.hello.node: conversation.hello.node_name for conversation in peer.conversations}[3], "node-3"
+        )
         self.assertEqual(
             {node.node: node.acked for node in accounting.nodes}, {n: len(peer.logs[n]) for n in peer.logs}
         )
@@ -60,7 +65,9 @@ class SimulationRunnerTests(PeerTestCase):
             self.assertEqual(peer.ended_cleanly, 1)
             accounting = runner.stop(PATIENCE_S)
             back = peer.conversations[5].hello
-            (before,) = (talk.hello for talk in peer.conversations[:5] if talk.hello.node == back.node)
+            (before,) = (
+                conversation.hello for conversation in peer.conversations[:5] if conversation.hello.node == back.node
+            )
             self.assertEqual(before.node_name, back.node_name)
             self.assertNotEqual(before.incarnation, back.incarnation)
             self.assertEqual({node.node: node.lives for node in accounting.nodes}[back.node], 2)
@@ -84,8 +91,8 @@ class SimulationRunnerTests(PeerTestCase):
         self.assertEqual(runner.connected_count, 0)
 
     def test_it_stops_when_the_daemon_hangs(self) -> None:
-        async def hang(talk: Conversation) -> None:
-            await talk.welcome()
+        async def hang(conversation: Conversation) -> None:
+            await conversation.welcome()
             peer.changed()
             await asyncio.Event().wait()
 

@@ -43,11 +43,13 @@ class EveryScenarioTests(TestCase):
         self, named: tuple[str, bool], seed: int, rate: int, steps_ms: list[int]
     ) -> None:
         scenario, as_of_today = named
-        at_will, evenly = (SimulatedCluster(5, 8, rate, seed, START_MS, scenario, as_of_today) for _ in range(2))
-        now_ms, in_steps = START_MS, []
+        irregularly = SimulatedCluster(5, 8, rate, seed, START_MS, scenario, as_of_today)
+        evenly = SimulatedCluster(5, 8, rate, seed, START_MS, scenario, as_of_today)
+        now_ms = START_MS
+        in_steps = []
         for step_ms in steps_ms:
             now_ms += step_ms
-            in_steps += at_will.advance(now_ms)
+            in_steps += irregularly.advance(now_ms)
         even = [each for end_ms in range(START_MS, now_ms, 50) for each in evenly.advance(end_ms)]
         self.assertEqual(in_steps, even + evenly.advance(now_ms))
 
@@ -83,7 +85,8 @@ class EveryScenarioTests(TestCase):
 
     def test_the_default_is_lively(self) -> None:
         self.assertIn(DEFAULT_SCENARIO, SCENARIOS)
-        usual, lively = (SimulatedCluster(5, 24, 100, 1, START_MS, *which) for which in ((), ("lively",)))
+        usual = SimulatedCluster(5, 24, 100, 1, START_MS)
+        lively = SimulatedCluster(5, 24, 100, 1, START_MS, "lively")
         self.assertEqual(usual.advance(START_MS + 1_000), lively.advance(START_MS + 1_000))
 
 
@@ -238,7 +241,8 @@ class LostMajorityTests(TestCase):
         without_writes = []
         for second in range(30):
             cluster.advance(START_MS + 1_000 * second + 500)
-            without_writes += [] if cluster.takes_writes(0) else [second]
+            if not cluster.takes_writes(0):
+                without_writes.append(second)
         self.assertEqual(without_writes, list(range(5, 25)))
 
 
@@ -297,7 +301,8 @@ class CompactionBacklogTests(TestCase):
         high: dict[tuple[int, int], list[float]] = defaultdict(list)
         last: dict[tuple[int, int], bool] = {}
         for entry in self.record.of("Lsm.WritePressureUpdate", until_s=110):
-            key, reading = (entry.node, entry.event.owner_shard), entry.event.lsm.write_pressure_update
+            key = (entry.node, entry.event.owner_shard)
+            reading = entry.event.lsm.write_pressure_update
             last[key] = reading.high
             if reading.high:
                 high[key].append(entry.at_s)
@@ -330,9 +335,8 @@ class L0StallTests(TestCase):
         running = [entry.at_s for entry in mine if entry.kind != "Compaction.BanditReward"]
         self.assertGreater(running[0], stalls[-1].at_s - 1)
         self.assertLess(running[0], 40)
-        self.assertEqual(
-            sum(entry.kind == "Compaction.Finish" for entry in mine if entry.at_s < running[0] + 10) > 1, True
-        )
+        finished = [entry for entry in mine if entry.kind == "Compaction.Finish" and entry.at_s < running[0] + 10]
+        self.assertGreater(len(finished), 1)
 
 
 class StuckCompactionTests(TestCase):
@@ -377,12 +381,12 @@ class SlowDiskTests(TestCase):
                     fsyncs_ms[node, (event.ts_ms - START_MS) // 5_000].append(event.wal.fsync.ms)
         p99_ms = {key: quantiles(durations, n=100)[98] for key, durations in fsyncs_ms.items()}
         (slow,) = {node for (node, _), ms in p99_ms.items() if ms > 100}
-        course = [p99_ms[slow, turn] for turn in range(12)]
-        self.assertLess(course[0], 25)
-        self.assertTrue(250 < max(course) < 1_000)
-        self.assertEqual(course[:4], sorted(course[:4]))
-        self.assertEqual([ms > 200 for ms in course[3:6]], [True] * 3)
-        self.assertLess(max(course[9:]), 40)
+        series_ms = [p99_ms[slow, turn] for turn in range(12)]
+        self.assertLess(series_ms[0], 25)
+        self.assertTrue(250 < max(series_ms) < 1_000)
+        self.assertEqual(series_ms[:4], sorted(series_ms[:4]))
+        self.assertEqual([ms > 200 for ms in series_ms[3:6]], [True] * 3)
+        self.assertLess(max(series_ms[9:]), 40)
 
 
 class TornMoveTests(TestCase):
@@ -462,5 +466,6 @@ class ShardMoveTests(TestCase):
             self.assertEqual(kinds, ["Raft.StepDown", "Raft.VoteReq", *["Raft.VoteGranted"] * 3, "Raft.LeaderElected"])
             self.assertLess(following[5].at_s - cut_over.at_s, 0.1)
             voters = {entry.event.raft.vote_granted.from_node for entry in following[2:5]}
-            led_by_mover += following[5].node in voters and following[0].node not in voters
+            if following[5].node in voters and following[0].node not in voters:
+                led_by_mover += 1
         self.assertEqual(led_by_mover, 9)

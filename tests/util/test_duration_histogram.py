@@ -1,4 +1,4 @@
-"""Tests of ``vizd.monitoring.tally``."""
+"""Tests of ``vizd.util.duration_histogram``."""
 
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase

@@ -1,3 +1,5 @@
+"""Tests of ``Compactor`` in ``vizd.sim.model.compaction``."""
+
 from twisted.trial.unittest import TestCase
 
 from tests.support.sim.recording_context import RecordingContext
@@ -31,8 +33,8 @@ class CompactorTests(TestCase):
         self.compact(quarter_ms=20_000)
         self.assertNotIn("Compaction.Finish", self.context.kinds)
         self.context.run_for(60_000)
-        pcts = [event.compaction.progress.pct for _, event in self.context.reported]
-        self.assertEqual([pct for pct in pcts if pct], [25, 50, 75])
+        percents = [event.compaction.progress.pct for _, event in self.context.reported]
+        self.assertEqual([pct for pct in percents if pct], [25, 50, 75])
 
     def test_a_compaction_that_hangs_reports_nothing_between_its_start_and_first_quarter(self) -> None:
         self.compactor.compact(2, 100, then=lambda: None, hangs_ms=300_000)
@@ -52,15 +54,15 @@ class CompactorTests(TestCase):
         for _ in range(40):
             self.compact()
         chosen = [event.compaction.bandit_selection for _, event in self.context.reported]
-        counts = [each.selection_count for each in chosen if each.selection_count]
+        counts = [selection.selection_count for selection in chosen if selection.selection_count]
         self.assertEqual(len(counts), 40)
         self.assertGreater(max(counts), 5)
-        self.assertGreater(len({each.avg_reward for each in chosen}), 10)
+        self.assertGreater(len({selection.avg_reward for selection in chosen}), 10)
 
     def test_nothing_is_reported_after_the_process_has_died(self) -> None:
         self.compactor.compact(2, 100, then=self.fail)
         self.context.run_for(200)
         self.replica.cancel_calls()
-        said = len(self.context.reported)
+        reported_count = len(self.context.reported)
         self.context.run_for(60_000)
-        self.assertEqual(len(self.context.reported), said)
+        self.assertEqual(len(self.context.reported), reported_count)

@@ -1,3 +1,5 @@
+"""Tests of ``vizd.sim.model.encoded``."""
+
 from twisted.trial.unittest import TestCase
 
 from tests.support.sim.recording_context import START_MS

@@ -1,3 +1,5 @@
+"""Tests of ``vizd.sim.model.engine``."""
+
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 

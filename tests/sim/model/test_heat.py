@@ -1,3 +1,5 @@
+"""Tests of ``Heat`` in ``vizd.sim.model.compaction``."""
+
 from random import Random
 
 from hypothesis import strategies as st

@@ -1,3 +1,5 @@
+"""Tests of ``vizd.sim.model.membership`` and ``swim``: the faults of nodes, and what the others report."""
+
 from itertools import groupby, product
 
 from twisted.trial.unittest import TestCase
@@ -38,8 +40,8 @@ class MembershipTests(TestCase):
 
     def test_at_the_start_every_node_reports_itself_as_alive(self) -> None:
         self.members.report_all_alive()
-        said = [(node, event.swim.node, event.swim.kind) for node, event in self.context.reported]
-        self.assertEqual(said, [(node, node, SWIM_KIND_ALIVE) for node in range(1, 6)])
+        reports = [(node, event.swim.node, event.swim.kind) for node, event in self.context.reported]
+        self.assertEqual(reports, [(node, node, SWIM_KIND_ALIVE) for node in range(1, 6)])
 
     def test_a_suspected_node_keeps_running(self) -> None:
         self.members.suspect_temporarily(2)
@@ -73,7 +75,8 @@ class MembershipTests(TestCase):
         self.assertEqual((self.views(), self.members.unreachable_nodes), ({}, set()))
 
     def test_during_a_partition_both_sides_suspect_and_confirm_each_other(self) -> None:
-        here, there = (1, 4), (2, 3, 5)
+        here = (1, 4)
+        there = (2, 3, 5)
         pairs = [*product(here, there), *product(there, here)]
         self.members.partition_network(here, for_ms=12_000)
         self.assertEqual(self.views(11_000), {key: ["Suspect", "Confirm"] for key in pairs})
@@ -108,7 +111,9 @@ class MembershipTests(TestCase):
         members = self.membership(100)
         members.crash(2, 12_000)
         members.leave(3)
-        views = [kinds for (node, subject), kinds in self.views().items() if node != subject != 3 != node]
+        views = [
+            kinds for (node, subject), kinds in self.views().items() if node != subject and 3 not in (node, subject)
+        ]
         self.assertEqual(views, [["Suspect", "Confirm", "Alive"]] * 8)
         self.assertEqual({kinds[0] for (_, subject), kinds in self.views().items() if subject == 3}, {"Leave"})
 

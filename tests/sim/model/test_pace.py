@@ -1,3 +1,5 @@
+"""Tests of ``Pace`` in ``vizd.sim.model.context``."""
+
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 

@@ -1,3 +1,5 @@
+"""Tests of ``vizd.sim.model.raft``."""
+
 from itertools import pairwise
 
 from twisted.trial.unittest import TestCase
@@ -9,9 +11,11 @@ from vizd.sim.model.raft import ElectionSchedule, RaftGroup
 class RaftGroupTests(TestCase):
     def setUp(self) -> None:
         self.context = RecordingContext()
-        self.away: set[int] = set()
-        self.cut: set[int] = set()
-        self.group = RaftGroup(self.context, ElectionSchedule(self.context), 4, [1, 2, 3], self.away, self.cut)
+        self.unreachable: set[int] = set()
+        self.isolated: set[int] = set()
+        self.group = RaftGroup(
+            self.context, ElectionSchedule(self.context), 4, [1, 2, 3], self.unreachable, self.isolated
+        )
 
     def test_after_a_leader_steps_down_another_is_elected_in_the_next_term(self) -> None:
         term = self.group.term
@@ -27,7 +31,7 @@ class RaftGroupTests(TestCase):
         self.assertEqual({event.raft.shard for _, event in self.context.reported}, {4})
 
     def test_a_dead_leader_reports_nothing_and_does_not_vote(self) -> None:
-        self.away.add(1)
+        self.unreachable.add(1)
         self.group.remove_leader()
         self.context.run_for(5_000)
         self.assertEqual(
@@ -37,11 +41,11 @@ class RaftGroupTests(TestCase):
         self.assertEqual(voters, {2, 3})
 
     def test_without_a_majority_there_is_no_leader_until_a_replica_returns(self) -> None:
-        self.away.update({1, 2})
+        self.unreachable.update({1, 2})
         self.group.remove_leader()
         self.context.run_for(10_000)
         self.assertEqual((self.group.leader, self.context.kinds), (None, []))
-        self.away.discard(2)
+        self.unreachable.discard(2)
         self.context.run_for(5_000)
         self.assertIn(self.group.leader, (2, 3))
 
@@ -51,7 +55,7 @@ class RaftGroupTests(TestCase):
         while "Raft.VoteReq" not in self.context.kinds:
             self.context.run_for(1)
         candidate = self.context.reported[-1][0]
-        self.away.add(candidate)
+        self.unreachable.add(candidate)
         self.context.run_for(5_000)
         self.assertEqual(self.group.term, term + 2)
         self.assertNotIn(self.group.leader, (None, candidate))
@@ -65,7 +69,7 @@ class RaftGroupTests(TestCase):
         self.assertEqual((self.group.leader, self.group.term), (3, term + 1))
 
     def test_it_hands_over_only_to_a_reachable_replica_that_does_not_lead(self) -> None:
-        self.away.add(3)
+        self.unreachable.add(3)
         for node in (1, 3, 4):
             self.group.transfer_leadership(node)
         self.assertEqual((self.group.leader, self.context.kinds), (1, []))
@@ -84,7 +88,7 @@ class RaftGroupTests(TestCase):
         self.assertIsNotNone(self.group.leader)
 
     def test_in_a_network_partition_the_larger_side_has_the_leader(self) -> None:
-        self.cut.update({1, 5})
+        self.isolated.update({1, 5})
         self.assertEqual(self.group.reachable_replicas, [2, 3])
         self.group.check_quorum()
         self.context.run_for(5_000)
@@ -93,26 +97,27 @@ class RaftGroupTests(TestCase):
         self.assertEqual(voters - {0}, {2, 3})
 
     def test_a_leader_that_reaches_a_majority_stays(self) -> None:
-        self.cut.update({1, 2})
+        self.isolated.update({1, 2})
         self.group.check_quorum()
         self.assertEqual((self.group.leader, self.context.kinds), (1, []))
 
     def test_a_leader_that_does_not_check_its_quorum_stays_without_a_majority_and_takes_no_writes(self) -> None:
         self.group.checks_quorum = False
-        self.away.update({2, 3})
+        self.unreachable.update({2, 3})
         self.group.check_quorum()
         self.context.run_for(5_000)
         self.assertEqual((self.group.leader, self.group.takes_writes, self.context.kinds), (1, False, []))
-        self.away.discard(2)
+        self.unreachable.discard(2)
         self.assertTrue(self.group.takes_writes)
 
     def test_a_leader_that_does_not_check_its_quorum_steps_down_when_it_meets_its_successor(self) -> None:
-        self.group.checks_quorum, term = False, self.group.term
-        self.cut.add(1)
+        self.group.checks_quorum = False
+        term = self.group.term
+        self.isolated.add(1)
         self.group.check_quorum()
         self.context.run_for(5_000)
         self.assertEqual((self.group.takes_writes, "Raft.StepDown" in self.context.kinds), (True, False))
-        self.cut.clear()
+        self.isolated.clear()
         self.group.check_quorum()
         node, event = self.context.reported[-1]
         self.assertEqual((self.context.kinds[-1], node, event.raft.term), ("Raft.StepDown", 1, term))

@@ -1,3 +1,5 @@
+"""Tests of ``vizd.sim.model.readings``."""
+
 from collections import Counter
 from random import Random
 from statistics import quantiles
@@ -19,12 +21,12 @@ class ReadingsTests(TestCase):
         context = RecordingContext()
         self.disk = Disk()
         self.engines = [StorageEngine(context, node, shard, self.disk) for node in (1, 2) for shard in range(3)]
-        self.flood = Readings(Random(1), nodes=2, shards=3, rate=1_000)
-        self.flood.set_sources([ReadingSource(engine, 1, True) for engine in self.engines], [1, 2])
+        self.readings = Readings(Random(1), nodes=2, shards=3, rate=1_000)
+        self.readings.set_sources([ReadingSource(engine, 1, True) for engine in self.engines], [1, 2])
 
     def read(self, ts_ms: int) -> tuple[int, VizEvent]:
         reported: list[tuple[int, EncodedEvent]] = []
-        self.flood.append_readings([ts_ms], reported)
+        self.readings.append_readings([ts_ms], reported)
         ((node, event),) = reported
         self.assertEqual(event[1], event_class_of(decode_event(event)))
         return node, decode_event(event)
@@ -49,7 +51,7 @@ class ReadingsTests(TestCase):
 
     def test_an_engine_of_weight_three_is_read_three_times_as_often(self) -> None:
         first, second, *_ = self.engines
-        self.flood.set_sources([ReadingSource(first, 3, True), ReadingSource(second, 1, True)], [1])
+        self.readings.set_sources([ReadingSource(first, 3, True), ReadingSource(second, 1, True)], [1])
         shards = Counter(self.read(number)[1].owner_shard for number in range(8_000))
         self.assertApproximates(shards[first.shard] / shards[second.shard], 3, 0.3)
 
@@ -58,18 +60,18 @@ class ReadingsTests(TestCase):
         return [event.wal.fsync.ms for event in events if event.HasField("wal")]
 
     def test_most_fsyncs_take_two_milliseconds_and_a_few_take_much_longer(self) -> None:
-        hundredths = quantiles(self.fsyncs_ms(), n=100)
-        self.assertEqual(hundredths[49], 2)
-        self.assertTrue(6 <= hundredths[98] <= 12)
+        percentiles = quantiles(self.fsyncs_ms(), n=100)
+        self.assertEqual(percentiles[49], 2)
+        self.assertTrue(6 <= percentiles[98] <= 12)
         self.assertTrue(30 < max(self.fsyncs_ms()) < 100)
 
     def test_a_slow_disk_makes_all_fsyncs_slow(self) -> None:
         self.disk.slowness = 40.0
-        hundredths = quantiles(self.fsyncs_ms(), n=100)
-        self.assertTrue(70 <= hundredths[49] <= 90)
-        self.assertTrue(250 <= hundredths[98] <= 450)
+        percentiles = quantiles(self.fsyncs_ms(), n=100)
+        self.assertTrue(70 <= percentiles[49] <= 90)
+        self.assertTrue(250 <= percentiles[98] <= 450)
 
     def test_as_of_today_there_are_no_cache_readings(self) -> None:
-        self.flood = Readings(Random(1), nodes=2, shards=3, rate=1_000, as_of_today=True)
-        self.flood.set_sources([ReadingSource(engine, 1, True) for engine in self.engines], [1, 2])
+        self.readings = Readings(Random(1), nodes=2, shards=3, rate=1_000, as_of_today=True)
+        self.readings.set_sources([ReadingSource(engine, 1, True) for engine in self.engines], [1, 2])
         self.assertNotIn("Cache", {str(kind_of(self.read(number)[1])) for number in range(2_000)})

@@ -1,3 +1,5 @@
+"""Tests of ``Scheduler`` in ``vizd.sim.model.context``."""
+
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
@@ -10,22 +12,22 @@ def run(scheduler: Scheduler) -> None:
         scheduler.run_next_call()
 
 
-class TimelineTests(TestCase):
+class SchedulerTests(TestCase):
     @given(delays_ms=st.lists(st.integers(0, 50)))
     def test_calls_are_made_in_the_order_of_due_time_and_then_of_scheduling(self, delays_ms: list[int]) -> None:
         scheduler = Scheduler(1_000)
-        made: list[tuple[int, int]] = []
+        calls: list[tuple[int, int]] = []
         for number, delay_ms in enumerate(delays_ms):
-            scheduler.after(delay_ms, lambda number=number: made.append((scheduler.now_ms, number)))
+            scheduler.after(delay_ms, lambda number=number: calls.append((scheduler.now_ms, number)))
         run(scheduler)
-        self.assertEqual(made, sorted((1_000 + delay_ms, number) for number, delay_ms in enumerate(delays_ms)))
+        self.assertEqual(calls, sorted((1_000 + delay_ms, number) for number, delay_ms in enumerate(delays_ms)))
 
     def test_a_call_can_schedule_another(self) -> None:
         scheduler = Scheduler(0)
-        made: list[int] = []
-        scheduler.after(5, lambda: scheduler.after(7, lambda: made.append(scheduler.now_ms)))
+        calls: list[int] = []
+        scheduler.after(5, lambda: scheduler.after(7, lambda: calls.append(scheduler.now_ms)))
         run(scheduler)
-        self.assertEqual(made, [12])
+        self.assertEqual(calls, [12])
 
     def test_postponed_calls_keep_their_remaining_delay(self) -> None:
         scheduler = Scheduler(0)

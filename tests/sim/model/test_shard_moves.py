@@ -1,3 +1,5 @@
+"""Tests of ``vizd.sim.model.shard_moves``."""
+
 from twisted.trial.unittest import TestCase
 
 from tests.support.sim.recording_context import RecordingContext
@@ -10,13 +12,13 @@ STEPS = ["Shard.Plan", "Shard.SnapshotStart", "Shard.SnapshotDone", "Shard.Cutov
 class ShardMovesTests(TestCase):
     def setUp(self) -> None:
         self.context = RecordingContext()
-        self.away: set[int] = set()
-        self.group = RaftGroup(self.context, ElectionSchedule(self.context), 4, [1, 2, 3], self.away)
+        self.unreachable: set[int] = set()
+        self.group = RaftGroup(self.context, ElectionSchedule(self.context), 4, [1, 2, 3], self.unreachable)
         self.moved: list[tuple[RaftGroup, int, int]] = []
 
     def moves(self, nodes: int) -> ShardMoves:
         return ShardMoves(
-            self.context, range(1, nodes + 1), [self.group], self.away, lambda *moved: self.moved.append(moved)
+            self.context, range(1, nodes + 1), [self.group], self.unreachable, lambda *moved: self.moved.append(moved)
         )
 
     def test_a_follower_moves_step_by_step_to_a_node_that_had_no_replica(self) -> None:
@@ -46,17 +48,24 @@ class ShardMovesTests(TestCase):
         self.assertIn(self.group.leader, (2, 3))
 
     def test_no_shard_moves_in_a_network_partition_or_while_its_compactions_are_behind(self) -> None:
-        def moves(cut: set[int], behind: bool) -> ShardMoves:
-            nodes = range(1, 5)
-            return ShardMoves(self.context, nodes, [self.group], self.away, self.fail, cut, lambda group: behind)
+        def moves(isolated: set[int], behind: bool) -> ShardMoves:
+            return ShardMoves(
+                self.context,
+                nodes=range(1, 5),
+                groups=[self.group],
+                unreachable_nodes=self.unreachable,
+                on_moved=self.fail,
+                isolated_nodes=isolated,
+                is_behind=lambda group: behind,
+            )
 
-        moves({2}, False).start_move()
-        moves(set(), True).start_move()
+        moves({2}, behind=False).start_move()
+        moves(set(), behind=True).start_move()
         self.assertEqual(self.context.kinds, [])
 
     def test_a_move_completes_even_if_the_leader_fails(self) -> None:
         self.moves(4).start_move()
-        self.away.add(1)
+        self.unreachable.add(1)
         self.group.leader = None
         self.context.run_for(60_000)
         self.assertEqual(self.context.kinds, STEPS)
@@ -66,7 +75,8 @@ class ShardMovesTests(TestCase):
         self.moves(4).start_move(torn=True)
         self.context.run_for(10_000)
         self.assertEqual(self.context.kinds, ["Shard.Plan", "Shard.SnapshotStart", "Shard.Cutover"])
-        leader, self.group.leader = self.group.leader, None
+        leader = self.group.leader
+        self.group.leader = None
         self.context.run_for(60_000)
         self.assertEqual(len(self.context.kinds), 3)
         self.group.leader = leader
