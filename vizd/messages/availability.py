@@ -1,4 +1,7 @@
-"""The answer of ``/api/availability``."""
+"""The answer of ``/api/availability``: one ``Times`` for each day, and one for their total.
+
+``vizd.messages.fields`` explains the annotations.
+"""
 
 from typing import Annotated, TypedDict
 

@@ -1,7 +1,7 @@
 """How the fields of a message are declared, and how they are read from an object of the daemon.
 
 A message is a ``msgspec.Struct``, and an object in it a ``TypedDict``. The type of a field is what a client accepts,
-also from older and newer daemons. ``Annotated`` adds what this daemon sends, which a client does not check:
+also from older and newer daemons. ``Annotated`` adds notes on what this daemon sends, which a client does not check:
 
 - a string: the description
 - a ``Format``
@@ -80,35 +80,51 @@ class FieldType:
 
 def field_type(hint: Any) -> FieldType:
     """Return what an annotation declares."""
-    origin, arguments = get_origin(hint), get_args(hint)
+    origin = get_origin(hint)
+    arguments = get_args(hint)
     if origin is NotRequired:
-        return replace(field_type(arguments[0]), is_optional=ALWAYS not in get_args(arguments[0]))
+        [inner_hint] = arguments
+        is_always_sent = ALWAYS in get_args(inner_hint)
+        return replace(field_type(inner_hint), is_optional=not is_always_sent)
     if origin in (Union, UnionType):
-        [other] = (each for each in arguments if each is not NoneType)
-        return replace(field_type(other), is_nullable=True)
-    if origin in (list, tuple, dict):
-        return FieldType(dict if origin is dict else list, field_type(arguments[origin is dict]))
-    if origin is not Annotated:
-        return FieldType(hint)
-    found = field_type(arguments[0])
-    for each in arguments[1:]:
-        if isinstance(each, str):
-            found = replace(found, description=each)
-        elif isinstance(each, Format):
-            found = replace(found, format=each)
-        elif isinstance(each, tuple):
-            found = replace(found, choices=each)
-        elif each is IF_SET:
-            found = replace(found, is_optional=True, is_nullable=False)
-        elif each is not ALWAYS:
-            found = field_type(each)
-    return found
+        # The only unions are those with ``None``.
+        [inner_hint] = [argument for argument in arguments if argument is not NoneType]
+        return replace(field_type(inner_hint), is_nullable=True)
+    if origin in (list, tuple):
+        return FieldType(list, item=field_type(arguments[0]))
+    if origin is dict:
+        _, value_hint = arguments
+        return FieldType(dict, item=field_type(value_hint))
+    if origin is Annotated:
+        inner_hint, *notes = arguments
+        field = field_type(inner_hint)
+        for note in notes:
+            field = _with_note(field, note)
+        return field
+    return FieldType(hint)
+
+
+def _with_note(field: FieldType, note: Any) -> FieldType:
+    """Return a field with one of the notes that the docstring of this module lists."""
+    if isinstance(note, str):
+        return replace(field, description=note)
+    if isinstance(note, Format):
+        return replace(field, format=note)
+    if isinstance(note, tuple):
+        return replace(field, choices=note)
+    if note is IF_SET:
+        return replace(field, is_optional=True, is_nullable=False)
+    if note is ALWAYS:
+        return field
+    # A narrower type replaces all that was declared before it.
+    return field_type(note)
 
 
 @cache
 def declared_fields(declaration: type) -> Mapping[str, FieldType]:
     """Return the fields of a ``Struct`` or ``TypedDict``, in order."""
-    return {name: field_type(hint) for name, hint in get_type_hints(declaration, include_extras=True).items()}
+    hints = get_type_hints(declaration, include_extras=True)
+    return {name: field_type(hint) for name, hint in hints.items()}
 
 
 def sent_fields(declaration: type, source: object, position_text: Callable[[Any], str] = str) -> dict[str, Any]:
@@ -136,10 +152,10 @@ def _json_value(field: FieldType, value: Any, position_text: Callable[[Any], str
     if field.format is Format.POSITION:
         return position_text(value)
     if field.base is list and field.item is not None:
-        # Lists of shards are long.
-        return (
-            list(value) if field.item.base is int else [_json_value(field.item, each, position_text) for each in value]
-        )
+        # Lists of shards are long, so numbers are copied without a call for each.
+        if field.item.base is int:
+            return list(value)
+        return [_json_value(field.item, item, position_text) for item in value]
     if is_typeddict(field.base) or isinstance(value, msgspec.Struct):
         return sent_fields(field.base, value, position_text)
     return value

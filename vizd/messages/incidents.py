@@ -1,6 +1,8 @@
-"""The messages and answers about incidents. ``fields`` explains the annotations.
+"""The messages and answers about incidents. ``vizd.messages.fields`` explains the annotations.
 
-The answers are plain maps, as all answers of ``vizd.client.api``.
+The WebSocket messages ``IncidentUpdate`` and ``Summary`` are structs. The HTTP answers have the same fields, but are
+plain maps, as all answers of ``vizd.client.api``. A type checker can't derive the type of a map from a struct, so
+``Incident`` and ``ClusterSummary`` repeat the fields, and a test keeps them equal.
 """
 
 from typing import Annotated, Any, NotRequired, TypedDict
@@ -124,7 +126,7 @@ class IncidentUpdate(msgspec.Struct, tag_field="type", tag="incident", frozen=Tr
 
 
 class Incident(TypedDict):
-    """``IncidentUpdate`` as a map. Its fields are repeated here, because type checkers can't derive them."""
+    """``IncidentUpdate`` as a map."""
 
     id: str
     severity: str
@@ -231,7 +233,7 @@ class ReachabilityNode(TypedDict):
     connected: Annotated[bool, "whether its stream is open"]
 
 
-# A class can't have an attribute with this name.
+# ``from`` is a keyword, so the class syntax can't declare this field.
 _From = TypedDict("_From", {"from": Annotated[U32, "the node that reports"]})
 
 

@@ -1,4 +1,4 @@
-"""The messages from the daemon to a WebSocket client. ``fields`` explains the annotations.
+"""The messages from the daemon to a WebSocket client. ``vizd.messages.fields`` explains the annotations.
 
 An event is a map, such as ``{"ts": 1765000000123, "node": 1, "event": {"type": "Wal", "data": {...}}}``.
 """
@@ -32,7 +32,7 @@ _InHistory = Annotated[bool, IF_SET, "part of a requested history, not of the li
 
 
 class _Message(msgspec.Struct, tag_field="type", frozen=True):
-    pass
+    """A message whose field ``type`` has the ``tag`` of its class."""
 
 
 class FileInfo(msgspec.Struct, frozen=True, kw_only=True):
