@@ -6,7 +6,8 @@ from dataclasses import dataclass
 
 __all__ = ["MAX_ADDRESSES", "NodeAddress", "is_ipv6", "parse_addresses"]
 
-GRPC_PORT, HTTP_PORT = 7447, 8080
+GRPC_PORT = 7447
+HTTP_PORT = 8080
 """The defaults of norikv-server."""
 MAX_ADDRESSES = 100
 """Each one takes four connections. With 1,024 shards on each node, this many need most of a core."""
@@ -14,10 +15,15 @@ MAX_ADDRESSES = 100
 _SWIM_OFFSET = 1_000
 """NoriKV adds this to its gRPC port."""
 _LABEL = r"[a-z0-9_][a-z0-9_-]{0,62}"
+_PORT = r"\d{1,5}"
 _ADDRESS = re.compile(
-    rf"(?:\[(?P<ipv6>[^]]+)\]|(?P<name>{_LABEL}(?:\.{_LABEL})*\.?))(?::(?P<grpc>\d{{1,5}})(?::(?P<http>\d{{1,5}}))?)?",
-    re.ASCII,
+    rf"""
+    (?: \[ (?P<ipv6> [^]]+ ) \] | (?P<name> {_LABEL} (?: \. {_LABEL} )* \.? ) )
+    (?: : (?P<grpc> {_PORT} ) (?: : (?P<http> {_PORT} ) )? )?
+    """,
+    re.ASCII | re.VERBOSE,
 )
+"""An IPv4 address matches as a name."""
 _MAX_HOST = 200
 """With its port and some words, a host has to fit into the 256 bytes of a string in an event."""
 
@@ -49,7 +55,9 @@ class NodeAddress:
         return self._with_port(self.grpc_port + _SWIM_OFFSET)
 
     def _with_port(self, port: int) -> str:
-        return f"[{self.host}]:{port}" if is_ipv6(self.host) else f"{self.host}:{port}"
+        if is_ipv6(self.host):
+            return f"[{self.host}]:{port}"
+        return f"{self.host}:{port}"
 
 
 def is_ipv6(host: str) -> bool:
@@ -62,34 +70,45 @@ def parse_addresses(text: str) -> tuple[NodeAddress, ...]:
 
     :raises ValueError: the text is invalid. The message says what would be valid.
     """
-    addresses = tuple(dict.fromkeys(map(_parse_address, text.replace(",", " ").split())))
+    words = text.replace(",", " ").split()
+    addresses = tuple(dict.fromkeys(map(_parse_address, words)))
     if not 1 <= len(addresses) <= MAX_ADDRESSES:
         raise ValueError(f"use 1 to {MAX_ADDRESSES} addresses, such as 10.0.1.10,10.0.1.11")
     seen: set[str] = set()
-    for each in addresses:
-        if each.grpc in seen:
-            raise ValueError(f"{each.grpc} has two HTTP ports: use one address for each node")
-        seen.add(each.grpc)
+    for address in addresses:
+        if address.grpc in seen:
+            raise ValueError(f"{address.grpc} has two HTTP ports: use one address for each node")
+        seen.add(address.grpc)
     return addresses
 
 
 def _parse_address(text: str) -> NodeAddress:
-    found = _ADDRESS.fullmatch(text.lower())
-    host = (found["name"] or _ipv6_address(found["ipv6"])) if found else None
-    if found is None or host is None or len(host) > _MAX_HOST:
-        raise ValueError(
-            f"{text[:_MAX_HOST]!r} is not an address: use HOST[:GRPC_PORT[:HTTP_PORT]], such as db-1,"
-            f" 10.0.1.10:{GRPC_PORT}:{HTTP_PORT} or [fd00::10]"
-        )
-    address = NodeAddress(host, int(found["grpc"] or GRPC_PORT), int(found["http"] or HTTP_PORT))
-    if not all(0 < port < 2**16 for port in (address.grpc_port, address.http_port)):
+    match = _ADDRESS.fullmatch(text.lower())
+    if match is None:
+        raise _not_an_address(text)
+    host = match["name"] or _normalize_ipv6(match["ipv6"])
+    if host is None or len(host) > _MAX_HOST:
+        raise _not_an_address(text)
+    grpc_port = int(match["grpc"] or GRPC_PORT)
+    http_port = int(match["http"] or HTTP_PORT)
+    if not all(0 < port < 2**16 for port in (grpc_port, http_port)):
         raise ValueError(f"{text!r} has an invalid port: use 1 to 65535")
-    return address
+    return NodeAddress(host, grpc_port, http_port)
 
 
-def _ipv6_address(text: str) -> str | None:
+def _not_an_address(text: str) -> ValueError:
+    return ValueError(
+        f"{text[:_MAX_HOST]!r} is not an address: use HOST[:GRPC_PORT[:HTTP_PORT]], such as db-1,"
+        f" 10.0.1.10:{GRPC_PORT}:{HTTP_PORT} or [fd00::10]"
+    )
+
+
+def _normalize_ipv6(text: str) -> str | None:
+    """Return an IPv6 address in its shortest form; ``None`` if it is invalid or has a scope such as ``%eth0``."""
     try:
         address = ipaddress.IPv6Address(text)
     except ValueError:
         return None
-    return None if address.scope_id else str(address)
+    if address.scope_id:
+        return None
+    return str(address)

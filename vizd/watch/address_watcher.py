@@ -1,4 +1,12 @@
-"""Watches the node at one IP address: asks its two ports, and publishes for it."""
+"""Watches the node at one IP address: asks its two ports, and publishes for it.
+
+Each port is asked in a loop of its own. The gRPC port says which node is there, and whether it has restarted. While it
+answers, the HTTP port adds terms and requests. The events go to a *stand-in*: a stream with the name and the number of
+the node, which is silent or closed when the node is. A node that publishes itself gets no stand-in.
+
+Before a node is accepted at an address, the watcher checks that the address is no load balancer, that no other address
+has this node, and that the node belongs to the watched cluster.
+"""
 
 import asyncio
 import contextlib
@@ -14,24 +22,32 @@ from vizd.client.publisher import Publisher
 from vizd.events.watchers import FREE_BITS, STAND_IN, is_stand_in
 from vizd.watch.address import NodeAddress
 from vizd.watch.answers import View, WrongAnswer
+from vizd.watch.changes import Changes
 from vizd.watch.clusters import is_foreign
 from vizd.watch.daemon_link import DaemonLink
 from vizd.watch.node_number import node_number
-from vizd.watch.observer import Changes, Process, RequestCounter
 from vizd.watch.probe import NoAnswer, Probe, Refused
+from vizd.watch.request_counter import RequestCounter
+from vizd.watch.restarts import Process
 from vizd.watch.trouble import TroubleReporter
+from vizd.wire.vizd_pb2 import DescribeNodeResponse
 
-__all__ = ["AddressWatcher", "Roster", "pause_s"]
+__all__ = ["CONNECTED_CHECK_S", "INTERVAL_S", "AddressWatcher", "Roster", "pause_s"]
 
 INTERVAL_S = 1.0
 """A node updates its view at this interval."""
 MAX_PAUSE_S = 5.0
-"""After a slow or a wrong answer."""
+"""The pause after a wrong answer, and the longest one after a slow answer."""
+CONNECTED_CHECK_S = 0.1
+"""How often a watcher checks whether its stream to the daemon is open again."""
 _PAUSE_FACTOR = 3
 """The pause after a slow answer is this many times as long, so that the node mostly has no question to answer."""
 _DESCRIBE_S = 30.0
 """How often the daemon is asked whether a node that publishes itself still does."""
-_CONNECTED_CHECK_S = 0.1
+_AFTER_BUG_S = 30.0
+"""The pause after an unexpected exception, so that its traceback does not flood the log output."""
+_MAX_QUOTE_LENGTH = 150
+"""With its other words, a trouble that quotes the daemon has to fit into the 256 bytes of a string in an event."""
 _CONFIRMATIONS = 4
 """A new name is asked for this many more times. A load balancer that chooses among three nodes at random passes this
 once in 81 times."""
@@ -47,7 +63,9 @@ _log = logging.getLogger("vizd.watch")
 
 def pause_s(took_s: float) -> float:
     """Return the time from an answer that took this long to the next question."""
-    return max(INTERVAL_S - took_s, min(_PAUSE_FACTOR * took_s, MAX_PAUSE_S))
+    rest_of_interval_s = INTERVAL_S - took_s
+    relief_s = min(_PAUSE_FACTOR * took_s, MAX_PAUSE_S)
+    return max(rest_of_interval_s, relief_s)
 
 
 def _now_ms() -> int:
@@ -69,7 +87,7 @@ class Roster:
 
 
 class _StandIn(NamedTuple):
-    """The stream with the name of a node."""
+    """The stream that publishes for a node, and what it has reported."""
 
     node: int
     publisher: Publisher
@@ -121,7 +139,8 @@ class AddressWatcher:
         """That of the last stand-in."""
         self._has_restarted = False
         """The process has changed since the daemon was last asked about the node."""
-        self._describe_s = 0.0
+        self._describe_at_s = 0.0
+        """When the daemon is asked about the node again, if that has no stand-in."""
         self._health_view: View | None = None
         """The view at the last correct answer to ``/health``; ``None``: the next question must ask for it."""
 
@@ -160,55 +179,68 @@ class AddressWatcher:
     async def _ask_once(
         self, ask: Callable[[], Awaitable[bool]], trouble: TroubleReporter, shown: Callable[[], str]
     ) -> float:
-        """Return the seconds until the next question."""
+        """Ask one question, report its trouble or the end of it, and return the seconds until the next question."""
         asked_s = time.monotonic()
         try:
             has_answered = await ask()
-        except NoAnswer as why:
-            if self.is_listed and not self.is_spare:
-                trouble.report_if_lasting(shown(), str(why), why.cause, asked_s)
+        except NoAnswer as error:
+            if self._reports_trouble:
+                trouble.report_if_lasting(shown(), str(error), error.cause, asked_s)
             return INTERVAL_S
-        except WrongAnswer as why:
-            if self.is_listed and not self.is_spare:
-                trouble.report(shown(), str(why))
+        except WrongAnswer as error:
+            if self._reports_trouble:
+                trouble.report(shown(), str(error))
             return MAX_PAUSE_S
         except _OtherAddress:
             trouble.end()
             return MAX_PAUSE_S
-        except Exception:  # It must not end the watch of this address, or of the others.
+        except Exception:
+            # A bug must not end the watch of this address, or of the others.
             _log.exception("%s could not be watched", shown())
-            return _DESCRIBE_S
+            return _AFTER_BUG_S
         if not has_answered:
             return INTERVAL_S
         trouble.report_answer()
         return pause_s(time.monotonic() - asked_s)
 
+    @property
+    def _reports_trouble(self) -> bool:
+        return self.is_listed and not self.is_spare
+
     async def _wait_for_stream(self) -> None:
+        """Wait until the entry's own stream is open. Until then, another watcher may be in charge of the node."""
         while not self._stream.connected:
             self._answering.clear()
             self._is_known_to_daemon = False
             self._cancel_stand_in()
-            await asyncio.sleep(_CONNECTED_CHECK_S)
+            await asyncio.sleep(CONNECTED_CHECK_S)
 
     # The gRPC port.
 
     async def _ask_grpc(self) -> bool:
+        """Ask for the node's view, and publish what has changed. Return whether the node has answered."""
+        # The stand-in falls silent as soon as an answer is late, and not only when the question times out.
         overdue = asyncio.get_running_loop().call_later(INTERVAL_S, self._answering.clear)
         try:
             view = await self._ask_view()
-            if self._process is None or self._process.view.name != view.name or self._is_balanced:
+            is_known_node = self._process is not None and self._process.view.name == view.name
+            if not is_known_node or self._is_balanced:
                 await self._check_new_node(view)
                 self._take_node(view.name)
-        except (NoAnswer, WrongAnswer) as why:
+        except WrongAnswer:
             self._answering.clear()
-            if isinstance(why, Refused) and self._process is not None:
-                await self._process_refusal(self._process)
-            if isinstance(why, WrongAnswer) or not self._is_known_to_daemon:
-                raise
-            return False  # The verdict about the node says this.
+            raise
+        except NoAnswer as error:
+            self._answering.clear()
+            if isinstance(error, Refused) and self._process is not None:
+                await self._record_refusal(self._process)
+            # The silence of a known node is no trouble of the address: the daemon's verdict about the node tells it.
+            if self._is_known_to_daemon:
+                return False
+            raise
         finally:
             overdue.cancel()
-        await self._process_view(view)
+        await self._accept_view(view)
         return True
 
     async def _ask_view(self) -> View:
@@ -219,31 +251,45 @@ class AddressWatcher:
         self._names = view.names
         return view
 
+    # Which node is at this address.
+
     @property
     def _is_balanced(self) -> bool:
         return time.monotonic() < self._balanced_until_s
 
     async def _check_new_node(self, view: View) -> None:
-        """:raises WrongAnswer: the node that answers must not be taken for a member at this address."""
+        """Check that the node which answers can be taken for a member at this address.
+
+        :raises WrongAnswer: it cannot.
+        :raises _OtherAddress: it is already watched at another address of this entry.
+        """
         if not self.is_listed:
             raise WrongAnswer(f"is no longer an address of {self._entry.host}")
         self._check_name_is_free(view.name)
         await self._check_one_node(view.name)
-        others = [each for each in self._roster.watchers if each is not self]
+        await self._check_cluster(view)
+        # Another address can have taken the name during the waits.
+        self._check_name_is_free(view.name)
+
+    async def _check_cluster(self, view: View) -> None:
+        others = [watcher for watcher in self._roster.watchers if watcher is not self]
         # At the start, the first answer must not decide which cluster is meant.
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(INTERVAL_S):
-                for each in others:
-                    await each._was_asked.wait()
-        if is_foreign(view, self._former_name, [each._names for each in others if each._names]):
+                for watcher in others:
+                    await watcher._was_asked.wait()
+        name_lists = [watcher._names for watcher in others if watcher._names]
+        if is_foreign(view, self._former_name, name_lists):
             raise WrongAnswer("has a node of another cluster: none of the watched nodes knows it")
-        self._check_name_is_free(view.name)  # Another address can have taken it during the waits.
 
     async def _check_one_node(self, name: str) -> None:
-        deadline_s = time.monotonic() + INTERVAL_S  # An overloaded node must be shown, and get no more questions.
+        """Ask again several times, to see whether always the same node answers."""
+        # An overloaded node must be shown soon, and get no more questions.
+        deadline_s = time.monotonic() + INTERVAL_S
         with contextlib.suppress(NoAnswer):
             for _ in range(_CONFIRMATIONS):
-                if (await self._probe.view()).name != name:
+                view = await self._probe.view()
+                if view.name != name:
                     self._balanced_until_s = time.monotonic() + _BALANCED_S
                     break
                 if time.monotonic() >= deadline_s:
@@ -252,19 +298,21 @@ class AddressWatcher:
             raise WrongAnswer("leads to several nodes, as a load balancer does: list each node, or a name that has all")
 
     def _check_name_is_free(self, name: str) -> None:
-        owner = self._roster.owners.get(name, self)
-        if owner is self or not owner._answering.is_set():
+        owner = self._roster.owners.get(name)
+        # A node that no longer answers at its other address has moved here.
+        if owner is None or owner is self or not owner._answering.is_set():
             return
         if owner._entry == self._entry:
             raise _OtherAddress
         raise WrongAnswer("has the name of a node at another address: list each node once, each with its own name")
 
     def _take_node(self, name: str) -> None:
+        """Become the address of a node, in place of any other one."""
         owner = self._roster.owners.get(name)
         if owner is not self:
             self._forget_process()
-        if owner is not None and owner is not self:
-            owner._forget_process()
+            if owner is not None:
+                owner._forget_process()
         self._roster.owners[name] = self
         self._former_name = name
 
@@ -279,122 +327,171 @@ class AddressWatcher:
         self._incarnation = None
         self._requests = None
 
-    async def _process_refusal(self, process: Process) -> None:
+    # What the answers of the gRPC port mean for the node.
+
+    async def _record_refusal(self, process: Process) -> None:
         process.has_refused = True
         self._roster.refusing.add(process.view.name)
         await self._close_stand_in()
 
-    async def _process_view(self, view: View) -> None:
+    async def _accept_view(self, view: View) -> None:
         was_silent = time.monotonic() - self.answered_s >= _SILENT_S
         self.answered_s = time.monotonic()
         self._roster.refusing.discard(view.name)
         if self._process is None or not self._process.continue_with(view, _now_ms()):
-            if self._process is None:
-                _log.info("watching %a at %s", view.name, self.shown.grpc)
-            self._has_restarted = self._process is not None
-            self._process = Process(view, _now_ms())
-            self._requests = None
-            await self._close_stand_in()
+            await self._follow_new_process(view)
+        # The stream may have ended because the node has started to publish itself. So ask before opening another one.
         if self._stand_in is not None and self._stand_in.publisher.stats.last_error:
-            self._cancel_stand_in()  # The node may have begun to publish itself.
+            self._cancel_stand_in()
         self._answering.set()
         is_new_stream = self._stand_in is None
-        if is_new_stream and time.monotonic() >= self._describe_s:
+        if is_new_stream and time.monotonic() >= self._describe_at_s:
             await self._open_stand_in(view)
         self._is_known_to_daemon = True
         if self._stand_in is not None:
             self._publish_view(self._stand_in, view, is_first=is_new_stream or was_silent)
 
+    async def _follow_new_process(self, view: View) -> None:
+        self._has_restarted = self._process is not None
+        if not self._has_restarted:
+            _log.info("watching %a at %s", view.name, self.shown.grpc)
+        self._process = Process(view, _now_ms())
+        self._requests = None
+        await self._close_stand_in()
+
     def _publish_view(self, stand_in: _StandIn, view: View, *, is_first: bool) -> None:
         changes = stand_in.changes
-        events = changes.of_first_answer() if is_first else []
-        events += changes.of_view(view, self._roster.refusing)
-        events += changes.of_location(stand_in.node, self.shown.grpc)
-        # A node that has never answered is known only by the address with which the others list it.
-        vacant = {each.address.swim: each for each in self._roster.watchers if not each.has_node}
-        for name, swim_address in view.swim_addresses.items() if vacant else ():
-            if swim_address in vacant and name not in self._roster.owners:
-                events += changes.of_location(node_number(name), vacant[swim_address].shown.grpc)
+        events = []
+        if is_first:
+            events += changes.alive_events()
+        events += changes.view_events(view, self._roster.refusing)
+        events += changes.location_events(stand_in.node, self.shown.grpc)
+        for name, address in self._locate_absent_peers(view).items():
+            events += changes.location_events(node_number(name), address.grpc)
         stand_in.publisher.emit_all(events)
+
+    def _locate_absent_peers(self, view: View) -> dict[str, NodeAddress]:
+        """Return the watched address of each peer that has never answered. Only the views of other nodes have it."""
+        vacant = {watcher.address.swim: watcher.shown for watcher in self._roster.watchers if not watcher.has_node}
+        if not vacant:
+            return {}
+        return {
+            name: vacant[swim_address]
+            for name, swim_address in view.swim_addresses.items()
+            if swim_address in vacant and name not in self._roster.owners
+        }
 
     # The stand-in.
 
     async def _open_stand_in(self, view: View) -> None:
         """Open a stream for the node, unless it publishes itself. Only a restart is a new incarnation."""
         try:
-            known = await self._link.describe_node(view.name)
-        except DaemonError as why:
+            known = await self._describe_node(view.name)
+            is_same_process = self._is_same_process(known, view)
+        except NoAnswer:
             self._answering.clear()
-            raise NoAnswer(f"is not published, because the daemon says {str(why)[:150]!a}") from None
-        incarnation = known.incarnation if known.HasField("incarnation") else None
-        if incarnation is not None and incarnation == self._incarnation:
-            is_same = not self._has_restarted
-        elif known.is_sending and is_stand_in(incarnation):
-            self._answering.clear()
-            raise NoAnswer("has the name of a node that another watcher publishes: watch each node at one address")
-        else:
-            is_older = not self._has_restarted and view.epoch * 1_000 >= known.heard_ms_ago
-            is_same = incarnation is not None and (known.is_sending or is_older)
+            raise
         self._has_restarted = False
-        self._requests = self._requests or RequestCounter(known.node)
-        if is_same and not is_stand_in(incarnation):
-            self._describe_s = time.monotonic() + _DESCRIBE_S
+        if self._requests is None:
+            self._requests = RequestCounter(known.node)
+        publishes_itself = is_same_process and not is_stand_in(known.incarnation)
+        if publishes_itself:
+            self._describe_at_s = time.monotonic() + _DESCRIBE_S
             return
-        self._incarnation = known.incarnation if is_same else STAND_IN | secrets.randbits(FREE_BITS)
+        if is_same_process:
+            self._incarnation = known.incarnation
+        else:
+            self._incarnation = STAND_IN | secrets.randbits(FREE_BITS)
         publisher = await self._link.open_stream(known.node, view.name, self._incarnation, self._answering.wait)
         self._stand_in = _StandIn(known.node, publisher, Changes(known.node))
+
+    async def _describe_node(self, name: str) -> DescribeNodeResponse:
+        try:
+            return await self._link.describe_node(name)
+        except DaemonError as error:
+            quote = str(error)[:_MAX_QUOTE_LENGTH]
+            raise NoAnswer(f"is not published, because the daemon says {quote!a}") from None
+
+    def _is_same_process(self, known: DescribeNodeResponse, view: View) -> bool:
+        """Return whether the process that has sent ``view`` is the one that the daemon knows.
+
+        :raises NoAnswer: another watcher publishes for this node.
+        """
+        if not known.HasField("incarnation"):
+            return False
+        if known.incarnation == self._incarnation:
+            return not self._has_restarted
+        if known.is_sending and is_stand_in(known.incarnation):
+            raise NoAnswer("has the name of a node that another watcher publishes: watch each node at one address")
+        if known.is_sending:
+            return True
+        # The epoch rises each second, so it shows whether this process ran when the daemon last heard of the node.
+        was_running = view.epoch * 1_000 >= known.heard_ms_ago
+        return was_running and not self._has_restarted
 
     def _remove_stand_in(self) -> Publisher | None:
         stand_in = self._stand_in
         self._stand_in = None
-        self._describe_s = 0.0
+        self._describe_at_s = 0.0
         return stand_in.publisher if stand_in else None
 
     async def _close_stand_in(self) -> None:
         """End the stream as the end of a process does."""
-        if publisher := self._remove_stand_in():
-            await publisher.wait_closed(0)
+        publisher = self._remove_stand_in()
+        if publisher is not None:
+            await publisher.wait_closed(timeout_s=0)
 
     def _cancel_stand_in(self) -> None:
         """End the stream without a statement about the node."""
-        if publisher := self._remove_stand_in():
+        publisher = self._remove_stand_in()
+        if publisher is not None:
             publisher.cancel()
 
     # The HTTP port.
 
     async def _ask_http(self) -> bool:
+        """Ask for the node's health and requests, and publish them. Return whether the node has answered."""
         process = self._process
         try:
             if process is not None and self._needs_health(process.view):
                 await self._ask_health(process)
             totals = await self._probe.requests()
         except NoAnswer:
+            # This is a trouble of the HTTP port only while the gRPC port answers.
             if self._answering.is_set():
                 raise
             return False
+        # The node can have restarted during the questions.
         if self._requests is not None and process is self._process:
             stream = self._stand_in.publisher if self._stand_in else self._stream
-            stream.emit_all(self._requests.of_totals(totals, _now_ms()))
+            stream.emit_all(self._requests.events(totals, _now_ms()))
         return True
 
     def _needs_health(self, view: View) -> bool:
-        """Every second question omits ``/health`` while nothing happens. Its commit indexes matter only in doubt."""
-        before = self._health_view
+        """Return whether the next question includes ``/health``.
+
+        Its commit indexes matter only in doubt. So while nothing happens, every second question omits it.
+        """
+        previous = self._health_view
         self._health_view = None
-        if before is None or before.name != view.name or before.shards != view.shards or not view.are_peers_alive:
+        is_unchanged = previous is not None and previous.name == view.name and previous.shards == view.shards
+        if not is_unchanged or not view.are_peers_alive:
             return True
-        owners = map(self._roster.owners.get, view.names)
-        return not all(each is not None and each._is_settled for each in owners)
+        owners = [self._roster.owners.get(name) for name in view.names]
+        return not all(owner is not None and owner._is_settled for owner in owners)
 
     @property
     def _is_settled(self) -> bool:
+        """Whether the node answers, and has not started recently."""
         return self._answering.is_set() and self._process is not None and self._process.view.epoch >= _SETTLED_EPOCH
 
     async def _ask_health(self, process: Process) -> None:
         health = await self._probe.health()
         if health.node_id != process.view.name:
             raise WrongAnswer(f"is the HTTP port of another node than {self.shown.grpc}: check the ports")
-        if process is self._process:
-            self._health_view = process.view
-            if self._stand_in is not None:
-                self._stand_in.publisher.emit_all(self._stand_in.changes.of_health(health))
+        if process is not self._process:
+            return
+        self._health_view = process.view
+        if self._stand_in is not None:
+            events = self._stand_in.changes.health_events(health)
+            self._stand_in.publisher.emit_all(events)

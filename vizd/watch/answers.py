@@ -1,4 +1,7 @@
-"""Reads the three answers of a norikv-server: its view of the cluster, its health and its metrics."""
+"""Parses the three answers of a norikv-server: its view of the cluster, its health and its metrics.
+
+Any program can listen at a watched address, so each answer is checked, and has limits.
+"""
 
 import math
 import re
@@ -36,7 +39,7 @@ _MAX_SAMPLES = 1_000
 _SAMPLE = re.compile(
     rb"^(kv_requests_total(?:_total)?|kv_request_duration_ms_(?:sum|count))\{([^}\n]{0,500})\} (\S+)\r?$", re.MULTILINE
 )
-"""The labels of NoriKV have up to 60 bytes."""
+"""A line of ``/metrics`` about requests: its name, labels and value. The labels of NoriKV have up to 60 bytes."""
 _LABEL = re.compile(rb'\b(operation|status)="(\w*)"')
 _WRITE_OPERATIONS = (b"put", b"delete")
 _WRONG_METRICS = "does not answer /metrics as a NoriKV node does"
@@ -50,7 +53,7 @@ class WrongAnswer(Exception):
 class View(NamedTuple):
     """The first message of ``WatchCluster``.
 
-    :ivar epoch: see ``cluster_view.proto``.
+    :ivar epoch: 0 at the start of the process. It rises each second, and at each change of Swim.
     :ivar peers: the state in Swim of each other node, by name.
     :ivar shards: whether the node leads it, for each shard that it has open.
     :ivar swim_addresses: where each other node listens for Swim, such as ``10.0.1.11:8447``, by name.
@@ -64,7 +67,7 @@ class View(NamedTuple):
 
     @property
     def are_peers_alive(self) -> bool:
-        """Whether its Swim misses no node."""
+        """Whether its Swim takes all other nodes to be alive."""
         return all(state == ALIVE for state in self.peers.values())
 
     @property
@@ -90,7 +93,7 @@ class Health(msgspec.Struct, frozen=True):
 
 
 class Outcomes(NamedTuple):
-    """The writes, or the reads, that a process has begun since its start.
+    """The writes, or the reads, that a process has received since its start.
 
     :ivar open: those without a counted outcome. They are in progress, hang, were cancelled, or were invalid.
     """
@@ -116,18 +119,30 @@ def parse_view(message: bytes) -> View:
     """
     try:
         view = ClusterView.FromString(message)
-        # A node that leaves may remove itself from ``nodes``.
-        name = view.shards[0].replicas[0].node_id if view.shards else view.nodes[0].id
+        name = _own_name(view)
         if len(view.shards) > MAX_SHARDS or len(view.nodes) > MAX_PEERS:
             raise WrongAnswer(f"lists more than {MAX_SHARDS:,} shards or {MAX_PEERS:,} nodes")
-        shards = {each.id: each.replicas[0].leader for each in view.shards}
+        shards = {shard.id: shard.replicas[0].leader for shard in view.shards}
     except (DecodeError, IndexError):
         raise WrongAnswer("does not answer with the view of a NoriKV node") from None
-    peers = {each.id: each.role for each in view.nodes if each.id != name}
-    if not all(0 < len(each.encode()) <= MAX_STRING_BYTES for each in (name, *peers)):
+    others = [node for node in view.nodes if node.id != name]
+    peers = {node.id: node.role for node in others}
+    if not all(map(_is_valid_name, (name, *peers))):
         raise WrongAnswer(f"lists a node whose name is empty or over {MAX_STRING_BYTES} bytes long")
-    swim_addresses = {each.id: each.addr for each in view.nodes if each.id != name and each.addr}
+    swim_addresses = {node.id: node.addr for node in others if node.addr}
     return View(name, view.epoch, peers, shards, swim_addresses)
+
+
+def _own_name(view: ClusterView) -> str:
+    """Return the name of the node that has sent a view. It is the first of the nodes, and the only replica listed."""
+    # A node that leaves may remove itself from ``nodes``, so the shards are more reliable.
+    if view.shards:
+        return view.shards[0].replicas[0].node_id
+    return view.nodes[0].id
+
+
+def _is_valid_name(name: str) -> bool:
+    return 0 < len(name.encode()) <= MAX_STRING_BYTES
 
 
 def parse_health(body: bytes) -> Health:
@@ -142,7 +157,10 @@ def parse_health(body: bytes) -> Health:
 
 
 def parse_metrics(body: bytes) -> RequestTotals:
-    """Parse the answer to ``/metrics``. Its counter has the begun requests, and its histogram the answered ones.
+    """Parse the answer to ``/metrics``.
+
+    A counter has the requests that the node has received, and a histogram those that it has answered, by their status.
+    The difference is the number of open requests.
 
     :raises WrongAnswer: it is not that of a NoriKV node, or it is not complete.
     """
@@ -160,7 +178,8 @@ def parse_metrics(body: bytes) -> RequestTotals:
         elif name.endswith(b"_count"):
             counts[labels.get(b"status", b"")] += int(value)
             counts[b"open"] -= int(value)
-        elif b"status" in labels:  # A compare-and-swap that has found another version. That is a correct answer.
+        elif b"status" in labels:
+            # The counter has a status only for a compare-and-swap that has found another version: a correct answer.
             counts[b"open"] -= int(value)
         else:
             counts[b"open"] += int(value)
@@ -180,4 +199,6 @@ def _parse_value(text: bytes) -> float:
 def _outcomes(counts: Counter[bytes]) -> Outcomes:
     # The node does not read its counter and its histogram at the same instant.
     open_count = max(0, counts[b"open"])
-    return Outcomes(counts[b"success"], counts[b"not_leader"], counts[b"error"], open_count)
+    return Outcomes(
+        succeeded=counts[b"success"], not_leader=counts[b"not_leader"], failed=counts[b"error"], open=open_count
+    )

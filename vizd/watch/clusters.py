@@ -1,4 +1,7 @@
-"""Tells a node of another cluster from a new member. A cluster of NoriKV has no id, only its lists of nodes."""
+"""Tells a node of another cluster from a new member, for example when an IP address is given to another machine.
+
+A cluster of NoriKV has no id. But each node lists the nodes that it knows, and two lists of one cluster overlap.
+"""
 
 from collections.abc import Sequence, Set
 
@@ -13,13 +16,19 @@ def is_foreign(view: View, former_name: str | None, others: Sequence[Set[str]]) 
     :param former_name: that of the node that had the address before; ``None`` if none is known.
     :param others: for each other watched address, the names in its newest view.
     """
+    # A node that is alone and leads nothing has just started, and may still join.
     if not view.peers and not any(view.shards.values()):
-        return False  # It has just started, and may still join.
-    names = view.names
-    related = [each for each in others if not names.isdisjoint(each)]
-    unrelated = [each for each in others if names.isdisjoint(each)]
-    if not related and any(former_name in each for each in unrelated):
+        return False
+    own_names = view.names
+    related = [names for names in others if not own_names.isdisjoint(names)]
+    unrelated = [names for names in others if own_names.isdisjoint(names)]
+    # The cluster that is meant knows the node that had this address.
+    if not related and any(former_name in names for names in unrelated):
         return True
-    # Without an earlier node, the cluster with the most addresses is the one that is meant.
-    largest = max((sum(not one.isdisjoint(other) for other in unrelated) for one in unrelated), default=0)
-    return largest > 1 + len(related)
+    # Otherwise it is the one with the most watched addresses.
+    own_size = 1 + len(related)
+    return any(_count_overlapping(names, unrelated) > own_size for names in unrelated)
+
+
+def _count_overlapping(names: Set[str], lists: Sequence[Set[str]]) -> int:
+    return len([other for other in lists if not names.isdisjoint(other)])

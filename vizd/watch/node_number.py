@@ -1,4 +1,8 @@
-"""The number of a node, as NoriKV and the Rust publisher compute it from the node's name."""
+"""The number of a node, as NoriKV and the Rust publisher compute it from the node's name.
+
+They use Rust's ``DefaultHasher``, which is SipHash-1-3 with a key of zeros. The standard library of Python offers no
+SipHash, so it is written out here, with the names of its specification.
+"""
 
 import struct
 from functools import lru_cache
@@ -6,31 +10,44 @@ from functools import lru_cache
 __all__ = ["node_number"]
 
 _MASK = 2**64 - 1
-_START = struct.unpack(">4Q", b"somepseudorandomlygeneratedbytes")
-"""The state of SipHash with a key of zeros."""
+_INITIAL_STATE = struct.unpack(">4Q", b"somepseudorandomlygeneratedbytes")
+_FINAL_ROUNDS = 3
 
 
-@lru_cache(maxsize=4_096)
+@lru_cache(maxsize=4_096)  # Each view lists all nodes again.
 def node_number(name: str) -> int:
-    """Return the lower 32 bits of Rust's ``DefaultHasher`` for a string: SipHash-1-3 of its bytes and 0xff."""
-    data = name.encode() + b"\xff"
+    """Return the lower 32 bits of the hash of a name."""
+    # Rust appends 0xff to a string that it hashes.
+    return _siphash_1_3(name.encode() + b"\xff") & 0xFFFF_FFFF
+
+
+def _siphash_1_3(data: bytes) -> int:
+    # Zeros fill the last word, except for its last byte, which has the length.
     padded = data + bytes(7 - len(data) % 8) + bytes([len(data) % 256])
-    a, b, c, d = _START
+    v0, v1, v2, v3 = _INITIAL_STATE
     for (word,) in struct.iter_unpack("<Q", padded):
-        a, b, c, d = _round(a, b, c, d ^ word)
-        a ^= word
-    c ^= 0xFF
-    for _ in range(3):
-        a, b, c, d = _round(a, b, c, d)
-    return int(a ^ b ^ c ^ d) & 0xFFFF_FFFF
+        v3 ^= word
+        v0, v1, v2, v3 = _sip_round(v0, v1, v2, v3)
+        v0 ^= word
+    v2 ^= 0xFF
+    for _ in range(_FINAL_ROUNDS):
+        v0, v1, v2, v3 = _sip_round(v0, v1, v2, v3)
+    return v0 ^ v1 ^ v2 ^ v3
 
 
-def _round(a: int, b: int, c: int, d: int) -> tuple[int, int, int, int]:
-    a, c = (a + b) & _MASK, (c + d) & _MASK
-    b, d = _rotate(b, 13) ^ a, _rotate(d, 16) ^ c
-    a, c = (_rotate(a, 32) + d) & _MASK, (c + b) & _MASK
-    return a, _rotate(b, 17) ^ c, _rotate(c, 32), _rotate(d, 21) ^ a
+def _sip_round(v0: int, v1: int, v2: int, v3: int) -> tuple[int, int, int, int]:
+    v0 = (v0 + v1) & _MASK
+    v1 = _rotate_left(v1, 13) ^ v0
+    v0 = _rotate_left(v0, 32)
+    v2 = (v2 + v3) & _MASK
+    v3 = _rotate_left(v3, 16) ^ v2
+    v0 = (v0 + v3) & _MASK
+    v3 = _rotate_left(v3, 21) ^ v0
+    v2 = (v2 + v1) & _MASK
+    v1 = _rotate_left(v1, 17) ^ v2
+    v2 = _rotate_left(v2, 32)
+    return v0, v1, v2, v3
 
 
-def _rotate(word: int, bits: int) -> int:
-    return (word << bits | word >> (64 - bits)) & _MASK
+def _rotate_left(word: int, bits: int) -> int:
+    return ((word << bits) | (word >> (64 - bits))) & _MASK

@@ -8,7 +8,7 @@ import asyncio
 import errno
 import ipaddress
 import socket
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from dataclasses import replace
 
 import anyio._backends._asyncio  # noqa: F401 -- httpx would import it after twistd has dropped its privileges
@@ -25,9 +25,10 @@ __all__ = ["NoAnswer", "Probe", "Refused", "resolve_host"]
 WATCH_CLUSTER = "/norikv.v1.Meta/WatchCluster"
 TIMEOUT_S = 10.0
 """For a whole answer. An overloaded node gets no second question meanwhile."""
-MAX_VIEW_BYTES = 4 << 20
+_MIB = 1024 * 1024
+MAX_VIEW_BYTES = 4 * _MIB
 """A view has 16 kB with 1,024 shards."""
-MAX_BODY_BYTES = 1 << 20
+MAX_BODY_BYTES = _MIB
 """The metrics have up to 10 kB."""
 
 _HTTP_ADVICE = "open the HTTP port of the node (http_addr). Its gRPC port answers, but does not show failing writes"
@@ -45,9 +46,9 @@ _CHANNEL_OPTIONS = (
 
 
 class NoAnswer(Exception):
-    """The node may be frozen, overloaded or cut off. The text is a clause that follows the address.
+    """The node may be frozen, overloaded or unreachable. The text is a clause that follows the address.
 
-    :ivar cause: as in ``Watch.Trouble``.
+    :ivar cause: for the gRPC port, ``REFUSED`` or ``UNANSWERED``; empty for any other cause.
     """
 
     def __init__(self, text: str, cause: str = "") -> None:
@@ -61,15 +62,14 @@ class Refused(NoAnswer):
 
 async def resolve_host(host: str) -> set[str]:
     """Return the IP addresses of a name or an address; none if it does not resolve."""
-    try:
+    # An IP address needs no resolver.
+    with suppress(ValueError):
         return {str(ipaddress.ip_address(host))}
-    except ValueError:
-        pass
     try:
-        found = await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
+        records = await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError):
         return set()
-    return {str(address[0]) for *_, address in found}
+    return {str(socket_address[0]) for *_, socket_address in records}
 
 
 class Probe:
@@ -88,7 +88,9 @@ class Probe:
         self.timeout_s = timeout_s
         self._address = address
         named = replace(address, host=name or address.host)
-        self._target = f"{'ipv6' if is_ipv6(address.host) else 'ipv4'}:{address.grpc}"
+        # With these schemes, gRPC resolves no name.
+        scheme = "ipv6" if is_ipv6(address.host) else "ipv4"
+        self._target = f"{scheme}:{address.grpc}"
         self._options = (*_CHANNEL_OPTIONS, ("grpc.default_authority", named.grpc))
         headers = {"Host": named.http, "User-Agent": _USER_AGENT, "Accept-Encoding": "identity"}
         self._requests = {
@@ -109,28 +111,69 @@ class Probe:
         """Return the node's view of the cluster.
 
         Each question has its own connection. A node that shuts down waits until its gRPC clients confirm this, which a
-        watcher that is frozen or cut off never does.
+        watcher that is frozen or unreachable never does.
         """
         async with grpc.aio.insecure_channel(self._target, self._options) as channel:
-            call = channel.unary_stream(WATCH_CLUSTER)(b"", timeout=self.timeout_s)
+            watch_cluster = channel.unary_stream(WATCH_CLUSTER)
+            call = watch_cluster(b"", timeout=self.timeout_s)
             try:
                 message = await call.read()
             except grpc.aio.AioRpcError as error:
                 raise await self._explain(error.code()) from None
             finally:
                 call.cancel()
-        return parse_view(b"" if message is grpc.aio.EOF else message)
+        # A stream without a message is as wrong as an empty view.
+        if message is grpc.aio.EOF:
+            message = b""
+        return parse_view(message)
+
+    async def health(self) -> Health:
+        """Return the node's answer to ``/health``."""
+        return parse_health(await self._get("/health"))
+
+    async def requests(self) -> RequestTotals:
+        """Return the totals of the node's requests."""
+        return parse_metrics(await self._get("/metrics"))
+
+    async def _get(self, path: str) -> bytes:
+        """Return the body of an answer of the HTTP port."""
+        port = self._address.http_port
+        body = bytearray()
+        try:
+            async with asyncio.timeout(self.timeout_s):
+                await self._read_body(path, into=body)
+        except TimeoutError:
+            if body:
+                raise WrongAnswer(f"does not end its answer to {path} within {self.timeout_s:g} s") from None
+            raise self._timed_out(port) from None
+        except httpx.HTTPError:
+            no_connection = await self._explain_connection(port)
+            raise no_connection or NoAnswer("does not answer with HTTP: use the HTTP port of a NoriKV node") from None
+        return bytes(body)
+
+    async def _read_body(self, path: str, into: bytearray) -> None:
+        response = await self._http.handle_async_request(self._requests[path])
+        async with aclosing(response):
+            if response.status_code != httpx.codes.OK:
+                raise WrongAnswer(f"answers {path} with {response.status_code}: use the HTTP port of a NoriKV node")
+            async for chunk in response.aiter_raw():
+                into.extend(chunk)
+                if len(into) > MAX_BODY_BYTES:
+                    raise WrongAnswer(f"answers {path} with more than {MAX_BODY_BYTES // _MIB} MiB")
+
+    # Why there is no answer.
 
     async def _explain(self, code: grpc.StatusCode) -> Exception:
+        """Return the error for a gRPC call that has failed with this status."""
         port = self._address.grpc_port
         if code is grpc.StatusCode.DEADLINE_EXCEEDED:
             return self._timed_out(port)
         if code is grpc.StatusCode.RESOURCE_EXHAUSTED:
-            return WrongAnswer(f"answers with more than {MAX_VIEW_BYTES >> 20} MiB: check that it is a NoriKV node")
+            return WrongAnswer(f"answers with more than {MAX_VIEW_BYTES // _MIB} MiB: check that it is a NoriKV node")
         if code not in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.CANCELLED):
             return WrongAnswer(f"answers WatchCluster with {code.name}: use the gRPC port of a NoriKV node")
-        closed = await self._explain_connection(port)
-        return closed or NoAnswer("does not answer with gRPC: use the gRPC port of a NoriKV node")
+        no_connection = await self._explain_connection(port)
+        return no_connection or NoAnswer("does not answer with gRPC: use the gRPC port of a NoriKV node")
 
     def _timed_out(self, port: int) -> NoAnswer:
         text = f"does not answer within {self.timeout_s:g} s"
@@ -142,7 +185,10 @@ class Probe:
         return NoAnswer(f"{text}: {_HTTP_ADVICE}")
 
     async def _explain_connection(self, port: int) -> NoAnswer | None:
-        """Return why no connection can be made; ``None`` if one can. The libraries have the cause only as text."""
+        """Return why no connection can be made; ``None`` if one can.
+
+        It tries a plain TCP connection, because gRPC and httpx tell the cause only as text.
+        """
         loop = asyncio.get_running_loop()
         try:
             async with asyncio.timeout(self.timeout_s):
@@ -153,39 +199,8 @@ class Probe:
             if port == self._address.grpc_port:
                 return Refused("refuses connections: start the node, or check its gRPC port", REFUSED)
             return Refused(f"refuses connections: {_HTTP_ADVICE}")
-        except OSError as why:
-            return self._unanswered(
-                port, f"can't be reached ({errno.errorcode.get(why.errno or 0)})", "check the network"
-            )
+        except OSError as error:
+            error_name = errno.errorcode.get(error.errno or 0)
+            return self._unanswered(port, f"can't be reached ({error_name})", "check the network")
         transport.close()
         return None
-
-    async def health(self) -> Health:
-        """Return the node's answer to ``/health``."""
-        return parse_health(await self._get("/health"))
-
-    async def requests(self) -> RequestTotals:
-        """Return the totals of the node's requests."""
-        return parse_metrics(await self._get("/metrics"))
-
-    async def _get(self, path: str) -> bytes:
-        body = bytearray()
-        try:
-            async with (
-                asyncio.timeout(self.timeout_s),
-                aclosing(await self._http.handle_async_request(self._requests[path])) as response,
-            ):
-                if response.status_code != httpx.codes.OK:
-                    raise WrongAnswer(f"answers {path} with {response.status_code}: use the HTTP port of a NoriKV node")
-                async for chunk in response.aiter_raw():
-                    body += chunk
-                    if len(body) > MAX_BODY_BYTES:
-                        raise WrongAnswer(f"answers {path} with more than {MAX_BODY_BYTES >> 20} MiB")
-        except TimeoutError:
-            if body:
-                raise WrongAnswer(f"does not end its answer to {path} within {self.timeout_s:g} s") from None
-            raise self._timed_out(self._address.http_port) from None
-        except httpx.HTTPError:
-            closed = await self._explain_connection(self._address.http_port)
-            raise closed or NoAnswer("does not answer with HTTP: use the HTTP port of a NoriKV node") from None
-        return bytes(body)

@@ -1,4 +1,7 @@
-"""Reports why an address can't be watched: once in the log, and repeatedly to the daemon."""
+"""Reports why an address can't be watched: once in the log output, and repeatedly to the daemon.
+
+The event ``Watch.Trouble`` opens a finding of the rule ``watch-failing``, and ``Watch.TroubleOver`` closes it.
+"""
 
 import logging
 import time
@@ -17,9 +20,10 @@ _log = logging.getLogger("vizd.watch.trouble")
 
 
 class TroubleReporter:
-    """The trouble of one port or name."""
+    """Reports the trouble of one port or name. It has at most one at a time."""
 
     def __init__(self, stream: Publisher) -> None:
+        """:param stream: the watcher's own stream."""
         self._stream = stream
         self._since_s: float | None = None
         self._published: WatchEvt.Trouble | None = None
@@ -27,20 +31,26 @@ class TroubleReporter:
 
     def report_if_lasting(self, address: str, reason: str, cause: str, asked_s: float) -> None:
         """Report the outcome of a question that was asked at ``asked_s``, unless it may be over in a moment."""
-        self._since_s = self._since_s or asked_s
+        if self._since_s is None:
+            self._since_s = asked_s
         if time.monotonic() - self._since_s >= _TROUBLE_AFTER_S:
             self.report(address, reason, cause)
 
     def report(self, address: str, reason: str, cause: str = "") -> None:
-        """Report a trouble. ``vizd.proto`` describes the parameters."""
+        """Report a trouble.
+
+        :param reason: a clause that follows the address, such as ``refuses connections``.
+        :param cause: ``REFUSED`` or ``UNANSWERED`` of ``vizd.events.watchers``; empty for any other cause.
+        """
         now_s = time.monotonic()
         trouble = WatchEvt.Trouble(address=address, reason=reason, cause=cause)
         if self._published is not None and self._published.address != address:
             self._withdraw()
-        if trouble != self._published:
-            _log.warning("%s %s", address, reason)
-        elif now_s - self._published_s < _REPEAT_S:
+        is_new = trouble != self._published
+        if not is_new and now_s - self._published_s < _REPEAT_S:
             return
+        if is_new:
+            _log.warning("%s %s", address, reason)
         self._published = trouble
         self._published_s = now_s
         self._stream.emit(VizEvent(watch=WatchEvt(trouble=trouble)))

@@ -1,4 +1,6 @@
-"""Follows the entries of ``--watch`` to their IP addresses, and has each of these watched.
+"""Follows the entries of ``--watch`` to their IP addresses, and starts an ``AddressWatcher`` for each address.
+
+An *entry* is a host with its ports, as the user has listed it. Its name can have several addresses, which can change.
 
 The daemon accepts one stream for each entry. Its addresses are asked only while this stream is open, so several daemons
 of one log, or several ``vizctl watch``, never ask them at the same time. ``vizd.events.watchers`` describes the
@@ -14,12 +16,12 @@ from concurrent.futures import Future
 
 import grpc
 
-from vizd.client.address import Token
+from vizd.client.credentials import Token
 from vizd.client.publisher import Publisher
 from vizd.client.thread import PublisherThread
 from vizd.events.watchers import FREE_BITS, UNANSWERED, WATCHER
 from vizd.watch.address import MAX_ADDRESSES, NodeAddress, is_ipv6
-from vizd.watch.address_watcher import INTERVAL_S, AddressWatcher, Roster
+from vizd.watch.address_watcher import CONNECTED_CHECK_S, INTERVAL_S, AddressWatcher, Roster
 from vizd.watch.daemon_link import DaemonLink
 from vizd.watch.node_number import node_number
 from vizd.watch.probe import resolve_host
@@ -34,7 +36,6 @@ _MAX_RESOLVING = 4
 _UNLISTED_S = 60.0
 """An address that its name no longer has is asked until its node has not answered for this time. A headless service
 drops a pod that is not ready, and only the port shows whether it has ended."""
-_CONNECTED_CHECK_S = 0.1
 
 _log = logging.getLogger("vizd.watch")
 
@@ -55,9 +56,10 @@ class Watcher:
         resolve: Resolver = resolve_host,
     ) -> None:
         """
-        :param target: the daemon's gRPC port; see ``Publisher``, also for the next three parameters.
+        :param addresses: the entries of ``--watch``.
+        :param target: the daemon's gRPC port. ``Publisher`` describes it, and the next three parameters.
         """
-        self._addresses = addresses
+        self._entries = addresses
         self._thread = PublisherThread("vizd-watch")
         self._link = DaemonLink(target, self._thread, token, credentials, tls_name)
         self._resolve = resolve
@@ -74,11 +76,12 @@ class Watcher:
 
     async def _run(self) -> None:
         roster = Roster()
-        await asyncio.gather(*(self._watch_entry(each, roster) for each in self._addresses))
+        await asyncio.gather(*(self._watch_entry(entry, roster) for entry in self._entries))
 
     async def _watch_entry(self, entry: NodeAddress, roster: Roster) -> None:
         name = f"watcher of {entry.grpc}"
-        stream = await self._link.open_stream(node_number(name), name, WATCHER | secrets.randbits(FREE_BITS))
+        incarnation = WATCHER | secrets.randbits(FREE_BITS)
+        stream = await self._link.open_stream(node_number(name), name, incarnation)
         addresses = _EntryAddresses(entry, stream, self._link, roster)
         try:
             while True:
@@ -86,22 +89,24 @@ class Watcher:
                 async with self._resolving:
                     addresses.follow(await self._resolve(entry.host))
                 await self._wait_for_stream(entry, stream)
-                await asyncio.sleep(_RESOLVE_S if addresses.are_all_answering else INTERVAL_S)
+                pause_s = _RESOLVE_S if addresses.are_all_answering else INTERVAL_S
+                await asyncio.sleep(pause_s)
         finally:
             addresses.stop()
 
     async def _wait_for_stream(self, entry: NodeAddress, stream: Publisher) -> None:
-        logged = ""
+        """Wait until the daemon has accepted the stream of an entry. Log the reason for the wait when it changes."""
+        logged_code = ""
         while not stream.connected:
             error = stream.stats.last_error or ""
-            code = error.partition(":")[0]
-            if code not in (logged, "", "ABORTED"):
-                logged = code
+            code, _, _ = error.partition(":")
+            if code and code not in (logged_code, grpc.StatusCode.ABORTED.name):
+                logged_code = code
                 if code == grpc.StatusCode.ALREADY_EXISTS.name:
                     _log.info("%s has another watcher; this one takes over when that one stops", entry.grpc)
                 else:
                     _log.warning("%s: waiting for the daemon at %s (%s)", entry.grpc, self._link.target, error)
-            await asyncio.sleep(_CONNECTED_CHECK_S)
+            await asyncio.sleep(CONNECTED_CHECK_S)
 
 
 class _EntryAddresses:
@@ -121,53 +126,64 @@ class _EntryAddresses:
         """Whether there are addresses, and each has a node that has just answered. Otherwise one may have moved."""
         oldest_s = time.monotonic() - _RESOLVE_S
         watchers = self._watchers.values()
-        return bool(watchers) and all(each.has_node and each.answered_s >= oldest_s for each in watchers)
+        if not watchers:
+            return False
+        return all(watcher.has_node and watcher.answered_s >= oldest_s for watcher in watchers)
 
     def follow(self, resolved: Collection[str]) -> None:
-        """Begin and end the watch of addresses, as the entry resolves now."""
-        wanted = self._of_used_families(resolved)
+        """Start and end the watch of addresses, as the entry resolves now."""
+        wanted = self._select_family(resolved)
         for ip, watcher in list(self._watchers.items()):
             watcher.is_listed = ip in wanted
             has_lost_node = not watcher.has_node or time.monotonic() - watcher.answered_s >= _UNLISTED_S
             if not watcher.is_listed and has_lost_node:
                 self._end_watch(ip)
-        new = sorted(wanted - self._watchers.keys())
+        new_ips = sorted(wanted - self._watchers.keys())
         room = max(0, MAX_ADDRESSES - len(self._roster.watchers))
-        for ip in new[:room]:
-            self._begin_watch(ip)
+        for ip in new_ips[:room]:
+            self._start_watch(ip)
         self._choose_shown()
-        self._report_trouble(has_room=len(new) <= room)
+        self._report_trouble(has_room=len(new_ips) <= room)
 
     def stop(self) -> None:
         """End the watch of all addresses."""
         for ip in list(self._watchers):
             self._end_watch(ip)
 
-    def _of_used_families(self, resolved: Collection[str]) -> set[str]:
-        """A name such as ``localhost`` has an IPv4 and an IPv6 address of one node, which may listen on only one."""
-        used = {is_ipv6(ip) for ip, each in self._watchers.items() if each.has_node}
-        return {ip for ip in resolved if is_ipv6(ip) in used} or set(resolved)
+    def _select_family(self, resolved: Collection[str]) -> set[str]:
+        """Return the addresses of the family, IPv4 or IPv6, in which a node has answered; all if there are none.
 
-    def _begin_watch(self, ip: str) -> None:
+        A name such as ``localhost`` has an address of each family for one node, which may listen on only one of them.
+        """
+        answering_families = {is_ipv6(ip) for ip, watcher in self._watchers.items() if watcher.has_node}
+        selected = {ip for ip in resolved if is_ipv6(ip) in answering_families}
+        return selected or set(resolved)
+
+    def _start_watch(self, ip: str) -> None:
         watcher = AddressWatcher(self._entry, ip, self._stream, self._link, self._roster)
         self._watchers[ip] = watcher
         self._roster.watchers.add(watcher)
         self._tasks[ip] = asyncio.create_task(watcher.run())
 
     def _end_watch(self, ip: str) -> None:
-        self._roster.watchers.discard(self._watchers.pop(ip))
+        watcher = self._watchers.pop(ip)
+        self._roster.watchers.discard(watcher)
         self._tasks.pop(ip).cancel()
 
     def _choose_shown(self) -> None:
-        """Users know the name that they have listed. Only if it has several nodes, each is shown by its address."""
-        listed = [ip for ip, each in self._watchers.items() if each.is_listed]
-        is_one_node = len({is_ipv6(ip) for ip in listed}) == len(listed)
-        for ip in listed:
-            watcher = self._watchers[ip]
-            watcher.shown = self._entry if is_one_node else watcher.address
-            watcher.is_spare = is_one_node and len(listed) > 1 and is_ipv6(ip) and not watcher.has_node
-        for watcher in self._watchers.values():
-            if listed and not watcher.is_listed:
+        """Decide how messages name each address: by the entry, which users know, unless that has several nodes."""
+        listed = [ip for ip, watcher in self._watchers.items() if watcher.is_listed]
+        if not listed:
+            return
+        # One node has at most one address of each family.
+        families = {is_ipv6(ip) for ip in listed}
+        is_one_node = len(families) == len(listed)
+        is_dual_stack = is_one_node and len(families) == 2
+        for ip, watcher in self._watchers.items():
+            if watcher.is_listed:
+                watcher.shown = self._entry if is_one_node else watcher.address
+                watcher.is_spare = is_dual_stack and is_ipv6(ip) and not watcher.has_node
+            else:
                 watcher.shown = watcher.address
 
     def _report_trouble(self, *, has_room: bool) -> None:

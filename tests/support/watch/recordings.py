@@ -19,9 +19,11 @@ from tests.support.sim.score import Sample
 from tests.support.watch.server import NodeServer, encode_view
 from vizd.events.watchers import STAND_IN, WATCHER
 from vizd.watch.answers import View
+from vizd.watch.changes import Changes
 from vizd.watch.node_number import node_number
-from vizd.watch.observer import Changes, Process, RequestCounter
 from vizd.watch.probe import NoAnswer, Probe, Refused
+from vizd.watch.request_counter import RequestCounter
+from vizd.watch.restarts import Process
 from vizd.wire.vizd_pb2 import Events, Hello, NodeEnded, PublishRequest, VizEvent, WatchEvt
 
 NAMES = sorted(each.name.partition(".")[0] for each in (REAL / "outside").glob("*.ndjson.gz"))
@@ -157,15 +159,15 @@ class _WatchedNode:
             self.stand_in.open(STAND_IN | self._processes)
             self._changes = Changes(node)
             self._requests = RequestCounter(node)
-            events += self._changes.of_first_answer()
+            events += self._changes.alive_events()
         assert self.stand_in.is_open, f"the restart of {name} was not noticed"
         self.has_answered = True
-        events += self._changes.of_view(view, self._daemon.refusing)
+        events += self._changes.view_events(view, self._daemon.refusing)
         # The name of a node serves as its address.
         for each in [name, *(peer for peer in view.peers if not self._daemon.nodes[peer].has_answered)]:
-            events += self._changes.of_location(node_number(each), each)
-        events += self._changes.of_health(await self.probe.health())
-        events += self._requests.of_totals(await self.probe.requests(), now_ms)
+            events += self._changes.location_events(node_number(each), each)
+        events += self._changes.health_events(await self.probe.health())
+        events += self._requests.events(await self.probe.requests(), now_ms)
         self.stand_in.send(events)
 
 

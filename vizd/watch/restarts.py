@@ -1,0 +1,51 @@
+"""Notices that a watched node has restarted. It has no clock and no socket.
+
+A node does not tell which process it is. Its views only have an *epoch*: a counter that starts at 0, and rises each
+second and at each change of Swim.
+"""
+
+from vizd.watch.answers import View
+
+__all__ = ["Process"]
+
+_EPOCHS_PER_JOIN = 3
+"""The epoch rises by up to this number for each node that joins."""
+
+
+class Process:
+    """One process of a node, as far as its views show that it is the same.
+
+    :ivar view: its newest view.
+    :ivar has_refused: its port has refused a connection since that view.
+    """
+
+    def __init__(self, view: View, now_ms: int) -> None:
+        """:param now_ms: a monotonic clock, as in ``continue_with``."""
+        self.view = view
+        self.has_refused = False
+        self._viewed_ms = now_ms
+
+    def continue_with(self, view: View, now_ms: int) -> bool:
+        """Take the next view if it is from the same process. Return whether it is."""
+        if view.name != self.view.name:
+            return False
+        # A sign alone is not enough: two updates of the view can overtake each other, and a firewall can refuse
+        # connections to a process that runs.
+        if self._has_sign_of_restart(view) and _has_started_within(view, now_ms - self._viewed_ms):
+            return False
+        self.view = view
+        self.has_refused = False
+        self._viewed_ms = now_ms
+        return True
+
+    def _has_sign_of_restart(self, view: View) -> bool:
+        # A process never closes a shard.
+        lacks_shard = not self.view.shards.keys() <= view.shards.keys()
+        return self.has_refused or view.epoch < self.view.epoch or lacks_shard
+
+
+def _has_started_within(view: View, duration_ms: int) -> bool:
+    """Return whether the epoch is that of a process that has run for at most this time."""
+    node_count = 1 + len(view.peers)
+    highest_epoch = duration_ms // 1_000 + _EPOCHS_PER_JOIN * node_count
+    return view.epoch <= highest_epoch
