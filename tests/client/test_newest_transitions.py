@@ -1,4 +1,4 @@
-"""Tests of ``vizd.client.outbox``: its keys are those of the daemon's state."""
+"""Tests of ``vizd.client.newest_transitions``: its keys are those of the daemon's state."""
 
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
@@ -6,7 +6,7 @@ from twisted.trial.unittest import TestCase
 from tests.support.events.strategies import Sent, good
 from tests.support.search import given
 from vizd.client.encode import event_class_of, framed, framed_event
-from vizd.client.outbox import MAX_EVENT_BYTES, NewestTransitions
+from vizd.client.newest_transitions import MAX_EVENT_BYTES, NewestTransitions
 from vizd.events.catalogue import EventClass
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets

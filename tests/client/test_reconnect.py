@@ -1,4 +1,4 @@
-"""Tests of ``vizd.client.publisher`` with real ports."""
+"""Tests of ``vizd.client.reconnect`` with real ports."""
 
 import asyncio
 import socket
@@ -11,7 +11,7 @@ from tests.support.durations import timed
 from tests.support.grpc.scripted_peer import PATIENCE_S
 from tests.support.ports import reserved_port
 from vizd.client.backoff import Backoff
-from vizd.client.publisher import PORT_CHECK_S, Reconnect
+from vizd.client.reconnect import PORT_CHECK_S, Reconnect
 
 LONG_S = 3_600.0
 """Longer than any test waits."""

@@ -1,8 +1,8 @@
-"""Tests of ``vizd.client.stream``."""
+"""Tests of ``vizd.client.window_clock``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.client.stream import LEAD_S, WindowClock
+from vizd.client.window_clock import LEAD_S, WindowClock
 
 
 class WindowClockTests(SynchronousTestCase):

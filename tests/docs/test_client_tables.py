@@ -8,8 +8,7 @@ from typing import Any, get_args, get_type_hints
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.docs import DOCS
-from vizd.client import api, follower, handshake, messages, outbox, publisher
-from vizd.client import publisher as publisher_module
+from vizd.client import api, follower, handshake, messages, newest_transitions, publisher, reconnect
 from vizd.client.errors import from_refusal
 from vizd.client.stats import Counts, PublisherStats
 from vizd.client.stream import StreamTiming
@@ -111,12 +110,12 @@ class Tables(SynchronousTestCase):
             [
                 f"{default_of(publisher.Publisher, 'max_buffered_events'):,}",
                 f"{default_of(publisher.Publisher, 'max_buffered_bytes') >> 20} MiB",
-                f"up to {publisher_module.FIRST_DELAY_S:g} s",
-                f"{publisher_module.LONGEST_DELAY_S:g} s",
+                f"up to {reconnect.FIRST_DELAY_S:g} s",
+                f"{reconnect.LONGEST_DELAY_S:g} s",
                 f"{timing.linger_s:g} s",
                 f"{timing.heartbeat_s:g} s",
                 f"{timing.welcome_s:g} s",
-                f"{outbox.MAX_KEYS:,}",
+                f"{newest_transitions.MAX_KEYS:,}",
             ],
         ]
         self.assertEqual([[row[1] for row in table] for table in tables("Limits and defaults")], expected)

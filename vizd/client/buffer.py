@@ -1,9 +1,17 @@
 """The send buffer of a publisher: the events of one incarnation that the daemon has not stored yet.
 
-Events wait without a sequence number until ``take`` assigns one. From then on they are kept until the daemon has
-stored them, and after ``rewind`` they are returned again. If the buffer is full, waiting events are dropped and
-counted, the least important class first. Events that the daemon requests again wait in front of all others, and are
-marked as restated. While the daemon is backed up, gauges wait behind all others. See ``docs/reference/grpc.md``.
+    add --> waiting --take--> sent --acked--> deleted
+               |              |  ^
+            dropped    rewind v  | take
+                            to resend
+
+Events wait without a sequence number, in one queue for each class. If the buffer is full, waiting events are dropped
+and counted, the least important class first. ``take`` merges the queues in the order of ``add``, and assigns the
+sequence numbers. From then on an event is never dropped: it is kept until the daemon has stored it, and each new stream
+sends it again.
+
+The order has two exceptions. Transitions that the daemon requests again, *restated* ones, wait in front of all others.
+And while the daemon is backed up, gauges wait after all others. See ``docs/reference/grpc.md``.
 
 Events are opaque bytes. The buffer uses no clock, lock, thread or gRPC; callers in several threads need a lock.
 """
@@ -21,14 +29,15 @@ _DROP_ORDER = (EventClass.GAUGE, EventClass.LOG, EventClass.PHASE, EventClass.TR
 """A dropped gauge is replaced by the next one. Transitions are the state of the cluster, and are dropped last."""
 
 _Entry = tuple[int, bytes]
-"""The event's number among all emitted ones, and the event."""
+"""The event's number among all emitted ones, which is not its sequence number, and the event. One is made for each
+event, so it is a plain tuple."""
 _RESTATED = 0
 """The number of all restated events. It is lower than the number of any other event."""
 
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """Events with consecutive sequence numbers, beginning with ``first_seq``. All of them are restated, or none."""
+    """Events with consecutive sequence numbers, starting with ``first_seq``. All of them are restated, or none."""
 
     first_seq: int
     events: list[bytes]
@@ -49,11 +58,11 @@ class SendBuffer:
 
     def __init__(self, max_events: int, max_bytes: int, *, continues: bool = False) -> None:
         """
-        :param continues: an earlier buffer may have sent events of this incarnation. The first ``rewind`` then decides
-            where the sequence numbers begin.
         :param max_events: the maximum number of events, waiting and in flight together; at least 1.
         :param max_bytes: the maximum size of these events; at least 1. The overhead of Python, about 120 bytes an
             event, is not counted.
+        :param continues: an earlier buffer may have sent events of this incarnation. The first ``rewind`` then decides
+            where the sequence numbers start.
         :raises ValueError: a limit is not positive.
         """
         if max_events < 1 or max_bytes < 1:
@@ -76,9 +85,10 @@ class SendBuffer:
         self._buffered_events = 0
         self._buffered_bytes = 0
         self._unacked_bytes = 0
-        self._waiting: dict[EventClass, deque[_Entry]] = {each: deque() for each in _DROP_ORDER}
+        self._waiting: dict[EventClass, deque[_Entry]] = {event_class: deque() for event_class in _DROP_ORDER}
         self._sent: deque[_Entry] = deque()
         self._to_resend: deque[_Entry] = deque()
+        # The flow control of the current stream.
         self._max_in_flight = 0
         self._advised_in_flight = 0
         self._is_backed_up = False
@@ -99,9 +109,12 @@ class SendBuffer:
     def sendable(self) -> int:
         """The number of events that ``take`` can return now. Limits in bytes can reduce this number, but not to 0."""
         ready = len(self._to_resend)
-        if self.waiting and self._fits_in_flight(min(entries[0] for entries in self._next_queues())[1]):
-            ready += max(0, min(self.waiting, self._max_unacked_events - self.unacked))
-        return max(0, min(ready, self._free_in_flight))
+        if self.waiting:
+            _, next_event = min(entries[0] for entries in self._next_queues())
+            if self._fits_in_flight(next_event):
+                free_unacked = max(0, self._max_unacked_events - self.unacked)
+                ready += min(self.waiting, free_unacked)
+        return min(ready, self._free_in_flight)
 
     @property
     def is_received(self) -> bool:
@@ -116,14 +129,18 @@ class SendBuffer:
         """
         for entries in (self._sent, self._to_resend):
             if entries:
-                return entries[0][0]
-        return min((entries[0][0] for entries in self._waiting.values() if entries), default=self.emitted + 1)
+                return _first_number(entries)
+        first_numbers = [_first_number(entries) for entries in self._waiting.values() if entries]
+        return min(first_numbers, default=self.emitted + 1)
 
     @property
     def _free_in_flight(self) -> int:
         """How many more events can be in flight, as allowed by the daemon."""
-        limit = min(self._max_in_flight, self._advised_in_flight or self._max_in_flight)
-        return max(0, limit - (self._sent_through - self._received_through))
+        limit = self._max_in_flight
+        if self._advised_in_flight:
+            limit = min(limit, self._advised_in_flight)
+        not_received = self._sent_through - self._received_through
+        return max(0, limit - not_received)
 
     def _next_queues(self) -> list[deque[_Entry]]:
         """Return the queues of waiting events among which the oldest event is sent next."""
@@ -141,6 +158,7 @@ class SendBuffer:
 
         The dropped event can be ``event`` itself. An event that alone exceeds a limit is always dropped.
         """
+        # This runs for each event, so the usual case calls no other method.
         if len(event) > self._max_event_bytes:
             self.refuse(event_class)
             return
@@ -177,21 +195,29 @@ class SendBuffer:
         """
         is_lower = max_event_bytes < self._max_event_bytes
         self._max_event_bytes = min(max_event_bytes, self._max_bytes)
-        if not is_lower:
-            return
+        if is_lower:
+            self._drop_larger_waiting(max_event_bytes)
+            self._replace_larger_unacked(max_event_bytes, instead)
+
+    def _drop_larger_waiting(self, max_event_bytes: int) -> None:
         for event_class, entries in self._waiting.items():
-            for _ in range(len(entries)):  # One pass over the queue keeps the order.
-                entry = entries.popleft()
-                if len(entry[1]) <= max_event_bytes:
-                    entries.append(entry)
+            # One full rotation of the queue keeps the order.
+            for _ in range(len(entries)):
+                number, event = entries.popleft()
+                if len(event) <= max_event_bytes:
+                    entries.append((number, event))
                 else:
-                    self._drop_waiting(entry, event_class)
+                    self._drop_waiting(event, event_class)
+
+    def _replace_larger_unacked(self, max_event_bytes: int, replacement: bytes) -> None:
         for _ in range(len(self._to_resend)):
             number, event = self._to_resend.popleft()
-            kept = event if len(event) <= max_event_bytes else instead
-            self._to_resend.append((number, kept))
-            self._buffered_bytes -= len(event) - len(kept)
-            self._unacked_bytes -= len(event) - len(kept)
+            if len(event) > max_event_bytes:
+                saved_bytes = len(event) - len(replacement)
+                self._buffered_bytes -= saved_bytes
+                self._unacked_bytes -= saved_bytes
+                event = replacement
+            self._to_resend.append((number, event))
 
     def refuse(self, event_class: EventClass) -> None:
         """Count an event as emitted and dropped, without adding it."""
@@ -202,11 +228,12 @@ class SendBuffer:
         for event_class in _DROP_ORDER:
             entries = self._waiting[event_class]
             if entries:
-                self._drop_waiting(entries.popleft(), event_class)
+                _, event = entries.popleft()
+                self._drop_waiting(event, event_class)
                 return
 
-    def _drop_waiting(self, entry: _Entry, event_class: EventClass) -> None:
-        self._buffered_bytes -= len(entry[1])
+    def _drop_waiting(self, event: bytes, event_class: EventClass) -> None:
+        self._buffered_bytes -= len(event)
         self._buffered_events -= 1
         self.waiting -= 1
         self._count_dropped(event_class)
@@ -216,19 +243,24 @@ class SendBuffer:
         self.dropped_total += 1
 
     def rewind(self, stored_through: int, max_in_flight: int) -> None:
-        """Begin a new stream: ``take`` returns all events that are not stored again, with the same numbers.
+        """Start a new stream: ``take`` returns all events that are not stored again, with the same numbers.
 
         :param stored_through: ``Welcome.stored_through``. A value below an earlier ack (from a daemon that lost its
             log) has no effect, because acked events are no longer in the buffer.
         :param max_in_flight: ``Welcome.max_in_flight``, in events; 0, from a daemon that sets none: no limit.
-        :raises ValueError: see ``acked``.
+        :raises ValueError: ``stored_through`` is above ``last_seq``.
         """
         if self._continues:
-            self._continues, self.last_seq, self.acked_through = False, stored_through, stored_through
+            self._continues = False
+            self.last_seq = stored_through
+            self.acked_through = stored_through
+        # The events that the last stream has sent are older than those that it had yet to resend.
         self._sent.extend(self._to_resend)
-        self._sent, self._to_resend = deque(), self._sent
+        self._to_resend = self._sent
+        self._sent = deque()
         self.acked(stored_through)
-        self._sent_through = self._received_through = self.acked_through
+        self._sent_through = self.acked_through
+        self._received_through = self.acked_through
         self._max_in_flight = max_in_flight or self._max_events
 
     def acked(self, stored_through: int) -> None:
@@ -240,7 +272,10 @@ class SendBuffer:
             raise ValueError(f"stored_through {stored_through}: no event beyond {self.last_seq} was ever sent")
         size = 0
         for _ in range(stored_through - self.acked_through):
-            size += len((self._sent or self._to_resend).popleft()[1])
+            # The daemon can also ack events of an earlier stream, before they are sent again.
+            entries = self._sent or self._to_resend
+            _, event = entries.popleft()
+            size += len(event)
             self._buffered_events -= 1
         self._buffered_bytes -= size
         self._unacked_bytes -= size
@@ -250,7 +285,8 @@ class SendBuffer:
 
     def received(self, received_through: int) -> None:
         """Process ``Ack.received_through``, which allows more events in flight. A lower value is ignored."""
-        self._received_through = max(self._received_through, min(received_through, self._sent_through))
+        received_through = min(received_through, self._sent_through)
+        self._received_through = max(self._received_through, received_through)
 
     def follow_advice(self, advised_in_flight: int, *, is_backed_up: bool) -> None:
         """Process these fields of a ``Welcome`` or an ``Ack``. They hold until the next call."""
@@ -267,52 +303,83 @@ class SendBuffer:
         """
         first_seq = self.following_seq
         limit = min(max_events, self._free_in_flight)
-        following = self._to_resend or self._waiting[EventClass.TRANSITION]
-        restated = bool(following) and following[0][0] == _RESTATED
-        events: list[bytes] = []
-        size = 0
-        while self._to_resend and len(events) < limit and (self._to_resend[0][0] == _RESTATED) is restated:
-            if events and size + len(self._to_resend[0][1]) > max_bytes:
-                break
-            entry = self._to_resend.popleft()
-            self._sent.append(entry)
-            events.append(entry[1])
-            size += len(entry[1])
+        # Restated events are transitions, and wait in front of the other ones.
+        next_entries = self._to_resend or self._waiting[EventClass.TRANSITION]
+        restated = bool(next_entries) and _first_number(next_entries) == _RESTATED
+        events = self._take_to_resend(limit, max_bytes, restated)
+        # New sequence numbers can only follow when all older ones are sent.
         if not self._to_resend:
-            resent = len(events)
-            fresh = min(limit - resent, self._max_unacked_events - len(self._sent))
-            self._move_waiting(events, resent + fresh, max_bytes - size, restated)
-            self.waiting -= len(events) - resent
-            self._unacked_bytes += sum(map(len, events[resent:]))
+            resent_count = len(events)
+            new_limit = min(limit - resent_count, self._max_unacked_events - len(self._sent))
+            free_bytes = max_bytes - sum(map(len, events))
+            self._take_waiting(events, resent_count + new_limit, free_bytes, restated)
+            new_events = events[resent_count:]
+            self.waiting -= len(new_events)
+            self._unacked_bytes += sum(map(len, new_events))
         self._sent_through += len(events)
         self.last_seq = max(self.last_seq, self._sent_through)
-        return Batch(first_seq, events, restated and bool(events))
+        return Batch(first_seq, events, restated=restated and bool(events))
 
-    def _move_waiting(self, into: list[bytes], until_length: int, max_bytes: int, restated: bool) -> None:
-        """Merge the classes by event number, a run of one class at a time, because gauges form long runs."""
+    def _take_to_resend(self, max_events: int, max_bytes: int, restated: bool) -> list[bytes]:
+        """Return the next events that an earlier stream has sent, and count them as sent."""
+        events: list[bytes] = []
+        size = 0
+        while self._to_resend and len(events) < max_events:
+            number, event = self._to_resend[0]
+            is_restated = number == _RESTATED
+            if is_restated != restated:
+                break
+            if events and size + len(event) > max_bytes:
+                break
+            self._sent.append(self._to_resend.popleft())
+            events.append(event)
+            size += len(event)
+        return events
+
+    def _take_waiting(self, batch: list[bytes], max_length: int, free_bytes: int, restated: bool) -> None:
+        """Append waiting events to ``batch``, the oldest first, and count them as sent.
+
+        The inner loop runs for each event. Gauges form long runs, so the queues are compared only once for each run.
+        """
         sent = self._sent
         gauges = self._waiting[EventClass.GAUGE]
-        left_unacked_bytes = self._max_unacked_bytes - self._unacked_bytes
-        while len(into) < until_length and (queues := self._next_queues()):
-            queues.sort(key=_first_number)
-            run = queues[0]
-            if (run[0][0] == _RESTATED) is not restated:
+        free_unacked_bytes = self._max_unacked_bytes - self._unacked_bytes
+        while len(batch) < max_length:
+            queues = sorted(self._next_queues(), key=_first_number)
+            if not queues:
                 return
-            until = queues[1][0][0] if len(queues) > 1 else self.emitted + 1
-            if restated:
-                until = _RESTATED + 1
-            while run and run[0][0] < until and len(into) < until_length:
-                size = len(run[0][1])
-                if (into and size > max_bytes) or (sent and size > left_unacked_bytes):
+            queue = queues[0]
+            is_restated = _first_number(queue) == _RESTATED
+            if is_restated != restated:
+                return
+            run_end = self._end_of_run(queues, restated)
+            while queue and len(batch) < max_length:
+                entry = queue[0]
+                number, event = entry
+                if number >= run_end:
+                    break
+                size = len(event)
+                # The first event of a batch, and the only one in flight, may exceed these limits.
+                if (batch and size > free_bytes) or (sent and size > free_unacked_bytes):
                     return
-                entry = run.popleft()
-                if run is not gauges and gauges and gauges[0][0] < entry[0]:
-                    entry = (gauges[0][0], entry[1])  # So that ``oldest`` does not pass the overtaken gauges.
+                queue.popleft()
+                # An event that overtakes gauges takes the number of the first one, so that ``oldest`` stays right.
+                if queue is not gauges and gauges and gauges[0][0] < number:
+                    entry = (gauges[0][0], event)
                 sent.append(entry)
-                into.append(entry[1])
-                max_bytes -= size
-                left_unacked_bytes -= size
+                batch.append(event)
+                free_bytes -= size
+                free_unacked_bytes -= size
+
+    def _end_of_run(self, queues: list[deque[_Entry]], restated: bool) -> int:
+        """Return the number before which all events come from the first of the sorted queues."""
+        if restated:
+            return _RESTATED + 1
+        if len(queues) > 1:
+            return _first_number(queues[1])
+        return self.emitted + 1
 
 
 def _first_number(entries: deque[_Entry]) -> int:
-    return entries[0][0]
+    number, _ = entries[0]
+    return number

@@ -20,6 +20,7 @@ __all__ = [
     "channel_options",
     "open_async_channel",
     "status_text",
+    "token_metadata",
 ]
 
 SERVICE = "/norikv.viz.v1.VizIngestService"
@@ -63,18 +64,23 @@ def _open_channel(target: str, credentials: grpc.ChannelCredentials | None) -> g
     return grpc.secure_channel(target, credentials, channel_options())
 
 
-def call_metadata(token: Token | None) -> Metadata:
+def token_metadata(token: Token | None) -> Metadata:
     """Return the metadata that authenticates a call.
 
-    :raises DaemonError: the token file cannot be read.
+    :raises ValueError: the token file cannot be read.
     """
-    try:
-        authorization = bearer_authorization(token)
-    except ValueError as error:
-        raise DaemonError(f"UNAUTHENTICATED: {error}") from None
+    authorization = bearer_authorization(token)
     if authorization is None:
         return ()
     return (("authorization", authorization),)
+
+
+def call_metadata(token: Token | None) -> Metadata:
+    """The same as ``token_metadata``, but an unreadable token file raises the ``DaemonError`` of a refused call."""
+    try:
+        return token_metadata(token)
+    except ValueError as error:
+        raise DaemonError(f"UNAUTHENTICATED: {error}") from None
 
 
 def call_daemon(

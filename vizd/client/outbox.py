@@ -2,94 +2,20 @@
 
 A lock protects the buffer, and is only held briefly. The event loop is woken once per batch, not once per event.
 ``SendBuffer`` decides which events are kept and which are dropped.
-
-The event catalogue defines the keys: a shard has one leader, a node has one membership status. A test checks that the
-state of the daemon has the same keys.
 """
 
 import asyncio
 import threading
-from collections.abc import Callable, Iterable, Iterator
-from typing import Any
-
-from google.protobuf.message import DecodeError
+from collections.abc import Callable, Iterable
 
 from vizd.client.buffer import Batch, SendBuffer
 from vizd.client.encode import EMPTY_EVENT, ENVELOPE_BYTES
+from vizd.client.newest_transitions import NewestTransitions
 from vizd.client.stats import Counts
-from vizd.events.catalogue import OWNER_SHARD, EventClass, Kind
-from vizd.events.decode import kind_of
-from vizd.wire.vizd_pb2 import Events, VizEvent, Welcome
+from vizd.events.catalogue import EventClass
+from vizd.wire.vizd_pb2 import Welcome
 
-__all__ = [
-    "DEFAULT_MAX_MESSAGE_BYTES",
-    "FULL_BATCH_EVENTS",
-    "Outbox",
-    "MAX_EVENT_BYTES",
-    "MAX_KEYS",
-    "NewestTransitions",
-]
-
-MAX_KEYS = 10_000
-"""The maximum number of keys, about 3 MB. Beyond it, the key that has not changed for the longest time is deleted."""
-MAX_EVENT_BYTES = 1024
-"""Larger transitions are not kept. Those of the catalogue have less than 64 bytes."""
-
-_Key = tuple[Any, ...]
-"""The names of the type and of the lifecycle, then the values of ``Kind.key``."""
-
-
-class NewestTransitions:
-    """The newest transitions of one publisher."""
-
-    def __init__(self, max_keys: int = MAX_KEYS) -> None:
-        """
-        :param max_keys: the maximum number of keys.
-        """
-        self._max_keys = max_keys
-        self._events: dict[_Key, bytes] = {}
-
-    def __iter__(self) -> Iterator[bytes]:
-        """Yield the events, the one that was added last at the end."""
-        return iter(self._events.values())
-
-    def note(self, event: bytes) -> None:
-        """Store a transition in place of the previous one of its key. Event types without transitions are ignored.
-
-        :param event: as returned by ``framed_event``.
-        """
-        key = _key_of(event)
-        if key is None:
-            return
-        self._events.pop(key, None)  # The key moves to the end of the dict.
-        if len(event) <= MAX_EVENT_BYTES:
-            self._events[key] = event
-        if len(self._events) > self._max_keys:
-            del self._events[next(iter(self._events))]
-
-
-def _key_of(framed_event: bytes) -> _Key | None:
-    try:
-        [event] = Events.FromString(framed_event).events  # A framed event is also a complete ``Events`` message.
-    except DecodeError:  # The daemon rejects it.
-        return None
-    kind = kind_of(event)
-    if kind is None or kind.event_class is not EventClass.TRANSITION:
-        return None
-    return kind.type.name, kind.lifecycle, *(_value_of(event, kind, name) for name in kind.key)
-
-
-def _value_of(event: VizEvent, kind: Kind, name: str) -> Any:
-    """Return the value of one name in ``Kind.key``; ``None`` if the event has none."""
-    message = getattr(event, kind.type.oneof_field)
-    for fields, within in ((kind.type.fields, message), (kind.fields, getattr(message, kind.proto_name, None))):
-        for field in fields:
-            if field.name == name:
-                return getattr(within, field.proto_name)
-    if name == "shard" and event.HasField(OWNER_SHARD):
-        return event.owner_shard
-    return None  # The publisher is the same for all events of a node.
-
+__all__ = ["DEFAULT_MAX_MESSAGE_BYTES", "FULL_BATCH_EVENTS", "Outbox"]
 
 DEFAULT_MAX_MESSAGE_BYTES = 1024 * 1024
 """The limit until a ``Welcome`` sets another one."""
@@ -99,6 +25,7 @@ FULL_BATCH_EVENTS = 1_000
 save little."""
 
 _TRANSITION = EventClass.TRANSITION
+"""``add`` compares each event with it, and a global name is found faster than a member of an enum."""
 
 
 class Outbox:
@@ -125,7 +52,7 @@ class Outbox:
         """Append ``events``, from any thread. After ``close`` they are counted as dropped."""
         buffer = self._buffer
         with self._lock:
-            before = buffer.waiting
+            waiting_before = buffer.waiting
             if self._closed:
                 for _, event_class in events:
                     buffer.refuse(event_class)
@@ -134,8 +61,11 @@ class Outbox:
                     buffer.add(event, event_class)
                     if event_class is _TRANSITION:
                         self._newest.note(event)
-            after = buffer.waiting
-        if (not before and after) or before < FULL_BATCH_EVENTS <= after:
+            waiting_after = buffer.waiting
+        # Only two changes move the time of the next batch: its first event, and the one that fills it.
+        starts_batch = waiting_before == 0 and waiting_after > 0
+        fills_batch = waiting_before < FULL_BATCH_EVENTS <= waiting_after
+        if starts_batch or fills_batch:
             self._call_soon(self.wake.set)
 
     def close(self) -> None:
@@ -159,6 +89,7 @@ class Outbox:
 
     @property
     def sendable(self) -> int:
+        """The number of events that ``take`` can return now."""
         with self._lock:
             return self._buffer.sendable
 
@@ -172,7 +103,7 @@ class Outbox:
 
         If the daemon requests it, the newest transitions are sent again.
 
-        :raises ValueError: see ``acknowledge``.
+        :raises ValueError: the daemon has stored events that were never sent.
         """
         max_message_bytes = welcome.max_message_bytes or DEFAULT_MAX_MESSAGE_BYTES
         with self._lock:
@@ -198,7 +129,7 @@ class Outbox:
         self._notify_progress()
 
     def follow_advice(self, advised_in_flight: int, *, is_backed_up: bool) -> None:
-        """See ``SendBuffer.follow_advice``. Call it before ``acknowledge``."""
+        """Process the advice in an ``Ack``. Call it before ``acknowledge``, which wakes the sender."""
         with self._lock:
             self._buffer.follow_advice(advised_in_flight, is_backed_up=is_backed_up)
 
@@ -219,14 +150,14 @@ class Outbox:
     async def flushed(self) -> None:
         """Wait until all events that were emitted before the call are acked or dropped."""
         with self._lock:
-            through = self._buffer.emitted
-        await self._wait_until(lambda: self._buffer.oldest > through)
+            last_emitted = self._buffer.emitted
+        await self._wait_until(lambda: self._buffer.oldest > last_emitted)
 
-    async def _wait_until(self, is_so: Callable[[], bool]) -> None:
-        """Wait until ``is_so`` returns true. It is called with the lock held, after each answer of the daemon."""
+    async def _wait_until(self, condition: Callable[[], bool]) -> None:
+        """Wait until ``condition`` returns true. It is called with the lock held, after each answer of the daemon."""
         while True:
             self._progress.clear()
             with self._lock:
-                if is_so():
+                if condition():
                     return
             await self._progress.wait()

@@ -8,18 +8,13 @@
 ``emit`` never waits. Events that the daemon does not accept fast enough are buffered. If the buffer is full, events are
 dropped, the least important ones first, and counted. After a reconnect, the publisher sends the events again that are
 not stored. If the daemon has lost its log, it requests the newest transition of each key again.
-``vizd.client.stream`` implements the streams, and ``vizd.client.buffer`` the buffer.
 
-The delays grow and have a random part, so that the nodes of a large cluster do not reconnect at the same moment. While
-the daemon's port refuses connections, the publisher checks it with plain TCP connections, which cost almost nothing.
-When the port opens, the rest of the delay is skipped. The checks are at random times, which spreads the reconnects of
-the cluster over ``PORT_CHECK_S``.
+``Publisher`` opens one ``PublishStream`` after the other, with the delays of ``Reconnect`` between them. The streams
+take their events from its ``Outbox``, which has the ``SendBuffer``.
 """
 
 import asyncio
-import contextlib
 import logging
-import random
 import secrets
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
@@ -27,105 +22,32 @@ from concurrent.futures import Future
 from typing import Any
 
 import grpc
-import grpc.aio
 
-from vizd.client.address import Token
 from vizd.client.backoff import Backoff
 from vizd.client.buffer import SendBuffer
+from vizd.client.credentials import Token
 from vizd.client.encode import event_class_of, framed, framed_event
+from vizd.client.grpc_calls import Metadata, channel_options, open_async_channel, token_metadata
 from vizd.client.outbox import Outbox
+from vizd.client.reconnect import Reconnect
 from vizd.client.stats import PublisherStats
 from vizd.client.stream import END_OF_STREAM_TIMEOUT_S, PublishStream, StreamEnded, StreamTiming, at_once
 from vizd.client.thread import PublisherThread
 from vizd.events.catalogue import EventClass
 from vizd.wire.vizd_pb2 import Hello, VizEvent, Welcome
 
-__all__ = ["Publisher", "PublisherStats", "Reconnect"]
-
-FIRST_DELAY_S = 0.1
-LONGEST_DELAY_S = 5.0
-STEADY_STREAM_S = 1.0
-"""After a stream that lasted at least this long, the delays start again with short ones."""
-PORT_CHECK_S = 0.5
-"""The maximum time between two checks of a closed port. The minimum is half of it."""
-
-_RETRY_SOON = {
-    grpc.StatusCode.UNAVAILABLE,  # The daemon is starting or stopping, or the network failed.
-    grpc.StatusCode.ABORTED,  # Replaced by a newer stream of this process.
-    grpc.StatusCode.CANCELLED,
-    grpc.StatusCode.DEADLINE_EXCEEDED,
-    grpc.StatusCode.INTERNAL,
-    grpc.StatusCode.UNKNOWN,
-}
-"""After other codes the cause has to be fixed first, so the next delay is the longest one."""
-
-
-class Reconnect:
-    """The delays of one publisher."""
-
-    def __init__(self, target: str, backoff: Backoff | None = None) -> None:
-        """
-        :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``. If it is not a host and a port, the port is
-            not checked.
-        :param backoff: the delays; ``None``: from 0.1 s to 5 s.
-        """
-        rng = random.Random()  # noqa: S311
-        host, _, port = target.rpartition(":")
-        self._host = host.strip("[]")
-        self._port = int(port) if port.isdecimal() and "/" not in host else 0
-        self._backoff = backoff or Backoff(FIRST_DELAY_S, LONGEST_DELAY_S, rng)
-        self._check_delays = Backoff(PORT_CHECK_S, PORT_CHECK_S, rng)
-
-    async def wait(self, code: grpc.StatusCode, connected_s: float) -> None:
-        """Return when it is time for the next stream.
-
-        :param code: the status of the last stream.
-        :param connected_s: how long the last stream lasted, in seconds; 0 if it received no ``Welcome``.
-        """
-        if code not in _RETRY_SOON:
-            self._backoff.slow_down()
-        elif connected_s >= STEADY_STREAM_S:
-            self._backoff.reset()
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(self._backoff.next_s()):
-                if code is grpc.StatusCode.UNAVAILABLE and self._port:
-                    await self._wait_for_port()
-                    self._backoff.reset()
-                else:
-                    await _wait_until_cancelled()
-
-    async def _wait_for_port(self) -> None:
-        """Return when the port accepts a connection after it has refused one."""
-        if await self._port_accepts():
-            await _wait_until_cancelled()  # The daemon is running, but busy or shutting down: keep the whole delay.
-        accepts = False
-        while not accepts:
-            await asyncio.sleep(self._check_delays.next_s())
-            accepts = await self._port_accepts()
-
-    async def _port_accepts(self) -> bool:
-        try:
-            transport, _ = await asyncio.get_running_loop().create_connection(asyncio.Protocol, self._host, self._port)
-        except OSError:
-            return False
-        transport.close()
-        return True
-
-
-async def _wait_until_cancelled() -> None:
-    await asyncio.Event().wait()
-
+__all__ = ["Publisher", "PublisherStats"]
 
 MAX_BUFFERED_EVENTS = 100_000
 MAX_BUFFERED_BYTES = 16 * 1024 * 1024
 """Enough for ten seconds of a very busy node, which is longer than a daemon takes to restart."""
 
-_CHANNEL_OPTIONS: tuple[tuple[str, int | str], ...] = (
-    ("grpc.use_local_subchannel_pool", 1),  # Each publisher has its own connection, as in separate processes.
-    ("grpc.keepalive_time_ms", 10_000),  # Detects a lost connection within 15 s.
+_KEEPALIVE_OPTIONS = (
+    ("grpc.keepalive_time_ms", 10_000),
     ("grpc.keepalive_timeout_ms", 5_000),
     ("grpc.http2.max_pings_without_data", 0),
 )
+"""They detect a lost connection within 15 s."""
 
 _log = logging.getLogger("vizd.client")
 
@@ -173,6 +95,8 @@ class Publisher:
             ``http_proxy`` have no effect, because without TLS a proxy can read the token.
         :param max_buffered_events: the maximum number of events that are not stored yet, waiting and in flight.
         :param max_buffered_bytes: the maximum size of these events, as encoded.
+        :param timing: the intervals and time limits of the streams; ``None``: the defaults of ``StreamTiming``.
+        :param backoff: the delays before reconnects; ``None``: from 0.1 s to 5 s.
         :param now_ms: the node's clock, in milliseconds since the Unix epoch.
         :param cleared: awaited on the event loop of the thread before each message, including heartbeats. The node
             sends nothing until it returns. For watchers, and for simulations of nodes that hang.
@@ -193,8 +117,7 @@ class Publisher:
         self._owns_thread = thread is None
         self._token = token
         self._credentials = credentials
-        self._options = _CHANNEL_OPTIONS + ((("grpc.ssl_target_name_override", tls_name),) if tls_name else ())
-        self._options += (("grpc.http_proxy", proxy),) if proxy else (("grpc.enable_http_proxy", 0),)
+        self._channel_options = [*channel_options(tls_name, proxy), *_KEEPALIVE_OPTIONS]
         self._timing = timing or StreamTiming()
         self._reconnect = Reconnect(target, backoff)
         self._now_ms = now_ms
@@ -202,13 +125,14 @@ class Publisher:
         self._log = log
         buffer = SendBuffer(max_buffered_events, max_buffered_bytes, continues=incarnation is not None)
         self._outbox = Outbox(buffer, self._thread.call_soon)
+        # The same run of ``_run``: as other threads see it, and as the event loop does.
         self._running: Future[None] | None = None
         self._task: asyncio.Task[None] | None = None
         self._stream: PublishStream | None = None
         self._closing = False
         self._connected = False
         self._streams = 0
-        self._rejected = 0
+        self._rejected_on_earlier_streams = 0
         self._fenced = False
         self._last_error: str | None = None
 
@@ -248,7 +172,7 @@ class Publisher:
     def close(self, timeout_s: float) -> bool:
         """Accept no more events, flush, and end the stream. Return whether the daemon has stored all events.
 
-        It has not if the time is over before, or if events were rejected or dropped; ``stats`` has their numbers.
+        The result is false after the timeout, and if events were rejected or dropped; ``stats`` has their numbers.
         Further calls have no effect.
 
         :param timeout_s: the maximum time for the flush, in seconds. Ending the stream can take another second.
@@ -261,12 +185,13 @@ class Publisher:
         return flushed and not self._has_lost_events
 
     def cancel(self) -> None:
-        """Cut the stream, as a lost connection does, and send nothing more. This does not wait."""
+        """Abort the stream, as a lost connection does, and send nothing more. This does not wait."""
         self._outbox.close()
         if self._running is not None:
             self._running.cancel()
 
     def _run_on_thread(self, wait: Callable[[float], Coroutine[Any, Any, bool]], timeout_s: float) -> bool:
+        """Run a wait on the event loop. If the publisher does not run, only tell whether the buffer is empty."""
         if self._running is not None and self._thread.runs:
             return self._thread.submit(wait(timeout_s)).result()
         return self._outbox.is_empty
@@ -280,10 +205,14 @@ class Publisher:
     @property
     def stats(self) -> PublisherStats:
         """The current counters and the last error."""
+        # It is read once, because the publisher's thread can replace it.
         stream = self._stream
+        rejected = self._rejected_on_earlier_streams
+        if stream is not None:
+            rejected += stream.rejected
         return PublisherStats(
             events=self._outbox.counts(),
-            rejected=self._rejected + (stream.rejected if stream else 0),
+            rejected=rejected,
             connected=self._connected,
             streams=self._streams,
             fenced=self._fenced,
@@ -310,8 +239,10 @@ class Publisher:
     async def _wait_unless_stopped(self, waiting: Coroutine[Any, Any, None], timeout_s: float | None = None) -> bool:
         """Wait for ``waiting``. Return false if the publisher stops or the time is over before."""
         task = asyncio.ensure_future(waiting)
-        ended = [self._task] if self._task else []
-        await asyncio.wait([task, *ended], timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
+        tasks = [task]
+        if self._task is not None:
+            tasks.append(self._task)
+        await asyncio.wait(tasks, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
         if task.done():
             return True
         task.cancel()
@@ -331,21 +262,24 @@ class Publisher:
         return flushed and not self._has_lost_events
 
     async def _run(self) -> None:
+        """Run one stream after the other, until ``close``, or until another process replaces this one."""
         self._task = asyncio.current_task()
         loop = asyncio.get_running_loop()
         while not self._closing:
-            began_s = loop.time()
+            started_s = loop.time()
             try:
                 await self._run_stream()
                 return  # ``close`` was called.
             except Exception as failure:
                 error = self._to_stream_ended(failure)
             finally:
-                was_connected, self._connected = self._connected, False
+                was_connected = self._connected
+                self._connected = False
             self._record_error(error, was_connected)
-            if self._closing or error.code is grpc.StatusCode.FAILED_PRECONDITION:
+            if self._closing or self._fenced:
                 return
-            await self._reconnect.wait(error.code, loop.time() - began_s if was_connected else 0)
+            connected_s = loop.time() - started_s if was_connected else 0
+            await self._reconnect.wait(error.code, connected_s)
 
     def _to_stream_ended(self, failure: Exception) -> StreamEnded:
         if isinstance(failure, StreamEnded):
@@ -361,6 +295,7 @@ class Publisher:
             self._fenced = True
             self._outbox.close()
             self._log.error("%s: another process publishes as this node; stopped permanently (%s)", name, reason)
+        # Attempts that keep failing for the same reason are logged once.
         elif was_connected or reason != self._last_error:
             self._log.warning("%s: not connected to %s, reconnecting (%s)", name, self._target, reason)
         self._last_error = reason
@@ -371,28 +306,29 @@ class Publisher:
         hello.acked_through = self._outbox.counts().acked
         hello.next_seq = hello.acked_through + 1
         metadata = self._metadata()
-        async with self._channel() as channel:
+        # Each attempt has a new channel, because an old one has its own backoff.
+        async with open_async_channel(self._target, self._credentials, self._channel_options) as channel:
             self._stream = PublishStream(
-                channel, self._outbox, self._timing, self._now_ms, self._log, metadata, self._cleared
+                channel,
+                self._outbox,
+                timing=self._timing,
+                now_ms=self._now_ms,
+                log=self._log,
+                metadata=metadata,
+                cleared=self._cleared,
             )
             try:
                 await self._stream.run(hello, self._on_welcome)
             finally:
-                self._rejected += self._stream.rejected
+                self._rejected_on_earlier_streams += self._stream.rejected
                 self._stream = None
 
-    def _metadata(self) -> tuple[tuple[str, str], ...]:
+    def _metadata(self) -> Metadata:
         try:
-            token = self._token() if callable(self._token) else self._token
-        except ValueError as why:
-            raise StreamEnded(grpc.StatusCode.UNAUTHENTICATED, str(why)) from None
-        return (("authorization", f"Bearer {token}"),) if token else ()
-
-    def _channel(self) -> Any:
-        # Each attempt has a new channel, because an old one has its own backoff.
-        if self._credentials is None:
-            return grpc.aio.insecure_channel(self._target, options=self._options)
-        return grpc.aio.secure_channel(self._target, self._credentials, options=self._options)
+            return token_metadata(self._token)
+        except ValueError as error:
+            # An unreadable token file counts as a refused token: the publisher retries until the file is there.
+            raise StreamEnded(grpc.StatusCode.UNAUTHENTICATED, str(error)) from None
 
     def _on_welcome(self, welcome: Welcome) -> None:
         self._connected = True

@@ -2,9 +2,6 @@
 
 ``PublishStream`` sends the events of the outbox within the limits of the daemon, and processes each ``Ack``.
 ``Publisher`` decides when the next stream starts. See ``docs/reference/grpc.md``.
-
-Events then wait for the end of the window in the node, and not in the daemon. The messages of all nodes arrive
-together, so the daemon has to wake up only once for them.
 """
 
 import asyncio
@@ -18,56 +15,24 @@ from typing import Any
 import grpc.aio
 
 from vizd.client.encode import ENVELOPE_BYTES, events_message, hello_message
+from vizd.client.grpc_calls import SERVICE, Metadata
 from vizd.client.outbox import DEFAULT_MAX_MESSAGE_BYTES, FULL_BATCH_EVENTS, Outbox
+from vizd.client.window_clock import WindowClock
 from vizd.events.watchers import is_stand_in
 from vizd.wire.vizd_pb2 import Ack, Hello, NodeEnded, PublishRequest, PublishResponse, Welcome
 
-__all__ = ["PublishStream", "StreamEnded", "StreamTiming", "at_once", "WindowClock"]
+__all__ = ["PublishStream", "StreamEnded", "StreamTiming", "at_once"]
 
-LEAD_S = 0.01
-"""How long before the end of a window a message arrives. It is for jitter and for the messages of other nodes."""
-MIN_WINDOW_S = 0.03
-"""In a shorter window the lead would be too large a part of it."""
-
-
-class WindowClock:
-    """The daemon's windows, on the clock of the publisher."""
-
-    def __init__(self) -> None:
-        self._window_s = 0.0
-        self._round_trip_s = 0.0
-        self._end_s = 0.0
-
-    def start(self, window_ms: int, round_trip_s: float = 0.0) -> None:
-        """Set the length of the windows, from ``Welcome.window_ms``; 0: unknown.
-
-        :param round_trip_s: the time from ``Hello`` to ``Welcome``. Messages are sent so much earlier: the end of a
-            window is known half of it too late, and a message needs the other half.
-        """
-        self._round_trip_s = round_trip_s
-        self._window_s = window_ms / 1000 if window_ms / 1000 >= MIN_WINDOW_S else 0.0
-
-    def synchronize(self, window_left_ms: int, now_s: float) -> None:
-        """Set the end of the current window, from a message that has just arrived."""
-        self._end_s = now_s + window_left_ms / 1000
-
-    def next_send_s(self, earliest_s: float) -> float | None:
-        """Return the next time to send a message, not before ``earliest_s``; ``None``: the windows are unknown."""
-        if not self._window_s:
-            return None
-        return earliest_s + (self._end_s - self._round_trip_s - LEAD_S - earliest_s) % self._window_s
-
-
-PUBLISH_METHOD = "/norikv.viz.v1.VizIngestService/Publish"
+PUBLISH_METHOD = f"{SERVICE}/Publish"
 
 MAX_BATCH_EVENTS = 10_000
 """The maximum number of events in a message, see ``docs/reference/grpc.md``, "Events and acks"."""
 
 REJECTIONS_LOGGED_EVERY_S = 10
+"""A node that keeps sending invalid events gets one warning in this time, and not one for each ack."""
 END_OF_STREAM_TIMEOUT_S = 1.0
 """The maximum time to wait until the daemon ends its side of the stream. No event depends on it."""
 
-_ENDED_BY_THE_DAEMON = (grpc.StatusCode.UNAVAILABLE, "the daemon ended the stream")
 _FAILED_WRITE = (grpc.StatusCode.INTERNAL, "Internal error from Core")
 """The status that grpcio makes up for a call if a write fails."""
 
@@ -98,8 +63,18 @@ class StreamEnded(Exception):
     """The stream has ended, and not because of ``PublishStream.close``."""
 
     def __init__(self, code: grpc.StatusCode, details: str) -> None:
-        super().__init__(f"{code.name}: {details}" if details else code.name)
+        text = f"{code.name}: {details}" if details else code.name
+        super().__init__(text)
         self.code = code
+
+
+class _ProtocolError(Exception):
+    """The daemon sent a message that the protocol does not allow."""
+
+
+def _ended_by_daemon() -> StreamEnded:
+    """Return the error for a stream that the daemon has ended without an error of its own."""
+    return StreamEnded(grpc.StatusCode.UNAVAILABLE, "the daemon ended the stream")
 
 
 class PublishStream:
@@ -115,14 +90,14 @@ class PublishStream:
         timing: StreamTiming,
         now_ms: Callable[[], int],
         log: logging.Logger,
-        metadata: tuple[tuple[str, str], ...] = (),
+        metadata: Metadata = (),
         cleared: Callable[[], Awaitable[object]] = at_once,
     ) -> None:
         """
         :param channel: a ``grpc.aio.Channel``.
         :param now_ms: the node's clock, in milliseconds since the Unix epoch.
         :param metadata: the metadata of the call, such as a token.
-        :param cleared: awaited before each message after ``Hello`` is created.
+        :param cleared: is awaited before each message after ``Hello``. It can hold the stream silent.
         """
         self.rejected = 0
         self._outbox = outbox
@@ -132,7 +107,7 @@ class PublishStream:
         self._cleared = cleared
         self._node_name = ""
         self._closing = False
-        self._held: asyncio.Timeout | None = None
+        self._clearance_wait: asyncio.Timeout | None = None
         self._windows = WindowClock()
         self._rejections_logged_s = float("-inf")
         self._rejected_unlogged = 0
@@ -148,8 +123,8 @@ class PublishStream:
         """Send no more messages and end the stream, so that ``run`` returns."""
         self._closing = True
         self._outbox.wake.set()
-        if self._held is not None and not self._held.expired():
-            self._held.reschedule(0)
+        if self._clearance_wait is not None and not self._clearance_wait.expired():
+            self._clearance_wait.reschedule(0)
 
     async def run(self, hello: Hello, on_welcome: Callable[[Welcome], object]) -> None:
         """Publish until ``close`` is called.
@@ -159,9 +134,12 @@ class PublishStream:
         self._node_name = hello.node_name
         try:
             await self._exchange_messages(hello, on_welcome)
-        except (grpc.aio.AioRpcError, asyncio.InvalidStateError):  # The second: the call ended before a write.
+        # gRPC raises InvalidStateError for a write to a call that has ended.
+        except (grpc.aio.AioRpcError, asyncio.InvalidStateError):
             code, details = await self._status.wait()
-            raise StreamEnded(*_ENDED_BY_THE_DAEMON if code is grpc.StatusCode.OK else (code, details)) from None
+            if code is grpc.StatusCode.OK:
+                raise _ended_by_daemon() from None
+            raise StreamEnded(code, details) from None
         except _ProtocolError as error:
             raise StreamEnded(grpc.StatusCode.INTERNAL, f"invalid message from the daemon: {error}") from None
         finally:
@@ -169,13 +147,7 @@ class PublishStream:
 
     async def _exchange_messages(self, hello: Hello, on_welcome: Callable[[Welcome], object]) -> None:
         welcome, round_trip_s = await self._send_hello(hello)
-        try:
-            self._outbox.process_welcome(welcome)
-        except ValueError as error:
-            raise _ProtocolError(str(error)) from None
-        if not self._timing.confirms:
-            self._windows.start(welcome.window_ms, round_trip_s)
-            self._windows.synchronize(welcome.window_left_ms, asyncio.get_running_loop().time())
+        self._process_welcome(welcome, round_trip_s)
         on_welcome(welcome)
         tasks = [
             asyncio.create_task(self._read_acks()),
@@ -184,9 +156,10 @@ class PublishStream:
         try:
             done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
             for task in done:
-                task.result()
+                task.result()  # Raises its error, if it has one.
             if not self._closing:
-                raise StreamEnded(*_ENDED_BY_THE_DAEMON)
+                raise _ended_by_daemon()
+            # The end of a watcher's stream says nothing about the watched node, unless this message precedes it.
             if is_stand_in(hello.incarnation):
                 await self._call.write(PublishRequest(node_ended=NodeEnded()).SerializeToString())
             await self._call.done_writing()
@@ -206,20 +179,31 @@ class PublishStream:
                 await self._call.write(hello_message(hello))
                 response = await self._call.read()
         except TimeoutError:
-            raise StreamEnded(
-                grpc.StatusCode.DEADLINE_EXCEEDED, f"no Welcome within {self._timing.welcome_s:g} s"
-            ) from None
+            details = f"no Welcome within {self._timing.welcome_s:g} s"
+            raise StreamEnded(grpc.StatusCode.DEADLINE_EXCEEDED, details) from None
         if response is grpc.aio.EOF:
             raise StreamEnded(grpc.StatusCode.UNAVAILABLE, "the daemon ended the stream without a Welcome")
-        if response.WhichOneof("message") != "welcome":
-            raise _ProtocolError(f"{response.WhichOneof('message')} instead of a Welcome")
+        message_type = response.WhichOneof("message")
+        if message_type != "welcome":
+            raise _ProtocolError(f"{message_type} instead of a Welcome")
         return response.welcome, loop.time() - sent_s
+
+    def _process_welcome(self, welcome: Welcome, round_trip_s: float) -> None:
+        try:
+            self._outbox.process_welcome(welcome)
+        except ValueError as error:
+            raise _ProtocolError(str(error)) from None
+        # Batches that are to be confirmed at once do not wait for the end of a window.
+        if not self._timing.confirms:
+            self._windows.start(welcome.window_ms, round_trip_s)
+            self._windows.synchronize(welcome.window_left_ms, asyncio.get_running_loop().time())
 
     async def _read_acks(self) -> None:
         loop = asyncio.get_running_loop()
         while (response := await self._call.read()) is not grpc.aio.EOF:
+            # A newer daemon can send other types of messages.
             if response.WhichOneof("message") != "ack":
-                continue  # A message type of a newer daemon.
+                continue
             ack = response.ack
             self._windows.synchronize(ack.window_left_ms, loop.time())
             if ack.rejected_count:
@@ -234,16 +218,15 @@ class PublishStream:
         self.rejected += ack.rejected_count
         self._rejected_unlogged += ack.rejected_count
         now_s = time.monotonic()
-        if now_s - self._rejections_logged_s >= REJECTIONS_LOGGED_EVERY_S:
-            example = "; ".join(f"seq {each.seq}, {each.field}: {each.reason}" for each in ack.rejected[:1])
-            self._log.warning(
-                "%s: the daemon rejected %d events (%s)",
-                self._node_name,
-                self._rejected_unlogged,
-                example or "no example",
-            )
-            self._rejections_logged_s = now_s
-            self._rejected_unlogged = 0
+        if now_s - self._rejections_logged_s < REJECTIONS_LOGGED_EVERY_S:
+            return
+        example = "no example"
+        if ack.rejected:
+            first = ack.rejected[0]
+            example = f"seq {first.seq}, {first.field}: {first.reason}"
+        self._log.warning("%s: the daemon rejected %d events (%s)", self._node_name, self._rejected_unlogged, example)
+        self._rejections_logged_s = now_s
+        self._rejected_unlogged = 0
 
     async def _write_batches(self, max_message_bytes: int) -> None:
         loop = asyncio.get_running_loop()
@@ -260,28 +243,37 @@ class PublishStream:
             message = events_message(batch.first_seq, self._now_ms(), dropped, batch.events, batch.restated)
             await self._call.write(message)
             if self._timing.confirms and batch.events:
-                following, dropped = self._outbox.take(0, 0)
-                await self._call.write(events_message(following.first_seq, self._now_ms(), dropped))
+                heartbeat, dropped = self._outbox.take(max_events=0, max_bytes=0)
+                await self._call.write(events_message(heartbeat.first_seq, self._now_ms(), dropped))
             written_s = loop.time()
 
     async def _wait_until_cleared(self) -> None:
         """Wait for ``cleared``, or for ``close``."""
         try:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(None) as self._held:
+                # This timeout has no deadline until ``close`` sets one.
+                async with asyncio.timeout(None) as self._clearance_wait:
                     await self._cleared()
         finally:
-            self._held = None
+            self._clearance_wait = None
 
     async def _wait_until_due(self, loop: asyncio.AbstractEventLoop, written_s: float) -> None:
+        """Wait until it is time for a batch or a heartbeat, or until ``close``.
+
+        :param written_s: the time of the previous message.
+        """
         wake = self._outbox.wake
         batch_due_s: float | None = None
         while True:
             wake.clear()
             sendable = self._outbox.sendable
-            if sendable and batch_due_s is None:
-                batch_due_s = self._batch_due_s(written_s, loop.time())
-            due_s = batch_due_s if sendable and batch_due_s is not None else written_s + self._timing.heartbeat_s
+            if sendable:
+                # It is computed only once, so that a late wake-up does not move the batch to the next window.
+                if batch_due_s is None:
+                    batch_due_s = self._batch_due_s(written_s, loop.time())
+                due_s = batch_due_s
+            else:
+                due_s = written_s + self._timing.heartbeat_s
             left_s = due_s - loop.time()
             if self._closing or sendable >= FULL_BATCH_EVENTS or left_s <= 0:
                 return
@@ -297,9 +289,12 @@ class PublishStream:
         :param written_s: the time of the previous message.
         """
         linger_s = self._timing.linger_s
-        # Half of the time is enough: the next window would be later than ``linger_s`` after the message.
-        due_s = self._windows.next_send_s(max(now_s, written_s + linger_s / 2))
-        return written_s + linger_s if due_s is None else due_s
+        # Half of the linger is enough here, because a batch that misses this window waits for a whole further one.
+        earliest_s = max(now_s, written_s + linger_s / 2)
+        due_s = self._windows.next_send_s(earliest_s)
+        if due_s is None:
+            return written_s + linger_s
+        return due_s
 
 
 class _ReceivedStatus:
@@ -326,7 +321,9 @@ class _ReceivedStatus:
         return self._status
 
     def _read(self, call: Any) -> None:
-        status = _result_now(call.code()), _result_now(call.details()) or ""
+        code = _result_now(call.code())
+        details = _result_now(call.details()) or ""
+        status = (code, details)
         if status != _FAILED_WRITE and not self._is_received.is_set():
             self._status = status
             self._is_received.set()
@@ -339,7 +336,3 @@ def _result_now(coroutine: Coroutine[Any, Any, Any]) -> Any:
     except StopIteration as end:
         return end.value
     raise RuntimeError(f"{coroutine!r} has no result yet")
-
-
-class _ProtocolError(Exception):
-    """The daemon sent a message that the protocol does not allow."""
