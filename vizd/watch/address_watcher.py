@@ -105,12 +105,14 @@ class AddressWatcher:
     :ivar shown: the address in events and messages: the entry itself, unless that has several nodes.
     :ivar is_listed: the entry still resolves to this address. Otherwise only its present node is watched.
     :ivar is_spare: another address of the entry is shown in the same way, and reports the trouble of both.
-    :ivar answered_s: when its node last answered; at first, when the watch began.
+    :ivar answered_s: when its node last answered; at first, when the watch started.
     """
 
     def __init__(self, entry: NodeAddress, ip: str, stream: Publisher, link: DaemonLink, roster: Roster) -> None:
         """
-        :param stream: the own stream of the entry. The address is asked only while it is open.
+        :param entry: the host and the ports that the user has listed.
+        :param ip: one address of that host.
+        :param stream: the watcher's own stream for the entry. The address is asked only while it is open.
         """
         self.address = replace(entry, host=ip)
         self.shown = entry
@@ -122,21 +124,26 @@ class AddressWatcher:
         self._link = link
         self._roster = roster
         self._probe = Probe(self.address, name=entry.host)
+
+        # What has answered at this address.
         self._answering = asyncio.Event()
         """Set while the gRPC port answers. Otherwise the stand-in sends nothing, not even heartbeats."""
         self._was_asked = asyncio.Event()
+        """Set when the first question has ended, with or without an answer."""
         self._names: set[str] = set()
-        """Those in the newest view, also if its node is not accepted."""
+        """The names in the newest view, also if its node is not accepted."""
         self._former_name: str | None = None
-        """That of the last node that was accepted, also if it has moved."""
+        """The name of the last node that was accepted, also if it has moved."""
         self._balanced_until_s = 0.0
+
+        # The accepted node.
         self._process: Process | None = None
         self._is_known_to_daemon = False
-        """The daemon has seen the node answer, and so sees by the node's stream when it does not."""
+        """The daemon knows that the node has answered. From then on, the node's stream shows when it does not."""
         self._requests: RequestCounter | None = None
         self._stand_in: _StandIn | None = None
         self._incarnation: int | None = None
-        """That of the last stand-in."""
+        """The incarnation of the last stand-in."""
         self._has_restarted = False
         """The process has changed since the daemon was last asked about the node."""
         self._describe_at_s = 0.0
@@ -165,14 +172,16 @@ class AddressWatcher:
     ) -> None:
         """Ask one port again and again.
 
-        :param ask: returns whether the port has answered. If it raises an error, that is a trouble.
-        :param shown: returns the address of the port for a trouble.
+        :param wait: returns when the port may be asked.
+        :param ask: asks once, and returns whether the port has answered. An error is reported as a trouble.
+        :param shown: returns the address under which a trouble is reported.
         """
         trouble = TroubleReporter(self._stream)
         try:
             while True:
                 await wait()
-                await asyncio.sleep(await self._ask_once(ask, trouble, shown))
+                delay_s = await self._ask_once(ask, trouble, shown)
+                await asyncio.sleep(delay_s)
         finally:
             trouble.end()
 
@@ -335,6 +344,7 @@ class AddressWatcher:
         await self._close_stand_in()
 
     async def _accept_view(self, view: View) -> None:
+        """Notice a restart, open the stand-in if it is needed, and publish what has changed."""
         was_silent = time.monotonic() - self.answered_s >= _SILENT_S
         self.answered_s = time.monotonic()
         self._roster.refusing.discard(view.name)
