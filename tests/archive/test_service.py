@@ -19,7 +19,8 @@ from vizd.incident_file.reader import IncidentReader
 class KeepingTests(ArchiveCase):
     def test_an_incident_outlives_the_history_and_the_daemon(self) -> None:
         path = self.outage(5)
-        report, [live] = self.report(path), self.served.json(ALL)["incidents"]
+        report = self.report(path)
+        [live] = self.served.json(ALL)["incidents"]
         self.assertFalse(live["archived"])
         for move_on in (lambda: self.pass_time(130), lambda: self.start(DAY_MS)):
             move_on()
@@ -48,7 +49,9 @@ class KeepingTests(ArchiveCase):
         self.start(history_ms=60 * MINUTE_MS)
         path = self.outage(20)
         self.pass_time(30)
-        [part], incident = (self.served.json(path)[each] for each in ("parts", "incident"))
+        answer = self.served.json(path)
+        [part] = answer["parts"]
+        incident = answer["incident"]
         self.assertEqual(part["from_ms"], incident["from_ms"] - MINUTE_MS)
         self.assertGreaterEqual(part["to_ms"], incident["to_ms"] + MINUTE_MS)
 
@@ -220,8 +223,19 @@ class SharedDirectoryTests(ArchiveCase):
 
 
 class FailureTests(ArchiveCase):
+    def assert_all_is_readable(self) -> None:
+        directory = Directory(self.path)
+        listing = directory.read()
+        self.assertEqual(listing.problems, [])
+        for name, entry in listing.entries.items():
+            for part in entry.parts:
+                reader = IncidentReader(io.BytesIO(directory.part_path(name, part).read_bytes()))
+                self.assertNotEqual(list(reader.items()), [])
+                self.assertEqual(reader.damage, [])
+
     def test_a_crash_at_any_step_of_saving_leaves_a_readable_archive(self) -> None:
-        path, worker = self.outage(5), HeldWorker()
+        path = self.outage(5)
+        worker = HeldWorker()
         report = self.report(path)
         self.start(DAY_MS, worker=worker)
         self.pass_time(3)
@@ -232,11 +246,7 @@ class FailureTests(ArchiveCase):
             while worker.jobs:  # What the disk has between two jobs is what a crash leaves.
                 worker.jobs.pop(0)()
                 self.served.clock.advance(0)
-                entries, _, problems = Directory(self.path).read()
-                self.assertEqual(problems, [])
-                for each in (self.archive.directory.part_path(n, part) for n, e in entries.items() for part in e.parts):
-                    reader = IncidentReader(io.BytesIO(each.read_bytes()))
-                    self.assertEqual((bool(list(reader.items())), reader.damage), (True, []))
+                self.assert_all_is_readable()
                 steps += 1
         self.assertGreater(steps, 10)
         (self.path / ".saving").write_bytes(b"half")
@@ -259,7 +269,8 @@ class FailureTests(ArchiveCase):
 
     def test_a_damaged_file_is_reported_and_costs_nothing_else(self) -> None:
         paths = [self.outage(5) for _ in range(4)]
-        entries, files = sorted(self.path.glob("*.gz")), sorted(self.path.glob("*.vizd"))
+        entries = sorted(self.path.glob("*.gz"))
+        files = sorted(self.path.glob("*.vizd"))
         entries[0].write_bytes(entries[0].read_bytes()[:-3])
         files[1].write_bytes(b"nonsense")
         files[2].write_bytes(files[2].read_bytes()[:-100])

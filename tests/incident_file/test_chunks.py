@@ -110,8 +110,8 @@ class IncidentFileTests(SynchronousTestCase):
         content[BORDERS[5] - 1] ^= 1
         found, damage = windows_of(bytes(content))
         self.assertEqual(len(found), WINDOWS - 4)
-        [said] = damage
-        self.assertIn("12 events from 1970-01-01T00:00:00.200Z to 1970-01-01T00:00:00.400Z", said)
+        [problem] = damage
+        self.assertIn("12 events from 1970-01-01T00:00:00.200Z to 1970-01-01T00:00:00.400Z", problem)
 
     def test_a_removed_chunk_is_reported(self) -> None:
         found, damage = windows_of(FILE[: BORDERS[5]] + FILE[BORDERS[6] :])
@@ -149,9 +149,7 @@ class IncidentFileTests(SynchronousTestCase):
             zstandard.ZstdCompressor().compress(b"\x91" * 1_000_000),
             zstandard.ZstdCompressor().compress(b"\x91\xa1\xff"),
         ):
-            said = struct.pack(">III", len(packed_head), len(body), zlib.crc32(body))
-            sums = zlib.crc32(said + packed_head), zlib.crc32(body)
-            file.write(struct.pack(">8sIIII", FILE[12:20], len(packed_head), len(body), *sums) + packed_head + body)
+            file.write(_pack_prefix(packed_head, len(body), zlib.crc32(body)) + packed_head + body)
         file.seek(0)
         found = list(read_chunks(file))
         self.assertEqual(len(found), 4)

@@ -11,7 +11,8 @@ from tests.support.processes.incident_files import ReplayCase, events_in, export
 
 class RecordedIncidentTests(ReplayCase):
     def test_the_replay_has_the_same_events_and_findings(self) -> None:
-        file, daemon = io.BytesIO(NODE_CRASH.read_bytes()), self.daemon()
+        file = io.BytesIO(NODE_CRASH.read_bytes())
+        daemon = self.daemon()
         player = self.replay(file, daemon, shift=False)
         self.assertEqual((player.result.windows, player.result.events, player.result.skipped), (900, 13_516, 0))
         self.assertEqual(events_in(exported(daemon)), events_in(file))
@@ -46,11 +47,11 @@ class DemoFileTests(ReplayCase):
     def test_the_daemon_does_not_start_with_a_file_that_cannot_be_replayed(self) -> None:
         gone = Path(self.mktemp()).absolute()
         shutil.copy(NODE_CRASH, gone)
-        for options, said in (
+        for options, error_text in (
             (("--demo-file", "absent"), "vizctl export"),
             (("--demo-file", __file__), "not an incident"),
             (("--demo-file", str(gone), "--demo"), "--demo and --demo-file"),
         ):
             ended = run_to_end(*options)
             self.assertEqual(ended.returncode, 1)
-            self.assertIn(said, ended.stderr)
+            self.assertIn(error_text, ended.stderr)

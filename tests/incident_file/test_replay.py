@@ -36,7 +36,8 @@ def alive(node: int, ts_ms: int) -> dict[str, Any]:
 
 class ReplayTests(ReplayCase):
     def test_events_their_order_and_their_nodes_are_the_same_after_a_replay(self) -> None:
-        first, second = self.daemon(), self.daemon()
+        first = self.daemon()
+        second = self.daemon()
         self.simulate(first, "node-crash", 10_000)
         file = exported(first)
         player = self.replay(file, second, shift=False)
@@ -48,7 +49,8 @@ class ReplayTests(ReplayCase):
         self.assertEqual(*names)
 
     def test_the_state_before_the_incident_is_published_first(self) -> None:
-        first, second = self.daemon(), self.daemon()
+        first = self.daemon()
+        second = self.daemon()
         self.simulate(first, "node-crash", 4_000)
         windows = first.get("/api/history")[1]["batches"]
         from_ms = windows[len(windows) // 2]["window_start"]
@@ -64,7 +66,8 @@ class ReplayTests(ReplayCase):
 
     def test_times_are_moved_to_now_unless_shift_is_false(self) -> None:
         for shift in (True, False):
-            file, daemon = file_of({"window_start": 900, "window_end": 950, "events": [alive(5, 1_000)]}), self.daemon()
+            file = file_of({"window_start": 900, "window_end": 950, "events": [alive(5, 1_000)]})
+            daemon = self.daemon()
             before_ms = wall_ms()
             self.replay(file, daemon, shift=shift)
             [moved] = events_in(exported(daemon))
@@ -83,18 +86,20 @@ class ReplayTests(ReplayCase):
         self.assertGreaterEqual(ends[-1] - began_ms, 490)
 
     def test_a_node_that_was_disconnected_is_disconnected_again(self) -> None:
-        first, second = self.daemon(), self.daemon()
-        gone, stays = first.publisher(1, "gone"), first.publisher(2, "stays")
+        first = self.daemon()
+        second = self.daemon()
+        gone = first.publisher(1, "gone")
+        stays = first.publisher(2, "stays")
         self.addCleanup(gone.close)
         self.addCleanup(stays.close)
-        said = [VizEvent(swim=SwimEvt(node=1, kind=SWIM_KIND_ALIVE))]
-        for each in (gone, stays):
-            each.send(said)
-            each.wait_stored()
+        events = [VizEvent(swim=SwimEvt(node=1, kind=SWIM_KIND_ALIVE))]
+        for publisher in (gone, stays):
+            publisher.send(events)
+            publisher.wait_stored()
         gone.close()
         first.wait_for_stats(lambda stats: stats["connected_publishers"] == 1)
         for _ in range(3):
-            stays.send(said)
+            stays.send(events)
             stays.wait_stored()
         self.replay(exported(first), second, shift=False)
         nodes = {each["name"]: each for each in second.get("/api/coverage")[1]["nodes"]}
@@ -173,7 +178,8 @@ class ReplayErrorTests(ReplayCase):
 
 class WatcherTests(ReplayCase):
     def test_the_own_stream_of_a_watcher_does_not_become_a_node(self) -> None:
-        cluster, daemon = LoggedCluster(), self.daemon()
+        cluster = LoggedCluster()
+        daemon = self.daemon()
         cluster.connect(1)
         events = [window_event("Requests", 9, node=1), window_event("Watch.Trouble", 9)]
         cluster.happen(events, mark(9, WATCHER, events=2, connected=True))

@@ -27,10 +27,13 @@ class NodeTests(ScriptedTests):
         cluster.kill(3)
         cluster.wait(5)
         logs = "Look at the logs of db-2 and db-3 around 05:46:40 and 05:47:02 UTC."
-        self.assertEqual(cluster.one().fields(str)["advice"], [
-            {"text": "Start db-2 or db-3. One of them is enough for all 12 shards to take writes again."},
-            {"text": f"{logs} They closed their connections, so their hosts were still running then."},
-        ])  # fmt: skip
+        self.assertEqual(
+            cluster.one().fields(str)["advice"],
+            [
+                {"text": "Start db-2 or db-3. One of them is enough for all 12 shards to take writes again."},
+                {"text": f"{logs} They closed their connections, so their hosts were still running then."},
+            ],
+        )
         cluster.wait(300)
         forget = "If db-2 is gone for good, tell the daemon. This does not change the cluster."
         self.assertEqual(cluster.one().fields(str)["advice"][2], {"text": forget, "command": "vizctl forget db-2"})
@@ -79,10 +82,13 @@ class NodeTests(ScriptedTests):
         cluster.fall_silent(3)
         cluster.report("Confirm", [3], [1])
         cluster.wait(5)
-        self.assertEqual(texts(cluster)[:2], [
-            "Start node 2. This is enough for all 12 shards to take writes again.",
-            "Check the host and the process of node 3: it may be down, frozen or cut off.",
-        ])  # fmt: skip
+        self.assertEqual(
+            texts(cluster)[:2],
+            [
+                "Start node 2. This is enough for all 12 shards to take writes again.",
+                "Check the host and the process of node 3: it may be down, frozen or cut off.",
+            ],
+        )
 
     def test_a_name_is_one_argument_of_a_command(self) -> None:
         for name, label in (("node-2", "node 2"), ("--x; rm $(ls) 'a'\n", "x_rm_ls_a")):
@@ -102,7 +108,10 @@ class NodeTests(ScriptedTests):
 
 class RuleTests(SynchronousTestCase):
     def advice(self, rule: str, count: int) -> tuple[Advice, ...]:
-        problems = [Problem(rule, "", 2 + each, 7 + each, 1_765_000_000_000, START) for each in range(count)]
+        problems = [
+            Problem(rule, key="", node=2 + index, shard=7 + index, from_ms=1_765_000_000_000, position=START)
+            for index in range(count)
+        ]
         return present_advice(ScriptedCluster(shards=0).folds.cluster, problems, [], (), Outage(0, set()))
 
     def test_each_rule_gives_sentences_and_commands_that_vizctl_accepts(self) -> None:
@@ -116,8 +125,11 @@ class RuleTests(SynchronousTestCase):
                     vizctl.commands[name].make_context(name, arguments)
 
     def test_a_command_shows_the_events_of_the_subjects_around_the_beginning(self) -> None:
-        self.assertEqual(self.advice("write-pressure", 2)[1], Advice(
-            "Look at whether the compactions of shards 7 and 8 on nodes 2 and 3 kept up around 05:46:40 UTC.",
-            "vizctl history --types lsm,compaction --nodes 2,3 --shards 7,8"
-            " --from 2025-12-06T05:46:10Z --to 2025-12-06T05:47:10Z",
-        ))  # fmt: skip
+        self.assertEqual(
+            self.advice("write-pressure", 2)[1],
+            Advice(
+                "Look at whether the compactions of shards 7 and 8 on nodes 2 and 3 kept up around 05:46:40 UTC.",
+                "vizctl history --types lsm,compaction --nodes 2,3 --shards 7,8"
+                " --from 2025-12-06T05:46:10Z --to 2025-12-06T05:47:10Z",
+            ),
+        )

@@ -17,12 +17,16 @@ class DescribeTests(ScriptedTests):
         cluster.kill(2)
         cluster.wait(5)
         cluster.replace_leader(2, 1, 3)
-        self.assertEqual([(step.text, step.is_over) for step in cluster.one().steps], [
-            ("Node 2 disconnected.", False), ("Shards 1, 4, 7 and 10 were without a leader.", True),
-            ("Swim confirmed node 2 as dead.", False),
-            ("Shards 1, 4, 7 and 10 elected new leaders: nodes 1 and 3.", True),
-            ("Shards 1, 4, 7 and 10 take writes again.", True),
-        ])  # fmt: skip
+        self.assertEqual(
+            [(step.text, step.is_over) for step in cluster.one().steps],
+            [
+                ("Node 2 disconnected.", False),
+                ("Shards 1, 4, 7 and 10 were without a leader.", True),
+                ("Swim confirmed node 2 as dead.", False),
+                ("Shards 1, 4, 7 and 10 elected new leaders: nodes 1 and 3.", True),
+                ("Shards 1, 4, 7 and 10 take writes again.", True),
+            ],
+        )
         self.assertEqual(
             cluster.one().fields(str)["impact"],
             {
@@ -78,10 +82,15 @@ class DescribeTests(ScriptedTests):
         self.cluster.send(marks=[self.cluster.mark(2, skew_ms=3_000)])
         self.stall(7)
         self.cluster.kill(2)
-        self.assertEqual(self.cluster.steps(), [
-            "The clock of node 2 began to differ from the daemon's.", "Shard 7 on node 2 stopped taking writes.",
-            "Node 2 disconnected.", "Swim confirmed node 2 as dead.",
-        ])  # fmt: skip
+        self.assertEqual(
+            self.cluster.steps(),
+            [
+                "The clock of node 2 began to differ from the daemon's.",
+                "Shard 7 on node 2 stopped taking writes.",
+                "Node 2 disconnected.",
+                "Swim confirmed node 2 as dead.",
+            ],
+        )
 
     def test_one_stalled_shard_is_named_with_its_reason_and_its_writes_are_in_doubt(self) -> None:
         for files, reason in ((9, "No compaction runs."), (1, "No flush runs.")):
@@ -120,10 +129,14 @@ class DescribeTests(ScriptedTests):
     def test_one_of_something_is_singular(self) -> None:
         cluster = ScriptedCluster(shards=2, leaders=[1, 2])
         cluster.partition([1], [2, 3])
-        self.assertEqual(cluster.effects(), [
-            "1 shard probably takes no writes.", "Side A (node 1) leads 1 shard.",
-            "Side B (nodes 2 and 3) leads 1 shard.",
-        ])  # fmt: skip
+        self.assertEqual(
+            cluster.effects(),
+            [
+                "1 shard probably takes no writes.",
+                "Side A (node 1) leads 1 shard.",
+                "Side B (nodes 2 and 3) leads 1 shard.",
+            ],
+        )
 
     def test_a_possible_loss_of_data_stays_in_the_ended_incident_and_the_summary(self) -> None:
         cluster = self.cluster

@@ -10,7 +10,9 @@ class ReachabilityTests(ScriptedTests):
         return [each[:3] for each in self.cluster.incidents.reachability().reports]
 
     def test_both_sides_report_each_other_while_the_cluster_is_partitioned(self) -> None:
-        cluster, one, other = ScriptedCluster(5), (1, 2), (3, 4, 5)
+        cluster = ScriptedCluster(5)
+        one = (1, 2)
+        other = (3, 4, 5)
         before_ms = cluster.now_ms - 1
         cluster.partition(one, other)
         during_ms = cluster.now_ms

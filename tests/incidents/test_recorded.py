@@ -23,10 +23,11 @@ class RecordedTests(SynchronousTestCase):
         self.assertEqual(
             {title: incident.cause for title, incident in incidents.items()},
             {
-                "Shards 0 and 1 have had repeated elections.": "election-storm", outage: "node-dead",
+                "Shards 0 and 1 have had repeated elections.": "election-storm",
+                outage: "node-dead",
                 "Fsyncs have stopped on node 0.": "fsync-stopped",
             },
-        )  # fmt: skip
+        )
         with (REAL / "three-nodes.viz").open("rb") as file:
             [coverage] = (item for kind, item in IncidentReader(file).items() if kind == "coverage")
         away = {node["name"]: node["disconnected"][-1] for node in coverage["nodes"] if node["disconnected"]}

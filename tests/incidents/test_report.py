@@ -87,7 +87,8 @@ class ReportTests(SynchronousTestCase):
         cluster.wait(5)
         cluster.restart(2)
         cluster.wait(140)
-        [incident], served = cluster.folds.incidents.between(None, None), serve_log(cluster.log, cluster.folds)
+        [incident] = cluster.folds.incidents.between(None, None)
+        served = serve_log(cluster.log, cluster.folds)
         opened = serve_file(served.get(f"/api/incidents/{incident.id}/file").body)
         self.assertEqual(opened.get(f"/api/incidents/{incident.id}/report").body.decode(), report(incident))
 

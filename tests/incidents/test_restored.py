@@ -7,7 +7,6 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.restored import Keyframes, fold
-from tests.support.folds.scripted_cluster import ScriptedCluster
 from tests.support.folds.strategies import HASTY, LOUD, SPICES, Step, WindowWriter, spiced, steps
 from tests.support.search import examples, given
 from tests.support.sim.incidents import run
@@ -19,7 +18,6 @@ from vizd.incidents.grouping import Groups
 from vizd.insight.cases import Cases
 from vizd.insight.finding import FindingStore
 from vizd.insight.thresholds import parse_thresholds
-from vizd.legacy.tables_v1 import incidents_codec
 from vizd.state import snapshots
 from vizd.verdicts.reports import Reports
 
@@ -28,7 +26,8 @@ KEPT_MS = 3_600_000
 
 def answers(folds: Folds) -> dict[str, Any]:
     """Return the answers of all queries about incidents."""
-    incidents, newest_ms = folds.incidents, folds.coverage.newest_ms or 0
+    incidents = folds.incidents
+    newest_ms = folds.coverage.newest_ms or 0
     instants = [newest_ms - age_ms for age_ms in (1, 700, 5_000, 20_000, 60_000)]
     return {
         "changes": (incidents.change_count, list(incidents.changed_since(0))),
@@ -40,13 +39,27 @@ def answers(folds: Folds) -> dict[str, Any]:
     }
 
 
+def folded(windows: list[Window]) -> Folds:
+    folds = Folds(KEPT_MS)
+    for window in windows:
+        fold(folds, window, KEPT_MS)
+    return folds
+
+
+def keyframe_of(folds: Folds) -> Keyframes:
+    """Return one complete keyframe of the folds as they are now."""
+    keyframes = Keyframes(alone=True)
+    keyframes.draw(folds.projection.position, folds)
+    keyframes.make_all()
+    return keyframes
+
+
 class ScenarioTests(SynchronousTestCase):
     """Folding a scenario has the same result as restoring a keyframe from its middle and folding the rest."""
 
     def check(self, windows: list[Window], at: int) -> None:
-        original, keyframes = Folds(KEPT_MS), Keyframes(alone=True)
-        for window in windows[:at]:
-            fold(original, window, KEPT_MS)
+        original = folded(windows[:at])
+        keyframes = Keyframes(alone=True)
         keyframes.draw(windows[at - 1].position, original)
         for window in windows[at:]:
             fold(original, window, KEPT_MS)  # While the pieces are made.
@@ -71,7 +84,8 @@ class ScenarioTests(SynchronousTestCase):
 class ReaderTests(SynchronousTestCase):
     def test_answers_do_not_depend_on_earlier_questions(self) -> None:
         """Daemons with the same log have the same incidents, whatever their clients ask for."""
-        asked, other = Folds(KEPT_MS), Folds(KEPT_MS)
+        asked = Folds(KEPT_MS)
+        other = Folds(KEPT_MS)
         for number, window in enumerate(run("slow-disk", 30, 500).windows):
             fold(asked, window, KEPT_MS)
             fold(other, window, KEPT_MS)
@@ -91,7 +105,8 @@ class AnyLogTests(SynchronousTestCase):
 
     def check(self, windows: list[Window], kept_ms: int, seed: int) -> None:
         chance = random.Random(seed)
-        original, keyframes = Folds(3_000, HASTY), Keyframes(alone=True)
+        keyframes = Keyframes(alone=True)
+        original = Folds(3_000, HASTY)
         restored = Folds(3_000, HASTY)
         for number, window in enumerate(windows):
             fold(original, window, kept_ms)
@@ -116,46 +131,16 @@ class AnyLogTests(SynchronousTestCase):
     @given(steps(LOUD, max_size=20), st.lists(SPICES, min_size=1, max_size=5), st.integers())
     def test_small_limits(self, log: list[Step], spices: list[dict[str, Any]], seed: int) -> None:
         for owner, name, bound in (
-            (Cases, "MAX_OPEN", 2), (FindingStore, "MAX_CLOSED", 4), (Incidents, "MAX_ENDED", 2),
-            (Groups, "MAX_OF_RULE", 2), (Reports, "MAX_REPORTS", 3), (record, "_MAX_ENDED", 2),
+            (Cases, "MAX_OPEN", 2),
+            (FindingStore, "MAX_CLOSED", 4),
+            (Incidents, "MAX_ENDED", 2),
+            (Groups, "MAX_OF_RULE", 2),
+            (Reports, "MAX_REPORTS", 3),
+            (record, "_MAX_ENDED", 2),
             (versions, "_MAX_BYTES", 500),
-        ):  # fmt: skip
+        ):
             self.patch(owner, name, bound)
         self.check(spiced(WindowWriter().windows(log), spices), 60_000, seed)
-
-
-class SecondReleaseTests(SynchronousTestCase):
-    def test_an_open_incident_about_a_dead_node_continues_and_keeps_its_time_without_writes(self) -> None:
-        cluster = ScriptedCluster()
-        cluster.kill(2)
-        cluster.wait(5)
-        cluster.replace_leader(2, 1)
-        before = cluster.one()
-        [known] = cluster.incidents._groups.records.values()
-        problems = {
-            each.finding: (each.finding, each.rule, "", each.node, each.shard, each.from_ms, each.to_ms, each.position)
-            for each in known.problems
-            if each.finding
-        }
-        tables = [
-            ("records", [(before.id, (before.id, before.from_ms, None, None, problems))]),
-            ("incidents", [before]),
-        ]
-        keyframes = Keyframes(alone=True)
-        keyframes.draw(cluster.windows[-1].position, cluster.folds)
-        keyframes.make_all()
-        keyframes.all[0].parts["incidents"] = list(incidents_codec.encode_contents(tables))
-        restored, position = keyframes.restored()
-        [incident] = restored.incidents.between(None, None)
-        self.assertEqual((incident.id, incident.title, incident.open), (before.id, "Node 2 died.", True))
-        self.assertEqual(incident.impact, before.impact)
-        cluster.start(2)
-        cluster.report("Alive", [2], [1, 3])
-        cluster.wait(35)
-        for window in cluster.windows[position.seq :]:
-            fold(restored, window, KEPT_MS)
-        [incident] = restored.incidents.between(None, None)
-        self.assertEqual((incident.open, incident.steps[-1].text), (False, cluster.steps()[-1]))
 
 
 class WithoutIncidentsTests(SynchronousTestCase):
@@ -163,11 +148,8 @@ class WithoutIncidentsTests(SynchronousTestCase):
 
     def restored(self, windows: list[Window]) -> tuple[Folds, Folds]:
         """Return the original folds after these windows, and those that were restored without incidents."""
-        original, keyframes = Folds(KEPT_MS), Keyframes(alone=True)
-        for window in windows:
-            fold(original, window, KEPT_MS)
-        keyframes.draw(original.projection.position, original)
-        keyframes.make_all()
+        original = folded(windows)
+        keyframes = keyframe_of(original)
         del keyframes.all[0].parts["incidents"]
         restored, _ = keyframes.restored()
         return original, restored
@@ -175,18 +157,15 @@ class WithoutIncidentsTests(SynchronousTestCase):
     def test_open_and_ended_incidents(self) -> None:
         for at in (90, 590):
             original, restored = self.restored(run("partition", 60).windows[:at])
-            [expected], [incident] = original.incidents.between(None, None), restored.incidents.between(None, None)
+            [expected] = original.incidents.between(None, None)
+            [incident] = restored.incidents.between(None, None)
             self.assertEqual((incident.id, incident.open, incident.cause), (expected.id, expected.open, expected.cause))
             self.assertLess(abs(incident.from_ms - expected.from_ms), 1_000)
             self.assertEqual(incident.to_ms, expected.to_ms)
             self.assertEqual(set(incident.findings), set(expected.findings))
 
     def test_a_damaged_keyframe(self) -> None:
-        original, keyframes = Folds(KEPT_MS), Keyframes(alone=True)
-        for window in run("node-crash", 50).windows[:125]:
-            fold(original, window, KEPT_MS)
-        keyframes.draw(original.projection.position, original)
-        keyframes.make_all()
+        keyframes = keyframe_of(folded(run("node-crash", 50).windows[:125]))
         keyframes.all[0].parts["incidents"].pop()
         restored, _ = keyframes.restored()
         self.assertEqual([each.title for each in restored.incidents.between(None, None)], ["Node 1 died."])
@@ -202,12 +181,9 @@ class WithoutIncidentsTests(SynchronousTestCase):
         self.assertEqual((heard.count("opened"), heard.count("closed")), (0, 1))
 
     def test_the_findings_of_a_rule_that_is_disabled_now_are_closed(self) -> None:
-        original, keyframes = Folds(KEPT_MS), Keyframes(alone=True)
         windows = run("slow-disk", 30, 500).windows
-        for window in windows[:-1]:
-            fold(original, window, KEPT_MS)
-        keyframes.draw(windows[-2].position, original)
-        keyframes.make_all()
+        original = folded(windows[:-1])
+        keyframes = keyframe_of(original)
         restored, _ = keyframes.restored(parse_thresholds('{"fsync-slow": {"enabled": false}}'))
         fold(restored, windows[-1], KEPT_MS)
         self.assertEqual(original.incidents.summary().title, "fsync is slow on node 1.")

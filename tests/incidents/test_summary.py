@@ -104,12 +104,18 @@ class EarlierInstantTests(ScriptedTests):
         return incidents.summary(at_ms), [each.fields(str) for each in found], incidents.reachability(at_ms)
 
     def test_later_knowledge_does_not_change_the_answer(self) -> None:
-        cluster, answers = self.cluster, {}
+        cluster = self.cluster
+        answers = {}
         for act in (
-            lambda: cluster.fall_silent(2), lambda: cluster.wait(300), lambda: cluster.report("Confirm", [2], [1, 3]),
-            lambda: cluster.replace_leader(2, 1), lambda: cluster.start(2), lambda: cluster.wait(40),
-            lambda: cluster.write(15, 1, 2, 3, ms=150), lambda: cluster.write(15, 1, 2, 3, ms=900),
-        ):  # fmt: skip
+            lambda: cluster.fall_silent(2),
+            lambda: cluster.wait(300),
+            lambda: cluster.report("Confirm", [2], [1, 3]),
+            lambda: cluster.replace_leader(2, 1),
+            lambda: cluster.start(2),
+            lambda: cluster.wait(40),
+            lambda: cluster.write(15, 1, 2, 3, ms=150),
+            lambda: cluster.write(15, 1, 2, 3, ms=900),
+        ):
             act()
             cluster.wait(4)
             answers[cluster.now_ms] = self.answer()
@@ -129,7 +135,8 @@ class EarlierInstantTests(ScriptedTests):
 
     def test_beyond_the_limit_the_history_is_coarser_and_never_ahead(self) -> None:
         self.patch(versions, "_MAX_BYTES", 2_000)
-        cluster, times_ms = self.cluster, {}
+        cluster = self.cluster
+        times_ms = {}
         for ms in range(200, 400):
             cluster.write(1, 1, 2, 3, ms=ms, shards=[0])
             times_ms[ms] = cluster.now_ms

@@ -43,9 +43,12 @@ class OldKeyframeTests(SynchronousTestCase):
         at_ms = (self.position.end_ms or 0) + after_ms
         made = draft(at_ms, events)
         window = Window(
-            self.position.seq + 1, at_ms, "test", WindowDraft(at_ms, 50, made.facets, made.fragments, marks),
+            self.position.seq + 1,
+            at_ms,
+            "test",
+            WindowDraft(at_ms, 50, made.facets, made.fragments, marks),
             self.position.total_events,
-        )  # fmt: skip
+        )
         self.position = window.position
         self.folds.fold(window, at_ms - HOUR_MS)
 
@@ -57,12 +60,15 @@ class OldKeyframeTests(SynchronousTestCase):
         }
 
     def test_each_shard_has_its_leader_or_the_reason_for_having_none(self) -> None:
-        self.assertEqual(self.shards(), {
-            1: ("led", "elected", 1, None),
-            2: ("unknown", "disconnected", None, 2),
-            3: ("unknown", "disconnected", None, 3),  # Node 2 may have been elected.
-            4: ("unknown", "disconnected", None, 2),
-        })  # fmt: skip
+        self.assertEqual(
+            self.shards(),
+            {
+                1: ("led", "elected", 1, None),
+                2: ("unknown", "disconnected", None, 2),
+                3: ("unknown", "disconnected", None, 3),  # Node 2 may have been elected.
+                4: ("unknown", "disconnected", None, 2),
+            },
+        )
 
     def test_each_node_has_its_state(self) -> None:
         self.happen(1)
@@ -72,12 +78,15 @@ class OldKeyframeTests(SynchronousTestCase):
     def test_findings_that_the_current_rules_do_not_confirm_close(self) -> None:
         self.happen(50)
         found = {each.id: each.open for each in self.folds.insight.findings()}
-        self.assertEqual(found, {
-            "node-silent/node-2/11": True,
-            "shard-without-leader/shard-2/9": False,
-            "shard-without-leader/shard-3/8": False,
-            "shard-without-leader/shard-4/9": False,
-        })  # fmt: skip
+        self.assertEqual(
+            found,
+            {
+                "node-silent/node-2/11": True,
+                "shard-without-leader/shard-2/9": False,
+                "shard-without-leader/shard-3/8": False,
+                "shard-without-leader/shard-4/9": False,
+            },
+        )
 
     def test_it_continues_with_the_terms_and_candidates_that_it_had(self) -> None:
         self.happen(50, marks=(mark(2, connected=True),))
@@ -102,7 +111,16 @@ class SecondReleaseTests(SynchronousTestCase):
         def contents(*tags: str) -> list[Any]:
             return [(tag, tables.get(tag, [])) for tag in tags]
 
-        header = OldHeader(100_000, 99_950, Position(1, 0, 100_000), 100, 99, 0, 0, set())
+        header = OldHeader(
+            now_ms=100_000,
+            start_ms=99_950,
+            position=Position(1, 0, 100_000),
+            second=100,
+            second_before=99,
+            trimmed_ms=0,
+            changes=0,
+            seen=set(),
+        )
         pieces = codec.encode_contents([header, *contents("swim", "swim_ms", "leaders")])
         return read_insight(list(pieces), lambda: codec.encode_contents(contents("copies")))
 

@@ -151,7 +151,9 @@ class Night:
                 inbox.alerts.add(message.alert)
             if inbox.fault is None:
                 inbox.times_s.append(self.clock.seconds())
-        return Attempt("its answer is lost" if inbox.fault else None)
+        if inbox.fault:
+            return Attempt("its answer is lost")
+        return Attempt()
 
     def read(self, inbox: Inbox, message: Message) -> None:
         if "\n..." in message.body:
@@ -254,7 +256,8 @@ class Night:
             known_s = max(self.changed_s[incident.id], self.undisturbed_since_s)
             for key, inbox in self.inboxes.items():
                 # Good news has to last before it is sent.
-                since_s = max(inbox.works_since_s, known_s if shards else known_s + RECOVERY_S)
+                due_s = known_s if shards else known_s + RECOVERY_S
+                since_s = max(inbox.works_since_s, due_s)
                 if inbox.fault is None and self.clock.seconds() - since_s >= MINUTE_S + SLACK_S:
                     self.check_belief(key, inbox, incident.id, shards)
 

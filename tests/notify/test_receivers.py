@@ -36,7 +36,8 @@ class MailSession(socketserver.StreamRequestHandler):
                 self.wfile.write(b"354 go on\r\n")
                 while self.rfile.readline() not in (b".\r\n", b""):
                     pass
-            self.wfile.write((b"550 unknown" if b"<gone@" in line else answers.get(command, b"250 ok")) + b"\r\n")
+            answer = b"550 unknown" if b"<gone@" in line else answers.get(command, b"250 ok")
+            self.wfile.write(answer + b"\r\n")
 
 
 class MailServer(socketserver.ThreadingTCPServer):
@@ -77,7 +78,8 @@ class ReceiverTests(SynchronousTestCase):
             self.assertNotIn(SECRET, text)
 
     def test_no_log_line_of_a_library_gets_out_at_any_level(self) -> None:
-        root, handler = logging.getLogger(), BufferingHandler(1_000)
+        root = logging.getLogger()
+        handler = BufferingHandler(1_000)
         self.addCleanup(root.setLevel, root.level)
         self.addCleanup(root.removeHandler, handler)
         root.setLevel(1)
@@ -130,7 +132,8 @@ class ReceiverTests(SynchronousTestCase):
         ):
             target.headers["Content-Type"] = content_type
             error = self.attempt(proxy.url + query).error
-            self.assertEqual(error, None if is_sent else REDIRECTED)
+            expected_error = None if is_sent else REDIRECTED
+            self.assertEqual(error, expected_error)
 
     def test_retry_after_is_read_as_seconds_or_as_a_date(self) -> None:
         webhook = self.webhook(429)
@@ -173,7 +176,8 @@ class ReceiverTests(SynchronousTestCase):
             self.assertEqual(attempt.is_partly_sent, is_partly_sent, recipients)
 
     def test_notify_test_reports_each_receiver(self) -> None:
-        good, bad = self.webhook(), self.webhook(403)
+        good = self.webhook()
+        bad = self.webhook(403)
         path = self.file("# On call", bad.url, good.url)
         done = preloaded.run("vizctl", "notify-test", str(path), environment=environment(), timeout=TIMEOUT_S)
         self.assertEqual(

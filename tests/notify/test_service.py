@@ -13,7 +13,8 @@ from tests.support.web.scrape import Scrape
 from tests.support.web.webhook import SECRET, Webhook
 from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent
 
-DIED, ENDED = "prod-eu: CRITICAL: db-2 died.", "prod-eu: ENDED: db-2 died."
+DIED = "prod-eu: CRITICAL: db-2 died."
+ENDED = "prod-eu: ENDED: db-2 died."
 
 
 class NotifierTests(SharedCase):
@@ -48,7 +49,9 @@ class NotifierTests(SharedCase):
         self.client(daemon, 2, "db-2")
 
     def test_bad_receivers_delay_nothing_and_a_restart_repeats_nothing(self) -> None:
-        hanging, failing, good = self.webhook(None), self.webhook(500), self.webhook()
+        hanging = self.webhook(None)
+        failing = self.webhook(500)
+        good = self.webhook()
         directory = Path(self.mktemp()).absolute()
         directory.mkdir()
         (directory / "notifications.json").write_text("damaged")

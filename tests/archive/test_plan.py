@@ -1,18 +1,27 @@
-"""Tests of ``vizd.archive.plan`` and ``vizd.archive.catalog``."""
+"""Tests of ``vizd.archive.plan``: when an incident is saved, and which times its files have."""
 
 from dataclasses import replace
 
 from msgspec.structs import replace as with_fields
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support.folds.logged_cluster import LoggedCluster
-from vizd.archive.catalog import BEGIN, END, NAME, OUTAGES, Catalog, Span, Usage, new_entry
+from vizd.archive.catalog import BEGIN, END, OUTAGES, Span, new_entry
 from vizd.archive.plan import Available, is_due, parts_to_keep, spans_to_write
 from vizd.incidents.incident import Impact, Incident
 
 MINUTE = 60_000
 T = 1_000 * MINUTE
-OPEN = Incident("node-dead.node-2.7", "critical", "Node 2 died.", "", "node-dead", True, T, None)
+"""When the incident starts."""
+OPEN = Incident(
+    id="node-dead.node-2.7",
+    severity="critical",
+    title="Node 2 died.",
+    rest="",
+    cause="node-dead",
+    open=True,
+    from_ms=T,
+    to_ms=None,
+)
 
 
 def log_at(now_ms: int, reach_ms: int = 60 * MINUTE) -> Available:
@@ -31,22 +40,25 @@ class PlanTests(SynchronousTestCase):
         self.assertEqual(spans_to_write(OPEN, entry, log_at(T + 46_000, MINUTE)), {})
 
     def test_after_slow_saves_an_open_incident_waits_and_an_ended_one_does_not(self) -> None:
-        entry, slow = new_entry(OPEN, b"", T), Span(T, T + 10_000)
-        self.assertEqual([is_due(OPEN, entry, log_at(T + each), slow) for each in (49_000, 50_000)], [False, True])
+        entry = new_entry(OPEN, b"", T)
+        slow = Span(T, T + 10_000)
+        self.assertFalse(is_due(OPEN, entry, log_at(T + 49_000), slow))
+        self.assertTrue(is_due(OPEN, entry, log_at(T + 50_000), slow))
         self.assertTrue(is_due(replace(OPEN, open=False, to_ms=T), entry, log_at(T + 11_000), slow))
 
 
-def with_outages(*outages: tuple[int, int | None]) -> Incident:
-    """Return an open incident with these outages."""
-    return replace(OPEN, impact=Impact(outages=outages))
+def incident_at(now_ms: int, outages: list[tuple[int, int]]) -> Incident:
+    """Return an open incident with what is known of these outages at an instant."""
+    ended = [(from_ms, to_ms) for from_ms, to_ms in outages if to_ms <= now_ms]
+    lasting = [(from_ms, None) for from_ms, to_ms in outages if from_ms <= now_ms < to_ms]
+    return replace(OPEN, impact=Impact(outages=(*ended, *lasting)))
 
 
 def saved_parts(outages: list[tuple[int, int]], until_ms: int, reach_ms: int = 60 * MINUTE) -> dict[str, Span]:
     """Save an open incident with these outages whenever it is due, and return its parts."""
     entry = new_entry(OPEN, b"", T)
     for now_ms in range(T, until_ms, 5_000):
-        so_far = [(began, ended if ended <= now_ms else None) for began, ended in outages if began <= now_ms]
-        incident = with_outages(*so_far)
+        incident = incident_at(now_ms, outages)
         log = log_at(now_ms, reach_ms)
         if now_ms == T or is_due(incident, entry, log, Span(0, 0)):
             parts = entry.parts | spans_to_write(incident, entry, log)
@@ -83,7 +95,7 @@ class OutageTests(SynchronousTestCase):
             parts = saved_parts(outages, T + (minutes + 5) * MINUTE, reach_ms)
             self.assertLessEqual(len(parts), most_files)
             for began, ended in outages:
-                self.assertTrue(any(each.contains(began) and each.contains(ended) for each in parts.values()), began)
+                self.assertTrue(any(span.contains(began) and span.contains(ended) for span in parts.values()), began)
 
     def test_the_number_of_files_is_limited(self) -> None:
         outages = [(began, began + 10_000) for began in range(T + 20 * MINUTE, T + 120 * MINUTE, 4 * MINUTE)]
@@ -92,16 +104,3 @@ class OutageTests(SynchronousTestCase):
     def test_the_end_is_the_last_part_also_if_an_outage_lasts_as_long(self) -> None:
         parts = {END: Span(5, 9), "outage-1": Span(4, 9), BEGIN: Span(1, 2)}
         self.assertEqual(with_fields(new_entry(OPEN, b"", T), parts=parts).parts_in_order, [BEGIN, "outage-1", END])
-
-
-class CatalogTests(SynchronousTestCase):
-    def test_any_id_gives_a_safe_name(self) -> None:
-        for name in ("../../etc/passwd", "a\0b\n", "ü" * 999, "CON"):
-            self.assertRegex(new_entry(replace(OPEN, id=name), b"", T).name, rf"\A{NAME}\Z")
-
-    def test_the_oldest_are_deleted_for_their_age_the_size_and_the_number(self) -> None:
-        catalog = Catalog(LoggedCluster().folds.incidents)
-        catalog.usage = {"c": Usage(3, 10), "a": Usage(1, 10), "b": Usage(2, 10)}
-        self.assertEqual([catalog.to_delete(*each) for each in ((1, 30), (2, 30), (0, 19))], [[], ["a"], ["a", "b"]])
-        catalog.MAX_ENTRIES = 2
-        self.assertEqual(catalog.to_delete(0, 30), ["a"])
