@@ -26,7 +26,7 @@ class ReplayMessageTests(VizctlCase):
         newer = {"ts": 0, "node": 1, "event": {"type": "Spline", "data": {}}}
         with Path(self.file).open("wb") as file:
             writer = IncidentWriter(file)
-            writer.begin(
+            writer.start(
                 url="", from_ms=0, to_ms=50, at_ms=50, state_is_truncated=False, unknown=(), coverage={"nodes": []}
             )
             writer.add_state(msgspec.msgpack.encode(known))

@@ -124,7 +124,7 @@ class FileContent:
         if block is None or not block.is_complete:
             return
         self._open_block = None
-        header = block.make_head(self.log.latest_ms)
+        header = block.make_header(self.log.latest_ms)
         self.log.add_block(header, partial(block.unpack, header))
         # Its chunks have been counted already.
         self.use_memory(header.memory_bytes - block.packed_bytes)

@@ -24,7 +24,7 @@ from vizd.incident_file.decoded_size import decoded_bytes
 from vizd.incident_file.inferred import FileCoverage, FileEvent, FileWindow, InferredWindows
 from vizd.incident_file.log import FileLog
 from vizd.incident_file.reader import IncidentReader, open_source
-from vizd.incident_file.stored import FOLD_PARTS, LogHeader, StoredFolds, begin_timeline
+from vizd.incident_file.stored import FOLD_PARTS, LogHeader, StoredFolds, start_timeline
 from vizd.messages.websocket import FileInfo
 from vizd.state.codec import KeyframeCodec
 from vizd.state.newest.keyframe import encode_view, restore_projection
@@ -208,7 +208,7 @@ def _restore_timeline(log: FileLog, parts: dict[str, list[bytes]], folds: Folds)
         return
     initial_state = folds.new_projection()
     yield from _compute_state(log, log.oldest, initial_state)
-    begin_timeline(folds.timeline, initial_state.view(), log.oldest_start_ms or 0)
+    start_timeline(folds.timeline, initial_state.view(), log.oldest_start_ms or 0)
     for window in log.windows(log.oldest, log.head):
         folds.timeline.fold(window)
         yield
@@ -347,7 +347,7 @@ def _inferred_windows(content: FileContent) -> Iterator[WindowDraft | None]:
                     follows_gap = has_started
                     continue
                 if not has_started:
-                    yield inferred.begin(window.window_start, state)
+                    yield inferred.start(window.window_start, state)
                 elif follows_gap:
                     yield None
                 yield from inferred.add(window, follows_gap=follows_gap)

@@ -47,7 +47,7 @@ _MARKER = b"\xf1VIZ\x0d\x0a\x1a\xf2"
 _PREFIX = struct.Struct(">8sIIII")
 """The marker, the lengths of the head and the body, and the checksums of the head and the body."""
 MAX_HEAD_BYTES = 4 * 1024
-"""A head has about 100 bytes. The rest is room for later fields."""
+"""Far more than a head needs, which is under 100 bytes."""
 MAX_BODY_BYTES = 16 * 1024 * 1024
 """The maximum size, packed and unpacked. The writer ends a chunk at 256 KiB, and a window has at most 2 MiB."""
 MAX_FILE_BYTES = 1 << 30

@@ -89,7 +89,7 @@ def _stream_changes(coverage: FileCoverage) -> list[_StreamChange]:
 
 
 class InferredWindows:
-    """Makes the windows of a file, in order: ``begin``, ``add`` for each window with events, and ``end``.
+    """Makes the windows of a file, in order: ``start``, ``add`` for each window with events, and ``end``.
 
     :ivar skipped: the number of events that are invalid or of a kind that this version does not know.
     """
@@ -110,7 +110,7 @@ class InferredWindows:
         self._start_ms = 0
         self._end_ms = 0
 
-    def begin(self, from_ms: int, state: Sequence[FileEvent]) -> WindowDraft:
+    def start(self, from_ms: int, state: Sequence[FileEvent]) -> WindowDraft:
         """Return a window before ``from_ms`` in which the nodes restate the state, which has the newest event first."""
         publishing_nodes = [event["node"] for event in state if self._decoder(event)]
         marks = [mark for node in (*self._quiet_nodes, *publishing_nodes) for mark in self._introduction(node)]

@@ -90,7 +90,7 @@ class PackedBlock:
         """The size of the chunks."""
         return sum(len(chunk.body) for chunk in (self._packed_index, *self.chunks))
 
-    def make_head(self, latest_before_ms: int) -> BlockHeader:
+    def make_header(self, latest_before_ms: int) -> BlockHeader:
         """Return the header of the block, and release the unpacked index.
 
         :raises ValueError: the index is not consistent.
@@ -147,7 +147,7 @@ class _UnpackedBlock:
         except (LookupError, TypeError, RecursionError) as error:
             raise ValueError(f"a window cannot be read: {error!r}") from None
         before = self._header.position(index - 1)
-        window = Window(before.seq + 1, draft.opened_ms, "", draft, before.total_events)
+        window = Window(before.seq + 1, draft.opened_ms, origin="", draft=draft, events_before=before.total_events)
         if window.position != self._header.position(index) or len(draft.facets) != len(draft.fragments):
             raise ValueError("a window differs from its index")
         return window
@@ -203,8 +203,15 @@ class FileLog(BaseLog):
         :raises ValueError: it is invalid.
         """
         _check_position(before)
-        super().__init__("", 0, 0, epoch, lambda size: SegmentBoundaries(tuple, size))
-        self._restore([Segment()], [], before, before.end_ms or 0)
+        # Nothing is appended or trimmed, so this log needs no limits, and has one segment without a keyframe.
+        super().__init__(
+            origin="",
+            max_age_ms=0,
+            max_bytes=0,
+            epoch=epoch,
+            create_boundaries=lambda size: SegmentBoundaries(keyframe=lambda: (), max_segment_bytes=size),
+        )
+        self._restore([Segment()], plain=[], before=before, latest_before_ms=before.end_ms or 0)
         self._unpackers: list[Unpack] = []
         """One for each block, in the order of ``_headers``."""
         self._keyframes: list[Keyframe] = []

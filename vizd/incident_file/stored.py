@@ -18,7 +18,7 @@ from vizd.folds import Settings
 from vizd.state.newest.view import View
 from vizd.state.timeline.fold import Timeline
 
-__all__ = ["FOLD_PARTS", "Index", "LogHeader", "Ms", "Piece", "StoredFolds", "begin_timeline"]
+__all__ = ["FOLD_PARTS", "Index", "LogHeader", "Ms", "Piece", "StoredFolds", "start_timeline"]
 
 Ms = Annotated[int, msgspec.Meta(ge=0, le=253_402_300_799_999)]
 """A time up to the end of the year 9999."""
@@ -101,7 +101,7 @@ def _packed(value: object) -> msgspec.Raw:
     return msgspec.Raw(msgspec.msgpack.encode(value))
 
 
-def begin_timeline(timeline: Timeline, state: View, from_ms: int) -> None:
+def start_timeline(timeline: Timeline, state: View, from_ms: int) -> None:
     """Prepare a new timeline for the windows from ``from_ms`` on, with the liveness of the nodes in the state.
 
     It folds the events of Swim as if they had happened long before, and then trims that time away.
@@ -117,5 +117,5 @@ def begin_timeline(timeline: Timeline, state: View, from_ms: int) -> None:
         fragments += compress(part.fragments, is_swim)
     draft = WindowDraft(opened_ms=0, length_ms=1, facets=facets, fragments=fragments, marks=())
     long_before_ms = max(0, from_ms - _LONG_BEFORE_MS)
-    timeline.fold(Window(0, long_before_ms, "", draft, 0))
+    timeline.fold(Window(seq=0, start_ms=long_before_ms, origin="", draft=draft, events_before=0))
     timeline.trim(from_ms)

@@ -19,7 +19,7 @@ A damaged chunk loses about this much."""
 
 
 class IncidentWriter:
-    """Writes one file. Call ``begin``, add the state, add windows and gaps in order, and call ``end``.
+    """Writes one file. Call ``start``, add the state, add windows and gaps in order, and call ``end``.
 
     Items are passed as MessagePack, since a caller may have them in this form.
 
@@ -40,7 +40,7 @@ class IncidentWriter:
         self._file = file
         self._start_chunk("state")
 
-    def begin(
+    def start(
         self,
         *,
         url: str,

@@ -31,7 +31,7 @@ async def export_events(
     first_ms, state = await _read_initial_state(api, from_ms, to_ms)
     coverage = await api.coverage(from_ms=first_ms, to_ms=to_ms)
     writer = IncidentWriter(file)
-    writer.begin(
+    writer.start(
         url=api.address.url,
         from_ms=first_ms,
         to_ms=to_ms,

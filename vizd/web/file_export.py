@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.window import Gap, PageLimits, Position, Window
 from vizd.incident_file.chunks import Writable
-from vizd.incident_file.stored import FOLD_PARTS, Index, LogHeader, Piece, StoredFolds, begin_timeline
+from vizd.incident_file.stored import FOLD_PARTS, Index, LogHeader, Piece, StoredFolds, start_timeline
 from vizd.incident_file.writer import CHUNK_BYTES, IncidentWriter
 from vizd.state.newest.keyframe import encode_view
 from vizd.state.newest.view import View
@@ -135,7 +135,7 @@ class _Export:
             gap = trimmed_gap(log, from_ms, self._first_ms)
             if gap:
                 self._add_gap(gap)
-        begin_timeline(self._timeline, self._first_state, self._first_ms)
+        start_timeline(self._timeline, self._first_state, self._first_ms)
         await self._add_windows(end)
 
         if last_state is None:
@@ -157,7 +157,7 @@ class _Export:
         parts = self._parts
         state = self._first_state
         is_exact = parts.file is None or parts.file.exact
-        self._writer.begin(
+        self._writer.start(
             url=url,
             from_ms=self._first_ms,
             to_ms=to_ms,
