@@ -45,7 +45,9 @@ class Record:
         end = bisect_right(self.periods, period.to_ms, key=_start_of)
         touched = self.periods[first:end]
         before = _cut(touched, 0, period.from_ms)
-        after = _cut(touched, period.to_ms, touched[-1].to_ms) if touched else []
+        after = []
+        if touched:
+            after = _cut(touched, period.to_ms, touched[-1].to_ms)
         self.periods[first:end] = _joined([*before, period, *after])
         del self.periods[: -self.MAX_PERIODS]
 

@@ -132,7 +132,9 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     @property
     def began_ms(self) -> int:
         """When the failure started that its kind names: a partitioned node dies when it closes its connection."""
-        return self.turns[CLOSED].at_ms if CLOSED in self.turns else self.since_ms
+        if self.has_been(CLOSED):
+            return self.turns[CLOSED].at_ms
+        return self.since_ms
 
     @property
     def span(self) -> tuple[int, int | None]:
@@ -262,7 +264,9 @@ class Absences:
 
     def _lasting_absence(self, node: int) -> Absence | None:
         absence = self.newest.get(node)
-        return absence if absence is not None and absence.end is None else None
+        if absence is None or absence.end is not None:
+            return None
+        return absence
 
     def _start(self, node: int, kind: str, since_ms: int) -> Absence:
         self.count += 1
@@ -367,7 +371,9 @@ def _kind_of(status: NodeStatus) -> str | None:
     if status.state == "suspect":
         return SUSPECTED
     has_published = status.name is not None
-    return SILENT if has_published and status.stream != INTERRUPTED else None
+    if has_published and status.stream != INTERRUPTED:
+        return SILENT
+    return None
 
 
 def _explains_election(absence: Absence, elected_ms: int) -> bool:

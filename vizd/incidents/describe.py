@@ -75,7 +75,9 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
     headline = description.headline
     # A shard that takes no writes makes the incident critical before its rule has a finding.
     severity = CRITICAL if headline.severity == CRITICAL else worst(record.rules)
-    from_ms = min(record.from_ms, steps[0].at_ms) if steps else record.from_ms
+    from_ms = record.from_ms
+    if steps:
+        from_ms = min(from_ms, steps[0].at_ms)
     to_ms = None if is_open else headline.ended_ms
     return Incident(
         id=record.id,

@@ -151,7 +151,9 @@ class Measurements:
                 continue
             # A shard can replace its leader before the absence of that node is noticed.
             has_just_replaced = status.last_leader in away_nodes and status.since_ms >= from_ms - NOTICED_MS
-            leader = status.last_leader if status.leader is None or has_just_replaced else status.leader
+            leader = status.leader
+            if leader is None or has_just_replaced:
+                leader = status.last_leader
             if leader is not None:
                 count_by_leader[leader] += 1
         by_node = {f"{SHARDS_LED}/{node}": count for node, count in count_by_leader.items()}

@@ -16,7 +16,7 @@ from vizd.insight.finding import SEVERITIES
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.disks import IDLE, QUIET
 from vizd.verdicts.members import SEEN, VOUCHED
-from vizd.verdicts.phrases import all_of, duration_text, inflected
+from vizd.verdicts.phrases import Labels, all_of, duration_text, inflected
 from vizd.verdicts.status import LEFT, TALKING, UNOPENED_REASONS, UP, NodeStatus, ShardStatus, Statuses, SubjectStatus
 
 __all__ = ["summarize", "summarize_stored"]
@@ -129,7 +129,7 @@ def _without_problems(cluster: Cluster, last: Incident | None) -> Summary:
     severity: str | None
     if left and not nodes["total"]:
         severity = "warning"
-        short = f"{all_of(len(left), 'nodes')} have left" if len(left) > 1 else f"{labels[left[0]]} has left"
+        short = _all_left_clause(left, labels)
         rest = []
     else:
         severity = _SEVERITY_BY_STAKE.get(_cluster_stake(statuses))
@@ -220,6 +220,12 @@ def _up_clause(cluster: Cluster, up: int, total: int) -> str:
         return f"{all_of(total, 'nodes')} are up"
     [node] = [status.node for status in cluster.statuses.nodes.values() if status.verdict != LEFT]
     return f"{cluster.members.labels[node]} is up"
+
+
+def _all_left_clause(nodes: Sequence[int], labels: Labels) -> str:
+    if len(nodes) == 1:
+        return f"{labels[nodes[0]]} has left"
+    return f"{all_of(len(nodes), 'nodes')} have left"
 
 
 def _share_up_clause(up: int, total: int) -> str:

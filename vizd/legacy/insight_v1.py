@@ -99,7 +99,7 @@ class _FirstLeader(Struct, array_like=True):
         if leader is None and self.lead and self.lead.elected:
             leader = self.lead.elected[0]
         status = ShardStatus(shard, "unknown", self._reason(), at_ms, last_leader=leader)
-        return _Leader(status, leader, self.candidates, self.reporters, self.lead)
+        return _Leader(status, witness=leader, candidates=self.candidates, reporters=self.reporters, lead=self.lead)
 
     def _reason(self) -> str:
         if self.leader is not None and not self.is_away:
@@ -229,8 +229,14 @@ def _leadership(old: _Leader, members: Mapping[int, Member]) -> RaftEvidence:
         incarnation = ENDED_PROCESS
     elif leader in members:
         incarnation = members[leader].incarnation
-    has_stepped_down = status.reason == "stepped-down"
-    election = Election(old.lead.term, status.since_ms, leader, incarnation, leader, has_stepped_down)
+    election = Election(
+        term=old.lead.term,
+        at_ms=status.since_ms,
+        node=leader,
+        incarnation=incarnation,
+        reporter=leader,
+        is_step_down=status.reason == "stepped-down",
+    )
     return RaftEvidence(election, candidates=old.candidates)
 
 

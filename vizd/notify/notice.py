@@ -148,7 +148,9 @@ class Notice(msgspec.Struct):
         self.is_ending = not incident.open or incident.headline.ended_ms is not None
         # Shards that are at risk make an incident critical only after a wait, and a planned stop never does.
         is_critical = incident.open and incident.severity == "critical"
-        shards = impact.stopped_now + impact.at_risk_now if is_critical else 0
+        shards = 0
+        if is_critical:
+            shards = impact.stopped_now + impact.at_risk_now
         self.outage.count(shards, now_s)
         # The text has to agree with the stake, which is lowered only after a wait.
         if not (incident.open and self.outage.has_halved):
