@@ -126,6 +126,7 @@ class Coverage:
 
     :ivar newest_ms: the end of the newest window; ``None`` before the first.
     :ivar oldest_ms: answers do not include earlier times; ``None`` before the first window.
+    :cvar MAX_NODES: limits the memory to about 50 MB, even if publishers invent node numbers.
     """
 
     MAX_NODES = 1_000

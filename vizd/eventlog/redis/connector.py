@@ -1,8 +1,8 @@
 """Opens a connection to the Redis server that stores the log, and logs in.
 
-``--redis-url`` can name that server, a Sentinel, or any node of a Redis Cluster. The daemon is not told which. It tries
-to read the log: a node of a cluster then refers to the right node, and a Sentinel refuses the command and is asked for
-its primary.
+``--redis-url`` can name that server, a Sentinel, or any node of a Redis Cluster. To find out which, the daemon tries to
+read the log. A node of a cluster then refers to the right node. A Sentinel refuses the command, and is asked for its
+primary.
 """
 
 import re

@@ -1,4 +1,4 @@
-"""The connection of a log to Redis. It is opened again after each error, and the current error is known.
+"""Keeps a log connected to Redis: it connects again after each error, and remembers the error until it is over.
 
 All tasks of the log share one connection. With several, they could use different servers after a failover.
 """

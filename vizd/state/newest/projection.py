@@ -43,6 +43,7 @@ class Projection:
     phases, then the oldest transitions.
 
     :ivar position: after the last folded window.
+    :cvar MAX_KEYS: with ``MAX_BYTES``, limits the memory even if events invent nodes, shards or names.
     :cvar CHUNK_ROWS: see ``EntryChain``. Replacing a chunk takes about 0.1 ms.
     :cvar EXPIRED_PER_FOLD: a fold deletes at most as many expired gauges as it adds, plus this number. This limits the
         time to about 1 ms if the clock jumps and all gauges expire at once.

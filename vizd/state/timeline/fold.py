@@ -52,6 +52,7 @@ class Timeline:
         log contains the report.
     :ivar counts: the number of events by type, as records for ``unpack_counts``.
     :ivar nodes: the nodes by number.
+    :cvar MAX_NODES: as in the coverage. With ``MAX_BYTES``, it limits the memory even if events invent node numbers.
     """
 
     MAX_NODES = 1_000
