@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Iterable
 from itertools import pairwise
-from typing import Any
 
 from hypothesis.stateful import run_state_machine_as_test
 from twisted.trial.unittest import TestCase
@@ -13,7 +12,7 @@ from tests.support.eventlog.small_blocks import RAFT, numbered_draft, seal_early
 from tests.support.eventlog.state_machine import LogMachine, now
 from tests.support.search import examples
 from vizd.eventlog import base_log
-from vizd.eventlog.block import PackedEvents
+from vizd.eventlog.block import PackedEvents, UnpackedEvents
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.pages import SealedWindow
@@ -113,28 +112,33 @@ class MemoryLogTests(TestCase):
     def test_sealed_windows_are_equal_to_the_original_ones(self) -> None:
         seal_early(self.patch)
         log = MemoryLog("here", 3_600_000, 1 << 30)
-        before: list[Window] = []
-        log.listen(before.append)
+        originals: list[Window] = []
+        log.listen(originals.append)
         for number in range(60):
             log.append(numbered_draft(number))
-        behind = windows_of(log)
-        self.assertIsInstance(behind[0], SealedWindow)
-        for was, now_is in zip(before, behind, strict=True):
-            for name in ("seq", "start_ms", "end_ms", "origin", "position", "counts", "types", "marks", "nodes"):
-                self.assertEqual(getattr(was, name), getattr(now_is, name), name)
-            self.assertEqual(was.shards, now_is.shards)
-            self.assertEqual(list(was.fragments), list(now_is.fragments))
-            self.assertEqual(b",".join(was.chunks), b",".join(now_is.chunks))
+        windows = windows_of(log)
+        self.assertIsInstance(windows[0], SealedWindow)
+        for original, window in zip(originals, windows, strict=True):
+            self.check_same_content(original, window)
             for names in (["Wal.Fsync"], ["Raft.LeaderElected"], ["Wal.Fsync", "Raft.LeaderElected"], []):
-                verdicts = Passing(names)
-                fragments, counts = was.select_events(verdicts)
-                right = [each for facet, each in zip(was.facets, was.fragments, strict=True) if verdicts[facet]]
-                self.assertEqual((list(fragments), sum(counts)), (right, len(right)))
-                again, counted = now_is.select_events(verdicts)
-                self.assertEqual((list(again), list(counted)), (right, list(counts)))
-                for each in (was, now_is):
-                    self.assertEqual(list(each.count_events(verdicts)), list(counts))
-            self.assertEqual([str(each.kind) for each in was.facets], [str(each.kind) for each in now_is.facets])
+                self.check_same_selection(original, window, KindFilter(names))
+
+    def check_same_content(self, original: Window, window: Window) -> None:
+        for name in ("seq", "start_ms", "end_ms", "origin", "position", "counts", "types", "marks", "nodes", "shards"):
+            self.assertEqual(getattr(original, name), getattr(window, name), name)
+        self.assertEqual(list(original.fragments), list(window.fragments))
+        self.assertEqual(b",".join(original.chunks), b",".join(window.chunks))
+        self.assertEqual([str(facet.kind) for facet in original.facets], [str(facet.kind) for facet in window.facets])
+
+    def check_same_selection(self, original: Window, window: Window, matches: "KindFilter") -> None:
+        events = zip(original.facets, original.fragments, strict=True)
+        expected = [fragment for facet, fragment in events if matches[facet]]
+        original_fragments, original_counts = original.select_events(matches)
+        self.assertEqual((list(original_fragments), sum(original_counts)), (expected, len(expected)))
+        fragments, counts = window.select_events(matches)
+        self.assertEqual((list(fragments), list(counts)), (expected, list(original_counts)))
+        self.assertEqual(list(original.count_events(matches)), list(original_counts))
+        self.assertEqual(list(window.count_events(matches)), list(original_counts))
 
     def test_a_reader_of_rare_types_decompresses_only_their_events(self) -> None:
         seal_early(self.patch)
@@ -142,19 +146,29 @@ class MemoryLogTests(TestCase):
         for number in range(60):
             log.append(numbered_draft(number))
         raft = 1 << KINDS[RAFT].type.index
-        self.patch(PackedEvents, "unpack", unpacked := Counting(PackedEvents.unpack))
-        page = now(
-            log.read_page(START, log.head, lambda summary: bool(summary.types & raft), PageLimits(60, 100_000, 1 << 30))
-        )
-        found = [window for window in page.windows if any(each.kind is KINDS[RAFT] for each in window.facets)]
-        self.assertEqual([window.seq for window in found], [seq for seq in range(1, 61) if (seq - 1) % 10 == 3])
-        sealed = [packed for (packed,) in unpacked.calls]
-        self.assertTrue(sealed)
-        self.assertTrue(all(sum(packed.counts) <= 2 for packed in sealed))
+        unpacked = self.record_unpacking()
+        limits = PageLimits(windows=60, scanned=100_000, memory_bytes=1 << 30)
+        page = now(log.read_page(START, log.head, lambda contents: bool(contents.types & raft), limits))
+        elections = [window for window in page.windows if any(facet.kind is KINDS[RAFT] for facet in window.facets)]
+        self.assertEqual([window.seq for window in elections], [4, 14, 24, 34, 44, 54])
+        self.assertTrue(unpacked)
+        self.assertTrue(all(sum(packed.counts) <= 2 for packed in unpacked))
+
+    def record_unpacking(self) -> list[PackedEvents]:
+        """Return a list to which all events are added that are unpacked from now on."""
+        unpacked: list[PackedEvents] = []
+        unpack = PackedEvents.unpack
+
+        def record_and_unpack(packed: PackedEvents) -> UnpackedEvents:
+            unpacked.append(packed)
+            return unpack(packed)
+
+        self.patch(PackedEvents, "unpack", record_and_unpack)
+        return unpacked
 
 
-class Passing(dict[Facet, bool]):
-    """Verdicts: facets of these kinds pass."""
+class KindFilter(dict[Facet, bool]):
+    """The ``matches`` of a filter that passes the kinds with these names."""
 
     def __init__(self, names: list[str]) -> None:
         self._names = names
@@ -163,24 +177,10 @@ class Passing(dict[Facet, bool]):
         return str(facet.kind) in self._names
 
 
-class Counting:
-    """A function that records its arguments."""
-
-    def __init__(self, function: Callable[..., Any]) -> None:
-        self.calls: list[tuple[Any, ...]] = []
-        self._function = function
-
-    def __get__(self, instance: Any, _owner: type) -> Callable[..., Any]:
-        return lambda *arguments: self(instance, *arguments)
-
-    def __call__(self, *arguments: Any) -> Any:
-        self.calls.append(arguments)
-        return self._function(*arguments)
-
-
 def windows_of(log: MemoryLog) -> list[Window]:
     page = now(log.read_page(log.oldest, log.tail, lambda _: True))
-    windows, position = list(page.windows), page.position
+    windows = list(page.windows)
+    position = page.position
     while (window := log.window_after(position)) is not None:
         windows.append(window)
         position = window.position

@@ -8,7 +8,7 @@ from vizd.eventlog.block import Block
 from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.segment import Segment
-from vizd.eventlog.window import START, Window
+from vizd.eventlog.window import START, Window, WindowDraft
 
 MAX_BYTES = 16 << 20
 """The minimum of ``--buffer-mb``."""
@@ -17,10 +17,9 @@ MAX_BYTES = 16 << 20
 def block(segment: Segment, events: int = 1_000, kinds: int = 1) -> Block:
     """Return a block of one window, with ``events`` events of each of ``kinds`` kinds."""
     drafts = [draft(0, events, kind=kind) for kind in range(kinds)]
-    whole = draft(0, 0)
-    facets = [facet for each in drafts for facet in each.facets]
-    fragments = [text for each in drafts for text in each.fragments]
-    window = Window(1, 0, "here", type(whole)(0, 50, facets, fragments, ()), 0)
+    facets = [facet for part in drafts for facet in part.facets]
+    fragments = [fragment for part in drafts for fragment in part.fragments]
+    window = Window(1, 0, "here", WindowDraft(0, 50, facets, fragments, ()), 0)
     return Block(START, [window], segment.table)
 
 
@@ -28,8 +27,8 @@ class SegmentTests(SynchronousTestCase):
     def test_its_blocks_are_in_order_and_share_its_table(self) -> None:
         segment = Segment()
         blocks = [block(segment, kinds=kinds) for kinds in (1, 3, 2)]
-        for each in blocks:
-            segment.add_block(each)
+        for added in blocks:
+            segment.add_block(added)
         self.assertEqual(segment.blocks, blocks)
         self.assertEqual(len(segment.table.facets), 3)
 
@@ -71,7 +70,8 @@ class PlainWindowTests(SynchronousTestCase):
     """The newest windows of a log are plain, and use a limited share of its size."""
 
     def plain(self, log: MemoryLog) -> list[Window]:
-        windows, position = [], log.tail
+        windows = []
+        position = log.tail
         while (window := log.window_after(position)) is not None:
             windows.append(window)
             position = window.position

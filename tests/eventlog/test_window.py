@@ -16,10 +16,10 @@ from vizd.wire.vizd_pb2 import VizEvent
 BY_NAME = {str(kind): kind for kind in KINDS}
 
 
-def window_of(*said: tuple[str, tuple[int, ...], int | None], events_before: int = 0) -> Window:
+def window_of(*properties: tuple[str, tuple[int, ...], int | None], events_before: int = 0) -> Window:
     """Return a window of events with these kinds, nodes and shards."""
     facets = Facets()
-    column = [facets.facet_of(BY_NAME[name], nodes, shard) for name, nodes, shard in said]
+    column = [facets.facet_of(BY_NAME[name], nodes, shard) for name, nodes, shard in properties]
     return Window(1, 0, "here", WindowDraft(0, 50, column, [b"{}"] * len(column), []), events_before)
 
 
@@ -40,7 +40,7 @@ class WindowTests(TestCase):
 
     def test_its_mask_has_a_bit_for_each_type_that_occurs(self) -> None:
         window = window_of(("Compaction.Start", (1,), None), ("Cache", (1,), None))
-        occurring = [each.name for each in TYPES if window.types >> each.index & 1]
+        occurring = [event_type.name for event_type in TYPES if window.types & (1 << event_type.index)]
         self.assertEqual(occurring, ["Compaction", "Cache"])
         self.assertEqual(window_of().types, 0)
 
@@ -63,7 +63,8 @@ class WindowTests(TestCase):
 
     def test_it_returns_the_same_events_after_they_were_joined(self) -> None:
         for events in (0, 1, 3):
-            window, joined = (Window(1, 0, "here", draft(0, events), 0) for _ in range(2))
+            window = Window(1, 0, "here", draft(0, events), 0)
+            joined = Window(1, 0, "here", draft(0, events), 0)
             joined.join_events()
             self.assertEqual(b",".join(joined.chunks), b",".join(window.chunks))
             self.assertLessEqual(len(joined.chunks), 1)
@@ -86,9 +87,9 @@ class WindowTests(TestCase):
             ({"Cache"}, [b"c"]),
             (set[str](), []),
         ):
-            verdicts = {facet: str(facet.kind) in names for facet in column}
-            self.assertEqual(window.select_events(verdicts), (picked, window.count_events(verdicts)))
-            self.assertEqual(sum(window.count_events(verdicts)), len(picked))
+            matches = {facet: str(facet.kind) in names for facet in column}
+            self.assertEqual(window.select_events(matches), (picked, window.count_events(matches)))
+            self.assertEqual(sum(window.count_events(matches)), len(picked))
         self.assertEqual(window.count_events(dict.fromkeys(column, True)), list(window.counts))
 
     def test_its_repr_has_its_number_times_and_size(self) -> None:
@@ -117,16 +118,16 @@ class EstimatedSizeTests(TestCase):
         try:
             kept = windows()
             gc.collect()
-            taken, _peak = tracemalloc.get_traced_memory()
+            real_bytes, _peak = tracemalloc.get_traced_memory()
         finally:
             tracemalloc.stop()
-        return taken, sum(window.memory_bytes for window in kept)
+        return real_bytes, sum(window.memory_bytes for window in kept)
 
     def window(
         self, seq: int, nodes: list[PublisherId], events: int, shards: int, facets: Facets, chance: random.Random
     ) -> Window:
         """Return a window as the server and the window builder make it."""
-        made = WindowDraft(1_764_547_200_000 + 50 * seq, 50, [], [], [])
+        window_draft = WindowDraft(1_764_547_200_000 + 50 * seq, 50, [], [], [])
         for publisher in nodes:
             message = [
                 VizEvent(
@@ -137,13 +138,13 @@ class EstimatedSizeTests(TestCase):
                 for _ in range(events)
             ]
             decoded = Decoder(publisher.node, facets).decode(message, 1)
-            made.facets.extend(decoded.facets)
-            made.fragments.extend(decoded.fragments)
+            window_draft.facets.extend(decoded.facets)
+            window_draft.fragments.extend(decoded.fragments)
             last_seq = 10**6 + seq * events + chance.randrange(10**9)
-            made.marks.append(
+            window_draft.marks.append(
                 PublisherMark(publisher, last_seq - events + 1, last_seq, events=events, skew_ms=chance.randrange(999))
             )
-        return Window(seq, made.opened_ms, "here", made, 10**6)
+        return Window(seq, window_draft.opened_ms, "here", window_draft, 10**6)
 
     def test_the_estimate_is_not_much_too_low(self) -> None:
         for events, publishers, shards in (
@@ -155,13 +156,13 @@ class EstimatedSizeTests(TestCase):
             (0, 50, 1),
             (2_000, 1, 100),
         ):
-            taken, said = self.measure(events, publishers, shards)
-            self.assertLess(taken, 1.25 * said, f"{events} events of each of {publishers} publishers")
+            real_bytes, estimated_bytes = self.measure(events, publishers, shards)
+            self.assertLess(real_bytes, 1.25 * estimated_bytes, f"{events} events of each of {publishers} publishers")
 
     def test_the_estimate_is_less_than_twice_the_real_size(self) -> None:
         for events, publishers, shards in ((1, 1, 1), (20, 5, 10), (2_000, 1, 100)):
-            taken, said = self.measure(events, publishers, shards)
-            self.assertLess(said, 2 * taken, f"{events} events of each of {publishers} publishers")
+            real_bytes, estimated_bytes = self.measure(events, publishers, shards)
+            self.assertLess(estimated_bytes, 2 * real_bytes, f"{events} events of each of {publishers} publishers")
 
 
 class GapTests(TestCase):

@@ -22,7 +22,8 @@ class Bench:
         self.log = MemoryLog("here", 24 * HOUR_MS, 1 << 30)
         self.windows: list[Window] = []
         self.log.listen(self.windows.append)
-        self.now_ms, self.monotonic_ms = now_ms, monotonic_ms
+        self.now_ms = now_ms
+        self.monotonic_ms = monotonic_ms
         self.builder = WindowBuilder(self.log, now_ms, monotonic_ms)
 
     def tick(self, *messages: ReceivedMessage, after_ms: int = 50, jump_ms: int = 0) -> list[Window]:
@@ -41,7 +42,7 @@ class Bench:
         return [(window.start_ms - WALL_MS, window.end_ms - WALL_MS) for window in self.windows]
 
 
-class CoalescerTests(TestCase):
+class WindowBuilderTests(TestCase):
     def test_a_tick_makes_one_window_of_all_messages_in_order(self) -> None:
         [window] = Bench().tick(received(2, 2), received(5, 3), received(6))
         self.assertEqual(list(window.fragments), [b"1", b"2", b"3", b"4", b"5", b"6"])
@@ -61,8 +62,9 @@ class CoalescerTests(TestCase):
         for number in range(60):
             bench.tick(received(1), after_ms=50, jump_ms=(1, -1, 0, 2, -2)[number % 5])
             bench.tick(after_ms=50, jump_ms=(0, 1, -1)[number % 3])
-        for number in range(60):
-            bench.tick(*([received(1)] if number == 59 else []), after_ms=49, jump_ms=number % 3 - 1)
+        for number in range(59):
+            bench.tick(after_ms=49, jump_ms=number % 3 - 1)
+        bench.tick(received(1), after_ms=49, jump_ms=1)
         spans = bench.spans()
         self.assertTrue(all(end <= start for (_, end), (start, _) in pairwise(spans)), spans)
 
@@ -97,7 +99,7 @@ class CoalescerTests(TestCase):
         for _ in range(100):
             bench.tick(after_ms=130)
         ends = [end for _start, end in bench.spans()]
-        self.assertTrue(all(0 < after - before < 1_000 + 130 for before, after in zip([0, *ends], ends, strict=False)))
+        self.assertTrue(all(0 < after - before < 1_000 + 130 for before, after in pairwise([0, *ends])))
 
     def test_a_mark_without_events_makes_a_window(self) -> None:
         connected = ReceivedMessage(mark(0, 0), [], [], 0)
@@ -175,24 +177,28 @@ class CoalescerTests(TestCase):
         )
     )
     def test_any_messages_with_any_clock(self, ticks: list[tuple[int, int, list[int]]]) -> None:
-        bench, seq, sent = Bench(), 0, []
+        bench = Bench()
+        seq = 0
+        sent: list[ReceivedMessage] = []
         for after_ms, jump_ms, sizes in ticks:
             messages = []
             for events in sizes:
                 seq += events
                 messages.append(received(seq, events))
             sent += messages
-            made = bench.tick(*messages, after_ms=after_ms, jump_ms=jump_ms)
-            self.assertTrue(made or not messages, "messages are in the log immediately")
+            new_windows = bench.tick(*messages, after_ms=after_ms, jump_ms=jump_ms)
+            self.assertTrue(new_windows or not messages, "messages are in the log immediately")
         windows = bench.windows
         fragments = [fragment for window in windows for fragment in window.fragments]
         self.assertEqual(fragments, [b"%d" % number for number in range(1, seq + 1)])
-        self.assertEqual([each for window in windows for each in window.marks], [each.mark for each in sent])
+        stored_marks = [stored for window in windows for stored in window.marks]
+        self.assertEqual(stored_marks, [message.mark for message in sent])
         for window in windows:
-            self.assertEqual(len(window.fragments), sum(each.events for each in window.marks))
+            self.assertEqual(len(window.fragments), sum(stored.events for stored in window.marks))
             self.assertLessEqual(len(window.fragments), 10_000)
         starts = [window.start_ms for window in windows]
         self.assertEqual(sorted(set(starts)), starts)
-        if windows:  # No step of an hour lasts for a minute here, and the small steps are at most 7 ms.
+        if windows:
+            # No step of an hour lasts for a minute here, and the small steps are at most 7 ms.
             passed_ms = sum(after_ms for after_ms, _, _ in ticks)
             self.assertLess(abs(windows[-1].end_ms - WALL_MS - passed_ms), 1_000 + 1_500 + 7 * 15 + len(windows))

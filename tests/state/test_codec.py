@@ -18,6 +18,10 @@ class Number(msgspec.Struct, array_like=True, tag="number"):
     value: int
 
 
+class Place(msgspec.Struct, array_like=True, tag="place"):
+    """A content that ``CODEC`` does not know."""
+
+
 CODEC: KeyframeCodec[Line | Number] = KeyframeCodec(3, Line | Number)
 
 
@@ -27,10 +31,10 @@ class CodecTests(SynchronousTestCase):
         self.assertEqual(list(CODEC.decode_pieces(CODEC.encode_contents(contents))), contents)
 
     def test_each_piece_is_made_when_it_is_requested(self) -> None:
-        left = iter([Line("a"), Line("b")])
-        pieces = CODEC.encode_contents(left)
+        remaining = iter([Line("a"), Line("b")])
+        pieces = CODEC.encode_contents(remaining)
         next(pieces)
-        self.assertEqual(list(left), [Line("b")])
+        self.assertEqual(list(remaining), [Line("b")])
 
     def refused(self, pieces: Sequence[bytes], why: str) -> None:
         with self.assertRaisesRegex(ValueError, why):
@@ -39,8 +43,8 @@ class CodecTests(SynchronousTestCase):
     def test_a_changed_byte_is_detected(self) -> None:
         pieces = list(CODEC.encode_contents([Line("one"), Number(2)]))
         for index, piece in enumerate(pieces):
-            for at in range(len(piece)):
-                changed = piece[:at] + bytes([piece[at] ^ 0x10]) + piece[at + 1 :]
+            for offset in range(len(piece)):
+                changed = piece[:offset] + bytes([piece[offset] ^ 0x10]) + piece[offset + 1 :]
                 self.refused([*pieces[:index], changed, *pieces[index + 1 :]], f"keyframe, piece {index}: ")
 
     def test_a_missing_or_additional_piece_is_detected(self) -> None:
@@ -63,7 +67,3 @@ class CodecTests(SynchronousTestCase):
         )
         other: KeyframeCodec[Place] = KeyframeCodec(3, Place)
         self.refused(list(other.encode_contents([Place()])), "piece 0: .*place")
-
-
-class Place(msgspec.Struct, array_like=True, tag="place"):
-    pass

@@ -18,38 +18,46 @@ class Model:
 
     windows: list[Window]
 
+    @property
+    def oldest_ms(self) -> int:
+        return self.windows[0].start_ms if self.windows else 0
+
+    def marks_of(self, node: int) -> list[tuple[int, PublisherMark]]:
+        """Return the marks of a node, each after the start of its window."""
+        marks = [(window.start_ms, stored) for window in self.windows for stored in window.marks]
+        return [(start_ms, stored) for start_ms, stored in marks if stored.publisher.node == node]
+
     def first_seen(self, node: int) -> int | None:
-        return next((one.start_ms for one in self.windows for each in one.marks if each.publisher.node == node), None)
+        return next((start_ms for start_ms, _ in self.marks_of(node)), None)
 
     def is_connected(self, node: int, at_ms: int) -> bool:
         """Return whether the node is connected at this millisecond, according to the windows that have started."""
-        newest, connected = None, False
+        newest = None
+        connected = False
         for window in self.windows:
-            for each in window.marks:
-                if window.start_ms <= at_ms and each.publisher.node == node:
-                    if newest is None or each.connected:
-                        newest = each.publisher
-                    if each.publisher == newest:
-                        connected = each.connected is not False
+            for stored in window.marks:
+                if window.start_ms <= at_ms and stored.publisher.node == node:
+                    if newest is None or stored.connected:
+                        newest = stored.publisher
+                    if stored.publisher == newest:
+                        connected = stored.connected is not False
         return connected
 
     def lost(self, node: int, from_ms: int, to_ms: int) -> int:
         """Return the number of events lost in all seconds that overlap the range."""
-        return sum(
-            each.lost
-            for window in self.windows
-            for each in window.marks
-            if each.publisher.node == node
-            and window.start_ms // 1_000 * 1_000 < to_ms
-            and window.start_ms // 1_000 * 1_000 + 1_000 > from_ms
-        )
+        lost = 0
+        for start_ms, stored in self.marks_of(node):
+            second_ms = start_ms // 1_000 * 1_000
+            if second_ms < to_ms and second_ms + 1_000 > from_ms:
+                lost += stored.lost
+        return lost
 
     def covered(self, node: int, from_ms: int, to_ms: int) -> RangeCoverage | None:
         first_ms = self.first_seen(node)
-        from_ms = max(from_ms, self.windows[0].start_ms) if self.windows else from_ms
+        from_ms = max(from_ms, self.oldest_ms)
         if first_ms is None or first_ms >= to_ms or from_ms >= to_ms:
             return None
-        away = sum(not self.is_connected(node, at) for at in range(max(from_ms, first_ms), to_ms))
+        away = sum(not self.is_connected(node, at_ms) for at_ms in range(max(from_ms, first_ms), to_ms))
         return RangeCoverage(self.lost(node, from_ms, to_ms), away)
 
 
@@ -70,7 +78,10 @@ TIMES = st.integers(0, 6_000) | st.integers(0, 6).map(lambda second: second * 1_
 
 
 def folded(log: list[tuple[int, list[PublisherMark]]]) -> tuple[Coverage, Model]:
-    coverage, model, windows, at_ms = Coverage(), Model([]), Windows(), 0
+    coverage = Coverage()
+    model = Model([])
+    windows = Windows()
+    at_ms = 0
     for distance_ms, marks in log:
         at_ms += distance_ms
         model.windows.append(windows.make(at_ms, marks=marks))
@@ -88,8 +99,8 @@ class Case(SynchronousTestCase):
     def fold(self, at_ms: int, *marks: PublisherMark) -> None:
         self.coverage.fold(self.windows.make(at_ms, marks=marks))
 
-    def told(self, from_ms: int | None = None, to_ms: int | None = None) -> dict[int, dict[str, Any]]:
-        return {each["node"]: each for each in self.coverage.describe_nodes(from_ms, to_ms)}
+    def described(self, from_ms: int | None = None, to_ms: int | None = None) -> dict[int, dict[str, Any]]:
+        return {entry["node"]: entry for entry in self.coverage.describe_nodes(from_ms, to_ms)}
 
 
 class ModelTests(SynchronousTestCase):
@@ -110,15 +121,18 @@ class ModelTests(SynchronousTestCase):
     ) -> None:
         coverage, model = folded(log)
         for node in (1, 2, 3):
-            words = []
+            statuses = []
             for number in range(count):
                 covered = coverage.range_coverage(node, from_ms + number * step_ms, from_ms + (number + 1) * step_ms)
-                words.append(covered and covered.status)
-            self.assertEqual(coverage.step_statuses(node, from_ms, step_ms, count), words)
+                statuses.append(covered and covered.status)
+            self.assertEqual(coverage.step_statuses(node, from_ms, step_ms, count), statuses)
             first_ms = model.first_seen(node)
-            lasts = [from_ms + (number + 1) * step_ms - 1 for number in range(count)]
-            right = [None if first_ms is None or at < first_ms else model.is_connected(node, at) for at in lasts]
-            self.assertEqual(coverage.step_connections(node, from_ms, step_ms, count), right)
+            last_instants_ms = [from_ms + (number + 1) * step_ms - 1 for number in range(count)]
+            expected = [
+                None if first_ms is None or at_ms < first_ms else model.is_connected(node, at_ms)
+                for at_ms in last_instants_ms
+            ]
+            self.assertEqual(coverage.step_connections(node, from_ms, step_ms, count), expected)
 
     @examples(15)
     @given(LOGS, st.none() | TIMES, st.none() | TIMES)
@@ -126,23 +140,25 @@ class ModelTests(SynchronousTestCase):
         self, log: list[tuple[int, list[PublisherMark]]], from_ms: int | None, to_ms: int | None
     ) -> None:
         coverage, model = folded(log)
-        told = {each["node"]: each for each in coverage.describe_nodes(from_ms, to_ms)}
-        self.assertEqual(list(told), sorted(told))
+        described = {entry["node"]: entry for entry in coverage.describe_nodes(from_ms, to_ms)}
+        self.assertEqual(list(described), sorted(described))
         newest_ms = max((window.end_ms for window in model.windows), default=0)
         end_ms = newest_ms if to_ms is None else min(to_ms, newest_ms)
-        begin_ms = min(end_ms, max(from_ms or 0, model.windows[0].start_ms if model.windows else 0))
+        start_ms = min(end_ms, max(from_ms or 0, model.oldest_ms))
         first_seen = {node: model.first_seen(node) for node in (1, 2)}
-        self.assertEqual(set(told), {node for node, at in first_seen.items() if at is not None and at < end_ms})
-        for node, said in told.items():
-            away = [at for span in said["disconnected"] for at in range(span["from_ms"], span["to_ms"])]
-            seen_ms = max(begin_ms, first_seen[node] or 0)
-            right = [at for at in range(seen_ms, end_ms) if not model.is_connected(node, at)]
-            self.assertEqual((away, said["connected"]), (right, model.is_connected(node, end_ms - 1)))
-            lost = model.lost(node, begin_ms, end_ms) if begin_ms < end_ms else 0
-            self.assertEqual(sum(span["events"] for span in said["lost"]), lost)
-            for span in said["lost"]:
+        self.assertEqual(
+            set(described), {node for node, at_ms in first_seen.items() if at_ms is not None and at_ms < end_ms}
+        )
+        for node, entry in described.items():
+            away = [at_ms for span in entry["disconnected"] for at_ms in range(span["from_ms"], span["to_ms"])]
+            seen_ms = max(start_ms, first_seen[node] or 0)
+            expected = [at_ms for at_ms in range(seen_ms, end_ms) if not model.is_connected(node, at_ms)]
+            self.assertEqual((away, entry["connected"]), (expected, model.is_connected(node, end_ms - 1)))
+            lost = model.lost(node, start_ms, end_ms) if start_ms < end_ms else 0
+            self.assertEqual(sum(span["events"] for span in entry["lost"]), lost)
+            for span in entry["lost"]:
                 self.assertEqual((span["from_ms"] % 1_000, span["to_ms"] % 1_000), (0, 0))
-                self.assertTrue(span["from_ms"] < end_ms and span["to_ms"] > begin_ms)
+                self.assertTrue(span["from_ms"] < end_ms and span["to_ms"] > start_ms)
 
     @examples(15)
     @given(LOGS, TIMES, TIMES)
@@ -150,7 +166,8 @@ class ModelTests(SynchronousTestCase):
         self, log: list[tuple[int, list[PublisherMark]]], trimmed_ms: int, to_ms: int
     ) -> None:
         log = [(10 * distance_ms, marks) for distance_ms, marks in log]
-        trimmed_ms, to_ms = 10 * trimmed_ms, 10 * to_ms
+        trimmed_ms *= 10
+        to_ms *= 10
         whole, _ = folded(log)
         coverage, _ = folded(log)
         coverage.trim(trimmed_ms)
@@ -168,7 +185,7 @@ class CoverageTests(Case):
     """Examples."""
 
     def test_an_empty_log_has_no_nodes(self) -> None:
-        self.assertEqual(self.told(), {})
+        self.assertEqual(self.described(), {})
         self.assertIsNone(self.coverage.range_coverage(1, 0, 10**15))
         self.assertEqual(self.coverage.step_statuses(1, 0, 1_000, 2), [None, None])
 
@@ -178,7 +195,7 @@ class CoverageTests(Case):
         self.coverage.skip_unreadable(14_700)
         self.fold(14_700, mark(7, events=1), mark(8, 2, events=1), mark(9, 3, connected=True))
         lost = [{"from_ms": 11_000, "to_ms": 15_000, "events": None}]
-        self.assertEqual({node: told["lost"] for node, told in self.told().items()}, {7: lost, 8: lost, 9: []})
+        self.assertEqual({node: entry["lost"] for node, entry in self.described().items()}, {7: lost, 8: lost, 9: []})
         self.assertEqual(
             [self.coverage.step_statuses(node, 10_000, 1_000, 5) for node in (7, 9)],
             [
@@ -200,20 +217,21 @@ class CoverageTests(Case):
         self.fold(15_000, mark(7, 2, name="renamed", connected=True, skew_ms=5))
         self.fold(16_000, mark(7, 2, name="renamed", connected=False))
         self.fold(17_000)
+        expected = {
+            "node": 7,
+            "name": "renamed",
+            "connected": False,
+            "skew_ms": 5,
+            "received": 6,
+            "lost": [{"from_ms": 11_000, "to_ms": 13_000, "events": 7}],
+            "disconnected": [{"from_ms": 14_000, "to_ms": 15_000}, {"from_ms": 16_000, "to_ms": 17_050}],
+        }
+        self.assertEqual(list(self.coverage.describe_nodes()), [expected])
         self.assertEqual(
-            list(self.coverage.describe_nodes()),
-            [{
-                "node": 7,
-                "name": "renamed",
-                "connected": False,
-                "skew_ms": 5,
-                "received": 6,
-                "lost": [{"from_ms": 11_000, "to_ms": 13_000, "events": 7}],
-                "disconnected": [{"from_ms": 14_000, "to_ms": 15_000}, {"from_ms": 16_000, "to_ms": 17_050}],
-            }],
-        )  # fmt: skip
-        self.assertEqual(
-            {name: self.told(12_500, 15_500)[7][name] for name in ("connected", "received", "lost", "disconnected")},
+            {
+                name: self.described(12_500, 15_500)[7][name]
+                for name in ("connected", "received", "lost", "disconnected")
+            },
             {
                 "connected": True,
                 "received": 6,
@@ -221,8 +239,8 @@ class CoverageTests(Case):
                 "disconnected": [{"from_ms": 14_000, "to_ms": 15_000}],
             },
         )
-        self.assertEqual(self.told(to_ms=10_000), {}, "the node was seen later")
-        self.assertEqual(list(self.told(10**15, 10**16)[7]["disconnected"]), [])
+        self.assertEqual(self.described(to_ms=10_000), {}, "the node was seen later")
+        self.assertEqual(list(self.described(10**15, 10**16)[7]["disconnected"]), [])
 
     def test_a_node_stays_connected_if_a_new_process_replaces_the_old_one(self) -> None:
         self.fold(1_000, mark(1, 1, connected=True))
@@ -230,7 +248,7 @@ class CoverageTests(Case):
         self.fold(2_100, mark(1, 1, events=1), mark(1, 1, connected=False))
         self.fold(3_000)
         self.assertEqual(self.coverage.range_coverage(1, 0, 3_000), RangeCoverage(0, 0))
-        self.assertTrue(self.told()[1]["connected"])
+        self.assertTrue(self.described()[1]["connected"])
 
     def test_a_refused_publisher_does_not_change_the_node(self) -> None:
         refused = PublisherMark(PublisherId(7, "other", 1), 1, 0, refused=True)
@@ -254,16 +272,16 @@ class CoverageTests(Case):
         )
         self.assertEqual(self.coverage.step_statuses(1, 0, 5_000, 1), ["disconnected"])
         self.assertEqual(self.coverage.step_statuses(2**32 - 1, 0, 5_000, 1), ["lossy"])
-        self.assertEqual(self.told()[2**32 - 1]["lost"][0]["events"], 2**64 - 1)
+        self.assertEqual(self.described()[2**32 - 1]["lost"][0]["events"], 2**64 - 1)
 
     def test_a_disconnected_node_is_deleted_when_the_log_has_no_events_of_it(self) -> None:
         self.fold(1_000, mark(1, connected=True), mark(2, connected=True))
         self.fold(2_000, mark(1, connected=False))
         self.fold(50_000)
         self.coverage.trim(1_500)
-        self.assertEqual(set(self.told()), {1, 2})
+        self.assertEqual(set(self.described()), {1, 2})
         self.coverage.trim(40_000)
-        self.assertEqual(set(self.told()), {2})
+        self.assertEqual(set(self.described()), {2})
         self.assertEqual(self.coverage.range_coverage(2, 0, 50_000), RangeCoverage(0, 0))
         self.assertIsNone(self.coverage.range_coverage(2, 0, 40_000), "the log does not contain this time")
 
@@ -274,9 +292,9 @@ class CoverageTests(Case):
         self.fold(4_000, mark(1, connected=False))
         self.assertFalse(self.coverage.truncated)
         self.fold(5_000, mark(4, connected=True))
-        self.assertEqual((set(self.told()), self.coverage.truncated), ({2, 3, 4}, True))
+        self.assertEqual((set(self.described()), self.coverage.truncated), ({2, 3, 4}, True))
         self.fold(6_000, mark(5, connected=True))
-        self.assertEqual(set(self.told()), {2, 3, 4})
+        self.assertEqual(set(self.described()), {2, 3, 4})
         self.fold(70_000)
         self.coverage.trim(60_000)
         self.assertFalse(self.coverage.truncated)
@@ -285,9 +303,9 @@ class CoverageTests(Case):
         self.fold(0, mark(1, connected=True))
         for number in range(3_000):
             self.fold(1_000 + number * 700, mark(1, connected=bool(number % 2), lost=1))
-        told = self.told()[1]
-        self.assertLess(len(told["disconnected"]), 601)
-        self.assertEqual(sum(span["events"] for span in told["lost"]), 3_000)
+        described = self.described()[1]
+        self.assertLess(len(described["disconnected"]), 601)
+        self.assertEqual(sum(span["events"] for span in described["lost"]), 3_000)
         for number in range(0, 3_000, 100):
             at_ms = 1_000 + number * 700
             covered = self.coverage.range_coverage(1, at_ms, at_ms + 700)

@@ -14,8 +14,8 @@ def mark(node: int = 1, incarnation: int = 1, connected: bool | None = None, nam
 class MarksOfNodes(TestCase):
     def after(self, *marks: PublisherMark) -> Node | None:
         nodes = Nodes()
-        for each in marks:
-            nodes.fold_mark(each)
+        for next_mark in marks:
+            nodes.fold_mark(next_mark)
         return nodes.snapshot().get(1)
 
     def test_a_node_is_connected_while_its_stream_is_open(self) -> None:

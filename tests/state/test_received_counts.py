@@ -15,22 +15,25 @@ class ReceivedTests(SynchronousTestCase):
         st.integers(0, 300_000),
     )
     def test_slots_that_overlap_the_range_are_counted_completely(
-        self, came: list[tuple[int, int]], from_ms: int, to_ms: int, trimmed_ms: int
+        self, arrivals: list[tuple[int, int]], from_ms: int, to_ms: int, trimmed_ms: int
     ) -> None:
-        received, told, at_ms = ReceivedCounts(), [], 0
-        for distance_ms, events in came:
+        received = ReceivedCounts()
+        added = []
+        at_ms = 0
+        for distance_ms, events in arrivals:
             at_ms += distance_ms
             received.add(at_ms, events)
-            told.append((at_ms // SLOT_MS * SLOT_MS, events))
+            added.append((at_ms // SLOT_MS * SLOT_MS, events))
 
-        def right(from_ms: int) -> int:
-            inside = [each for slot_ms, each in told if from_ms < slot_ms + SLOT_MS and slot_ms < to_ms]
-            return sum(inside) if from_ms < to_ms else 0
+        def expected(from_ms: int) -> int:
+            if from_ms >= to_ms:
+                return 0
+            return sum(events for slot_ms, events in added if from_ms < slot_ms + SLOT_MS and slot_ms < to_ms)
 
-        self.assertEqual(received.count_between(from_ms, to_ms), right(from_ms))
+        self.assertEqual(received.count_between(from_ms, to_ms), expected(from_ms))
         received.trim(trimmed_ms)
         from_ms = max(from_ms, trimmed_ms)
-        self.assertEqual(received.count_between(from_ms, to_ms), right(from_ms))
+        self.assertEqual(received.count_between(from_ms, to_ms), expected(from_ms))
 
     def test_beyond_the_limit_older_slots_are_merged_and_no_event_is_lost(self) -> None:
         received = ReceivedCounts()

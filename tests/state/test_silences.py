@@ -19,7 +19,7 @@ class SilencesTests(SynchronousTestCase):
 
     def store(self, start_ms: int, *requests: SilenceRequest) -> int:
         """Fold a window with these requests, and return its end."""
-        window = self.windows.make(start_ms, [], [each.to_mark() for each in requests])
+        window = self.windows.make(start_ms, [], [request.to_mark() for request in requests])
         fold(self.folds, window, MAX_AGE_MS)
         return window.end_ms
 
@@ -33,7 +33,7 @@ class SilencesTests(SynchronousTestCase):
         silence = Silence((2, 3), from_ms, from_ms + MINUTE_MS, "new disks")
         self.assertEqual(self.silences.current, (silence,))
         instants = (from_ms - 1, from_ms, silence.until_ms - 1, silence.until_ms)
-        self.assertEqual([self.silences.holding_at(each) for each in instants], [(), (silence,), (silence,), ()])
+        self.assertEqual([self.silences.holding_at(at_ms) for at_ms in instants], [(), (silence,), (silence,), ()])
 
     def test_listeners_are_called_when_a_silence_begins_and_when_it_expires(self) -> None:
         counts: list[int] = []
@@ -58,7 +58,7 @@ class SilencesTests(SynchronousTestCase):
 
     def test_one_silence_too_many_is_ignored(self) -> None:
         self.store(1_000, *(SilenceRequest(MINUTE_MS, (node,)) for node in range(Silences.MAX_SILENCES + 1)))
-        nodes = [each.nodes[0] for each in self.silences.current]
+        nodes = [silence.nodes[0] for silence in self.silences.current]
         self.assertEqual(nodes, list(range(Silences.MAX_SILENCES)))
 
     def test_a_request_is_no_node_and_no_finding(self) -> None:

@@ -1,6 +1,9 @@
 """Tests of ``vizd.state.snapshots``."""
 
-from typing import Any
+from collections.abc import Iterator
+from copy import deepcopy
+from itertools import islice
+from typing import Any, NamedTuple
 
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
@@ -17,6 +20,14 @@ CHANGES = st.lists(
 ENTRY = tuple[int, list[int]]
 
 
+class Copy(NamedTuple):
+    """A copy in progress, and the items that the dict had when it was started."""
+
+    expected: list[ENTRY]
+    remaining: Iterator[Entries]
+    taken: list[Entries]
+
+
 class CopiedDictTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.patch(snapshots, "_ROWS", 2)
@@ -29,26 +40,25 @@ class CopiedDictTests(SynchronousTestCase):
         self, changes: list[tuple[str, int]], chance: Any
     ) -> None:
         lists: CopiedDict[int, list[int]] = CopiedDict(ENTRY)
-        begun: list[tuple[list[tuple[int, list[int]]], Any, list[Entries]]] = []
+        copies: list[Copy] = []
         for number, (what, key) in enumerate(changes):
             if what == "copy":
-                then = [(each, list(value)) for each, value in lists.items()]
-                begun.append((then, lists.copy_in_parts(), []))
+                copies.append(Copy(expected=deepcopy(list(lists.items())), remaining=lists.copy_in_parts(), taken=[]))
             elif what == "put":
                 lists[key] = [number]
-            elif what == "get" and (value := lists.get(key)) is not None:
-                value.append(number)
+            elif what == "get":
+                lists.get(key, []).append(number)
             elif what == "item" and key in lists:
                 lists[key].append(number)
             elif what == "pop":
                 lists.pop(key, [0]).append(number)
             elif what == "del" and key in lists:
                 del lists[key]
-            if begun:
-                _, parts, taken = chance.choice(begun)
-                taken.extend(part for part in [next(parts, None)] if part)
-        for then, parts, taken in begun:
-            self.assertEqual(self.read(lists, [*taken, *parts]), then)
+            if copies:
+                copy = chance.choice(copies)
+                copy.taken.extend(islice(copy.remaining, 1))
+        for copy in copies:
+            self.assertEqual(self.read(lists, [*copy.taken, *copy.remaining]), copy.expected)
 
     def test_a_copy_consists_of_parts(self) -> None:
         lists: CopiedDict[int, list[int]] = CopiedDict(ENTRY)

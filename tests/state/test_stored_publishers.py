@@ -30,8 +30,8 @@ CALLS = st.lists(
 def known(registry: Registry) -> dict[PublisherId, tuple[Any, ...]]:
     """Return the data from which a registry answers ``Hello``."""
     return {
-        publisher: (each.stored_through, each.accounted_through, each.given_up, each.fenced)
-        for publisher, each in registry._known.items()
+        publisher: (data.stored_through, data.accounted_through, data.given_up, data.fenced)
+        for publisher, data in registry._known.items()
     }
 
 
@@ -42,12 +42,11 @@ class Daemon:
         self.registry = Registry()
         self.positions = StoredPublishers()
         self._windows = Windows()
-        self._gave_up = 0
 
-    def do(self, what: str, *how: Any) -> list[PublisherMark] | str:
-        """Call the method ``what``. Return its marks, or the text of its error."""
+    def do(self, method: str, *arguments: Any) -> list[PublisherMark] | str:
+        """Call the method with this name. Return its marks, or the text of its error."""
         try:
-            marks = list(getattr(self, what)(*how))
+            marks = list(getattr(self, method)(*arguments))
         except StreamError as why:
             return f"{why.code}: {why.details}"
         self.registry.record_stored_marks(marks)
@@ -57,25 +56,27 @@ class Daemon:
     def connect(self, publisher: PublisherId, next_seq: int, acked_through: int) -> list[PublisherMark]:
         # A node can't have acks for events that are not stored, unless they are from a daemon with another log.
         known = self.registry._known.get(publisher)
-        acked_through = min(acked_through, known.stored_through if known else acked_through)
+        if known:
+            acked_through = min(acked_through, known.stored_through)
         return self.registry.connect(publisher, next_seq, acked_through, lambda _: None)[1]
 
     def send(self, node: int, jump: int, events: int, gave_up: int) -> list[PublisherMark]:
         stream = self.registry.streams.get(node)
         if stream is None:
             return []
-        each = stream.known
+        data = stream.known
         marks = self.registry.mark_active(stream)
-        first_seq = max(stream.next_seq, each.accounted_through + 1 - 2) + jump
-        intake = self.registry.account_message(stream, first_seq, events, each.given_up + gave_up)
-        if events > intake.duplicates or intake.lost:
-            new = events > intake.duplicates
-            first_seq = first_seq + intake.duplicates if new else each.received_through + 1
-            marks.append(
-                PublisherMark(
-                    each.publisher, first_seq, each.received_through, lost=intake.lost, given_up=each.given_up
-                )
-            )
+        # Up to two events can be duplicates.
+        first_seq = max(stream.next_seq, data.accounted_through + 1 - 2) + jump
+        intake = self.registry.account_message(stream, first_seq, events, data.given_up + gave_up)
+        if events > intake.duplicates:
+            first_seq += intake.duplicates
+        elif intake.lost:
+            first_seq = data.received_through + 1
+        else:
+            return marks
+        last_seq = data.received_through
+        marks.append(PublisherMark(data.publisher, first_seq, last_seq, lost=intake.lost, given_up=data.given_up))
         return marks
 
     def disconnect(self, node: int) -> list[PublisherMark]:
@@ -90,11 +91,11 @@ class Daemon:
         """Return a daemon that was restored from a keyframe of this one."""
         daemon = Daemon()
         daemon.positions.restore(list(self.positions.keyframe()))
-        for publisher, place in daemon.positions:
-            through = place.stored_through
+        for publisher, stored in daemon.positions:
+            through = stored.stored_through
             daemon.registry.add_stored_publisher(
                 KnownPublisher(
-                    publisher, through, through, place.accounted_through, place.given_up, fenced=place.fenced
+                    publisher, through, through, stored.accounted_through, stored.given_up, fenced=stored.fenced
                 )
             )
         return daemon
@@ -103,23 +104,23 @@ class Daemon:
 class StoredPublishersTests(SynchronousTestCase):
     @examples(50)
     @given(CALLS, CALLS)
-    def test_a_restarted_daemon_answers_publishers_as_before(self, before: list[Any], behind: list[Any]) -> None:
+    def test_a_restarted_daemon_answers_publishers_as_before(self, before: list[Any], after: list[Any]) -> None:
         first = Daemon()
-        for what, *how in before:
-            first.do(what, *how)
+        for method, *arguments in before:
+            first.do(method, *arguments)
         second = first.restarted()
         self.assertEqual(known(second.registry), known(first.registry))
         for node in (1, 2):
             first.do("disconnect", node)
-        for what, *how in behind:
-            self.assertEqual(second.do(what, *how), first.do(what, *how))
+        for method, *arguments in after:
+            self.assertEqual(second.do(method, *arguments), first.do(method, *arguments))
 
     def test_the_positions_contain_which_publishers_are_connected(self) -> None:
         daemon = Daemon()
         daemon.do("connect", PUBLISHERS[0], 1, 0)
         daemon.do("connect", PUBLISHERS[-1], 1, 0)
         daemon.do("disconnect", 1)
-        self.assertEqual([place.connected for _, place in daemon.restarted().positions], [False, True])
+        self.assertEqual([stored.connected for _, stored in daemon.restarted().positions], [False, True])
 
     def test_the_limit_is_that_of_the_registry(self) -> None:
         self.assertEqual(StoredPublishers.MAX_KNOWN, registry_module.MAX_KNOWN)

@@ -15,10 +15,12 @@ SPANS = st.lists(st.tuples(st.integers(0, 5), st.integers(1, 5), st.integers(0, 
 
 
 def placed(shapes: list[tuple[int, int, int]]) -> list[Span]:
-    spans, at = [], 0
+    spans = []
+    to_ms = 0
     for distance, length, events in shapes:
-        spans.append(Span(at + distance, at + distance + length, events))
-        at += distance + length
+        from_ms = to_ms + distance
+        to_ms = from_ms + length
+        spans.append(Span(from_ms, to_ms, events))
     return spans
 
 
@@ -30,10 +32,10 @@ class SpansTests(SynchronousTestCase):
         spans = Spans()
         for span in placed(shapes):
             spans.add_span(*span)
-        right = [span for span in placed(shapes) if max(span[0], from_ms) < min(span[1], to_ms)]
-        self.assertEqual(spans.overlapping(from_ms, to_ms), right)
+        expected = [span for span in placed(shapes) if max(span.from_ms, from_ms) < min(span.to_ms, to_ms)]
+        self.assertEqual(spans.overlapping(from_ms, to_ms), expected)
         spans.trim(from_ms)
-        self.assertEqual(list(spans), [span for span in placed(shapes) if span[1] > from_ms])
+        self.assertEqual(list(spans), [span for span in placed(shapes) if span.to_ms > from_ms])
 
     def test_a_span_that_overlaps_the_newest_one_is_merged_with_it(self) -> None:
         spans = Spans()
@@ -52,19 +54,20 @@ class SpansTests(SynchronousTestCase):
 
     @examples(8)
     @given(st.integers(0, 2**40), st.lists(st.sampled_from((1, 1, 2, 3, 50, 10_000)), min_size=1_200, max_size=1_500))
-    def test_too_many_spans_are_merged_and_still_cover_the_same_times(self, begin: int, distances: list[int]) -> None:
-        spans, right, second = Spans(), [], begin
+    def test_too_many_spans_are_merged_and_still_cover_the_same_times(self, second: int, distances: list[int]) -> None:
+        spans = Spans()
+        added = []
         for distance in distances:
             second += distance
-            right.append((second * 1_000, second * 1_000 + 1_000, distance))
-            spans.add_span(*right[-1])
+            added.append(Span(second * 1_000, second * 1_000 + 1_000, distance))
+            spans.add_span(*added[-1])
             self.assertLessEqual(len(spans), Spans.MAX)
         kept = list(spans)
         self.assertGreater(len(kept), Spans.MAX // 8)
-        self.assertEqual(sum(events for _, _, events in kept), sum(distances))
-        self.assertTrue(all(before[1] <= after[0] for before, after in pairwise(kept)))
-        for one in right:
-            self.assertTrue(any(begin <= one[0] and one[1] <= end for begin, end, _ in kept), one)
+        self.assertEqual(sum(span.events for span in kept), sum(distances))
+        self.assertTrue(all(before.to_ms <= after.from_ms for before, after in pairwise(kept)))
+        for span in added:
+            self.assertTrue(any(merged.from_ms <= span.from_ms and span.to_ms <= merged.to_ms for merged in kept), span)
 
     def test_distant_spans_are_merged_last(self) -> None:
         spans = Spans()
@@ -73,9 +76,8 @@ class SpansTests(SynchronousTestCase):
             spans.add_span(hour, hour + 1_000, 1)
         for second in range(600):
             spans.add_span(hours[-1] + 2_000 * second + 2_000, hours[-1] + 2_000 * second + 3_000, 1)
-        self.assertEqual(
-            [span for span in spans if span[0] < hours[-1]], [(each, each + 1_000, 1) for each in hours[:-1]]
-        )
+        distant = [span for span in spans if span.from_ms < hours[-1]]
+        self.assertEqual(distant, [(hour, hour + 1_000, 1) for hour in hours[:-1]])
 
     def test_adjacent_spans_are_merged(self) -> None:
         spans = [Span(0, 1, 1), Span(1, 3, 2), Span(4, 5, 3), Span(5, 6, 4)]

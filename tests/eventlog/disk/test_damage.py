@@ -76,7 +76,7 @@ class DamageCase(SynchronousTestCase):
         draft: WindowDraft = numbered_draft(window.seq - 1)
         self.assertEqual(list(window.fragments), list(draft.fragments))
         self.assertEqual(list(window.marks), list(draft.marks))
-        self.assertEqual([str(each.kind) for each in window.facets], [str(each.kind) for each in draft.facets])
+        self.assertEqual([str(facet.kind) for facet in window.facets], [str(facet.kind) for facet in draft.facets])
 
 
 class SingleDamageTests(DamageCase):
@@ -106,11 +106,13 @@ class SingleDamageTests(DamageCase):
         self.change("UPDATE blocks SET whole = x'00' WHERE seq = 4")
         log = self.open()
         for limits in (PageLimits(scanned=1), PageLimits(windows=1), PageLimits(memory_bytes=1)):
-            position, gaps = log.oldest, 0
+            position = log.oldest
+            gaps = 0
             while position.seq < log.head.seq:
                 page = now(log.read_page(position, log.head, everything, limits))
                 self.assertGreater(page.position.seq, position.seq)
-                gaps += page.gap is not None
+                if page.gap is not None:
+                    gaps += 1
                 position = page.position
             self.assertEqual(gaps, 1)
         now(log.close())
@@ -213,13 +215,15 @@ class RandomDamageTests(DamageCase):
                 file.truncate(chance.randrange(self.size_bytes))
 
     def test_overwritten_bytes_never_become_wrong_data(self) -> None:
-        kept = whole = 0
+        kept_windows = 0
+        unharmed_rounds = 0
         for seed in range(ROUNDS):
             self.damage(random.Random(seed))
             log = self.open()
             gaps, windows = self.read(log)
-            kept += len(windows)
-            whole += not gaps and len(windows) == WINDOWS
+            kept_windows += len(windows)
+            if not gaps and len(windows) == WINDOWS:
+                unharmed_rounds += 1
             for number in range(log.head.seq, log.head.seq + 10):
                 log.append(numbered_draft(number))
             if log.write_error is None:
@@ -231,8 +235,8 @@ class RandomDamageTests(DamageCase):
             self.read(again)
             self.assertIsNone(again.write_error)
             now(again.close())
-        self.assertGreater(kept, ROUNDS * WINDOWS // 3)
-        self.assertLess(whole, ROUNDS)
+        self.assertGreater(kept_windows, ROUNDS * WINDOWS // 3)
+        self.assertLess(unharmed_rounds, ROUNDS)
 
 
 class KilledDuringRepairTests(DamageCase):

@@ -22,52 +22,61 @@ MIB = 1 << 20
 HOUR_MS = 3_600_000
 
 
+def with_random_field(fragment: bytes) -> bytes:
+    noise = os.urandom(64).hex().encode()
+    return fragment.removesuffix(b"}") + b',"x":"%s"}' % noise
+
+
 class FreeSpaceTests(SynchronousTestCase):
     def setUp(self) -> None:
         seal_early(self.patch)
         self.patch(Segment, "MAX_AGE_MS", 1_000)
-        self.place = Path(self.mktemp()).absolute()
-        self.place.mkdir()
+        self.mount_point = Path(self.mktemp()).absolute()
+        self.mount_point.mkdir()
         mounted = subprocess.run(
-            [program("mount"), "-t", "tmpfs", "-o", "size=64m", "vizd-test", str(self.place)],
+            [program("mount"), "-t", "tmpfs", "-o", "size=64m", "vizd-test", str(self.mount_point)],
             capture_output=True,
             check=False,
         )
         if mounted.returncode == 0:
-            self.addCleanup(subprocess.run, ["umount", "--lazy", str(self.place)], check=True)
+            self.addCleanup(subprocess.run, ["umount", "--lazy", str(self.mount_point)], check=True)
         self.clock = Clock()
         self.log = DiskLog(
-            self.place / "data", "here", HOUR_MS, 1 << 30, self.clock,
-            monotonic=self.clock.seconds, min_free_bytes=self.free_bytes() - 24 * MIB,
-        )  # fmt: skip
+            self.mount_point / "data",
+            origin="here",
+            max_age_ms=HOUR_MS,
+            max_bytes=1 << 30,
+            reactor=self.clock,
+            monotonic=self.clock.seconds,
+            min_free_bytes=self.free_bytes() - 24 * MIB,
+        )
         self.log._start(InlineWorker(), [InlineWorker()])
 
     def tearDown(self) -> None:
         now(self.log.close())
 
     def free_bytes(self) -> int:
-        filesystem = os.statvfs(self.place)
+        filesystem = os.statvfs(self.mount_point)
         return filesystem.f_bavail * filesystem.f_frsize
 
     def use_space(self, size_bytes: int) -> None:
         """Write another file of this size."""
-        with (self.place / "ballast").open("wb") as file:
+        with (self.mount_point / "ballast").open("wb") as file:
             os.posix_fallocate(file.fileno(), 0, size_bytes)
 
     def free_space(self) -> None:
-        (self.place / "ballast").unlink()
+        (self.mount_point / "ballast").unlink()
 
     def append(self, windows: int) -> None:
         """Append windows of 25 kB each, which hardly compress."""
         for _ in range(windows):
             number = self.log._appended.seq
-            events = [(facet, text[:-1] + b',"x":"%s"}' % os.urandom(64).hex().encode())
-                      for facet, text in fsyncs(150, 1, number * 150)]  # fmt: skip
+            events = [(facet, with_random_field(fragment)) for facet, fragment in fsyncs(150, 1, number * 150)]
             self.log.append(draft(50 * number, events))
             self.clock.advance(0.05)
 
     def file_bytes(self) -> int:
-        return (self.place / "data" / "log.sqlite3").stat().st_size
+        return (self.mount_point / "data" / "log.sqlite3").stat().st_size
 
     def test_with_enough_space_nothing_is_trimmed_early(self) -> None:
         self.append(200)

@@ -28,30 +28,35 @@ class KilledTests(SynchronousTestCase):
     def test_no_reported_window_is_lost(self) -> None:
         directory = Path(self.mktemp()).absolute()
         chance = random.Random(7)
-        told: dict[int, int] = {}
+        reported: dict[int, int] = {}
         epochs = set()
         for _ in range(ROUNDS):
-            before = len(told)
-            self.run_and_kill(directory, chance.randrange(1, 400), told)
-            self.assertGreater(len(told), before)
+            before = len(reported)
+            self.run_and_kill(directory, chance.randrange(1, 400), reported)
+            self.assertGreater(len(reported), before)
             log = opened_here(directory, Clock(), MAX_AGE_MS, 1 << 30)
             epochs.add(log.epoch)
-            self.check(log, told)
+            self.check(log, reported)
             now(log.close())
             trimmed = log.oldest.seq
         self.assertEqual(len(epochs), 1)
         self.assertGreater(trimmed, 0, "some windows were trimmed")
-        self.assertEqual(set(told), set(range(1, max(told) + 1)))
+        self.assertEqual(set(reported), set(range(1, max(reported) + 1)))
 
-    def run_and_kill(self, directory: Path, windows: int, told: dict[int, int]) -> None:
-        """Run the appender until it has reported ``windows`` windows, then kill it. Add the reported windows to
-        ``told``.
+    def run_and_kill(self, directory: Path, windows: int, reported: dict[int, int]) -> None:
+        """Run the appender until it has reported ``windows`` windows, then kill it.
+
+        :param reported: receives the ``start_ms`` of each reported window, by its seq.
         """
         reading, writing = os.pipe()
         child = PreloadedProcess(
-            "tests.support.eventlog.appender", str(directory), cwd=str(Path.cwd()), environment=os.environ,
-            stdout=writing, stderr=2,
-        )  # fmt: skip
+            "tests.support.eventlog.appender",
+            str(directory),
+            cwd=str(Path.cwd()),
+            environment=os.environ,
+            stdout=writing,
+            stderr=2,
+        )
         os.close(writing)
         output = os.fdopen(reading)
         stuck = threading.Timer(TIMEOUT_S, child.kill)
@@ -70,15 +75,17 @@ class KilledTests(SynchronousTestCase):
         for line in lines:
             if line.endswith("\n"):
                 seq, start_ms = map(int, line.split())
-                self.assertNotIn(seq, told, "each position is used once")
-                told[seq] = start_ms
+                self.assertNotIn(seq, reported, "each position is used once")
+                reported[seq] = start_ms
 
-    def check(self, log: DiskLog, told: dict[int, int]) -> None:
+    def check(self, log: DiskLog, reported: dict[int, int]) -> None:
         """Check that the log has no gaps, and has the original content of all reported windows that are not trimmed."""
-        newest = max(told)
+        newest = max(reported)
         self.assertGreaterEqual(log.head.seq, newest)
-        self.assertLess(log.oldest.seq, newest - 200 if newest > 1_000 else 1_000)
-        position, windows = log.oldest, list[Window]()
+        trimming_limit = newest - 200 if newest > 1_000 else 1_000
+        self.assertLess(log.oldest.seq, trimming_limit)
+        position = log.oldest
+        windows: list[Window] = []
         while position.seq < log.head.seq:
             page = now(log.read_page(position, log.head, Wanted(empty=True)))
             self.assertIsNone(page.gap)
@@ -90,5 +97,5 @@ class KilledTests(SynchronousTestCase):
         for window in windows:
             self.assertEqual(list(window.fragments), list(numbered_draft(window.seq).fragments))
             self.assertEqual(list(window.marks), list(numbered_draft(window.seq).marks))
-            told.setdefault(window.seq, window.start_ms)
-            self.assertEqual(told[window.seq], window.start_ms)
+            reported.setdefault(window.seq, window.start_ms)
+            self.assertEqual(reported[window.seq], window.start_ms)

@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.eventlog.drafts import mark
 from tests.support.eventlog.state_machine import EVENTS
 from tests.support.search import given
-from vizd.eventlog.block import Block, FacetTable
+from vizd.eventlog.block import Block, FacetTable, PackedEvents
 from vizd.eventlog.disk import rows
 from vizd.eventlog.disk.rows import (
     Damaged,
@@ -34,18 +34,16 @@ def block(drafts: list[list]) -> Block:
     position = BEFORE
     for number, facets in enumerate(drafts):
         fragments = [b'{"ts":%d,"is":%d}' % (number, place) for place in range(len(facets))]
-        given_ = WindowDraft(8_000 + 50 * number, 50, facets, fragments, [mark(number + 1, len(facets))])
-        windows.append(
-            Window(position.seq + 1, given_.opened_ms, f"origin {number % 2}", given_, position.total_events)
-        )
+        draft = WindowDraft(8_000 + 50 * number, 50, facets, fragments, [mark(number + 1, len(facets))])
+        windows.append(Window(position.seq + 1, draft.opened_ms, f"origin {number % 2}", draft, position.total_events))
         position = windows[-1].position
     return Block(BEFORE, windows, FacetTable(), 9_999)
 
 
 def decoded(row: Row, column: str = "whole") -> Block:
     """Return the block of ``row``."""
-    head = decode_header(row.seq, row.head)
-    return decode_block(head, row.rest, row.whole if column == "whole" else row.rare, column, Facets())
+    header = decode_header(row.seq, row.head)
+    return decode_block(header, row.rest, getattr(row, column), column, Facets())
 
 
 class RowTests(SynchronousTestCase):
@@ -82,34 +80,38 @@ class RowTests(SynchronousTestCase):
                 self.assertEqual(getattr(getattr(before, summary), name), getattr(getattr(after, summary), name))
         self.assertEqual(before.marks(), after.marks())
         self.assertEqual(row.rare is None, before.everything.types == before.common.types)
-        for packed, found in ((before.all, after.all), (before.rare, decoded(row, "rare").all if row.rare else None)):
-            if packed is not None and found is not None:
-                for index in range(len(drafts)):
-                    self.assertEqual(packed.unpack().events_text(index), found.unpack().events_text(index))
-                    self.assertEqual(packed.unpack().facet_indexes(index), found.unpack().facet_indexes(index))
+        self.check_same_events(before.all, after.all, len(drafts))
+        if before.rare is not None:
+            self.check_same_events(before.rare, decoded(row, "rare").all, len(drafts))
+
+    def check_same_events(self, expected: PackedEvents, actual: PackedEvents, windows: int) -> None:
+        for index in range(windows):
+            self.assertEqual(expected.unpack().events_text(index), actual.unpack().events_text(index))
+            self.assertEqual(expected.unpack().facet_indexes(index), actual.unpack().facet_indexes(index))
 
     @given(EVENTS)
     def test_a_decoded_window_is_equal_to_the_original_one(self, facets: list) -> None:
         written = block([facets])
         window = to_plain_window(decoded(encode_row(written)))
         self.assertEqual((window.position, window.start_ms), (written.after, 8_000))
-        self.assertEqual([str(each.kind) for each in window.facets], [str(each.kind) for each in facets])
+        self.assertEqual([str(facet.kind) for facet in window.facets], [str(facet.kind) for facet in facets])
         self.assertEqual(len(window.fragments), len(facets))
         self.assertEqual(list(window.marks), written.marks()[0])
 
     def test_headers_share_equal_summaries(self) -> None:
-        heads = [decode_header(row.seq, row.head) for row in (encode_row(block([[]])), encode_row(block([[]])))]
-        self.assertIs(heads[0].everything, heads[1].everything)
+        first = decoded(encode_row(block([[]])))
+        second = decoded(encode_row(block([[]])))
+        self.assertIs(first.everything, second.everything)
 
 
 class ChecksumTests(SynchronousTestCase):
     @given(st.binary(max_size=100), st.data())
     def test_any_changed_byte_is_detected(self, body: bytes, data: st.DataObject) -> None:
-        sealed = bytearray(add_checksum(body, 7, "whole"))
-        self.assertEqual(check_and_decode(bytes(sealed), 7, "whole", bytes), body)
-        sealed[data.draw(st.integers(0, len(sealed) - 1))] ^= data.draw(st.integers(1, 255))
+        stored = bytearray(add_checksum(body, 7, "whole"))
+        self.assertEqual(check_and_decode(bytes(stored), 7, "whole", bytes), body)
+        stored[data.draw(st.integers(0, len(stored) - 1))] ^= data.draw(st.integers(1, 255))
         with self.assertRaises(Damaged) as raised:
-            check_and_decode(bytes(sealed), 7, "whole", bytes)
+            check_and_decode(bytes(stored), 7, "whole", bytes)
         self.assertIn("row 7, whole", str(raised.exception))
 
     def test_data_that_cannot_be_decoded_is_damaged_although_its_checksum_is_right(self) -> None:
@@ -117,10 +119,10 @@ class ChecksumTests(SynchronousTestCase):
             check_and_decode(add_checksum(b"\xc1", 7, "head"), 7, "head", msgspec.msgpack.decode)
 
     def test_data_of_another_row_or_column_is_detected(self) -> None:
-        sealed = add_checksum(b"something", 7, "whole")
+        stored = add_checksum(b"something", 7, "whole")
         for wrong in (
-            (sealed, 8, "whole"),
-            (sealed, 7, "rare"),
+            (stored, 8, "whole"),
+            (stored, 7, "rare"),
             (None, 7, "whole"),
             (b"", 7, "whole"),
             (3, 7, "whole"),

@@ -34,14 +34,14 @@ class StoreTests(SynchronousTestCase):
         self.assertNotIn("\n", text)
         return text
 
-    def test_a_commit_also_flushes_the_cache_of_the_disk_on_macos(self) -> None:
-        with contextlib.closing(self.open().connect()) as connection:
-            self.assertEqual(connection.execute("PRAGMA fullfsync").fetchone(), (1,))
-
     def change(self, statement: str) -> None:
         with contextlib.closing(sqlite3.connect(self.directory / "log.sqlite3")) as connection:
             connection.execute(statement)
             connection.commit()
+
+    def test_a_commit_also_flushes_the_cache_of_the_disk_on_macos(self) -> None:
+        with contextlib.closing(self.open().connect()) as connection:
+            self.assertEqual(connection.execute("PRAGMA fullfsync").fetchone(), (1,))
 
     def test_a_missing_directory_is_created_for_its_owner_only(self) -> None:
         self.open()

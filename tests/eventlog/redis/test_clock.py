@@ -49,15 +49,17 @@ class WrongClockTests(Logs):
         url = self.redis().url
         clocks = [lambda: time.time() + 3_600, time.time, lambda: time.time() - 3_600]
         logs = [await self.opened(url, nodes=(node,), wall_s=wall_s) for node, wall_s in enumerate(clocks, 1)]
-        began_ms = int(time.time() * 1_000)
+        started_ms = int(time.time() * 1_000)
         for number in range(30):
-            at = number % 3
-            logs[at].append(numbered_events(number, 0, OTHER, logs[at].now_ms()))
-            await logs[at].flush()
+            log = logs[number % 3]
+            log.append(numbered_events(number, 0, OTHER, log.now_ms()))
+            await log.flush()
         await self.until(lambda: logs[1].head.seq == 30)
         window = logs[1].window_after(logs[1].oldest)
         assert window is not None
         ended_ms = int(time.time() * 1_000)
-        self.assertTrue(began_ms - 1_000 < window.start_ms < ended_ms + 1_000, (began_ms, window.start_ms, ended_ms))
-        # Each window is 50 ms long and begins at the end of the one before.
+        self.assertTrue(
+            started_ms - 1_000 < window.start_ms < ended_ms + 1_000, (started_ms, window.start_ms, ended_ms)
+        )
+        # Each window is 50 ms long and starts at the end of the one before.
         self.assertLess((logs[1].head.end_ms or 0), ended_ms + 30 * 50)

@@ -40,7 +40,8 @@ class HostNameTests(Logs):
         self.assertIsNone((await self.opened("redis://servers")).stall)
 
     async def test_the_answer_of_a_server_is_reported_rather_than_an_address_without_one(self) -> None:
-        gone, server = self.redis(), self.redis(password="right")
+        gone = self.redis()
+        server = self.redis(password="right")
         gone.kill()
         install_hosts(self, servers=[gone.port, server.port])
         self.assertIn("login failed", await self.connect_error("redis://:wrong@servers"))
@@ -61,7 +62,8 @@ class ServerTests(Logs):
         with capturedLogs() as events:
             for policy in ("noeviction", "allkeys-lru", "allkeys-lru"):
                 server.ask("CONFIG", "SET", "maxmemory-policy", policy)
-                await (await connector.connect()).close()
+                connection = await connector.connect()
+                await connection.close()
         [line] = map(formatEvent, events)
         self.assertRegex(line, "maxmemory-policy allkeys-lru .* set it to noeviction")
 

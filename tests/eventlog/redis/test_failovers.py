@@ -1,5 +1,6 @@
 """A replica is promoted while the old primary continues, and the address then leads to the new one."""
 
+from tests.support.eventlog.drafts import PUBLISHER
 from tests.support.eventlog.redis import OTHER, Logs, events_of, numbered_events
 from tests.support.host_names import install_hosts
 from vizd.eventlog.redis.log import RedisLog
@@ -21,7 +22,9 @@ class FailoverTests(Logs):
         await self.store(self.log, 1)
 
     async def store(self, log: RedisLog, number: int) -> None:
-        log.append(numbered_events(number, 1) if log is self.log else numbered_events(number, 1, OTHER))
+        """Store one event. Each daemon has its own publisher."""
+        publisher = PUBLISHER if log is self.log else OTHER
+        log.append(numbered_events(number, 1, publisher))
         await log.flush()
 
     async def promote(self) -> None:
@@ -64,7 +67,8 @@ class FailoverTests(Logs):
 
     async def test_windows_that_are_lost_after_a_change_of_the_epoch_change_it_again(self) -> None:
         await self.promote()
-        self.new.ask("EVAL", CHANGE_EPOCH, "3", LOG, KEYFRAMES, FOLDS, self.log.epoch.hex(), "ab" * len(self.log.epoch))
+        other_epoch = "ab" * len(self.log.epoch)
+        self.new.ask("EVAL", CHANGE_EPOCH, "3", LOG, KEYFRAMES, FOLDS, self.log.epoch.hex(), other_epoch)
         changed = self.epoch_of_new()
         await self.store(self.log, 2)
         self.end_partition()

@@ -4,6 +4,8 @@ import os
 import re
 import time
 
+from twisted.internet.task import Clock
+
 from tests.support.eventlog.drafts import PUBLISHER, draft, mark
 from tests.support.eventlog.redis import OTHER, Logs, events_of, lose_newest, numbered_events, reactor, windows_of
 from tests.support.tcp_proxy import Proxy
@@ -17,6 +19,13 @@ from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facets
 
 
+def running_clock() -> Clock:
+    """Return a monotonic clock that the test advances. Like a real one, it does not start at 0."""
+    clock = Clock()
+    clock.advance(1_000.0)
+    return clock
+
+
 class SeveralDaemonsTests(Logs):
     """Several daemons, without failures."""
 
@@ -24,9 +33,8 @@ class SeveralDaemonsTests(Logs):
         url = self.redis().url
         logs = [await self.opened(url, nodes=(node,)) for node in (1, 2, 3)]
         for number in range(60):
-            logs[number % 3].append(
-                numbered_events(number + 1, 2, PublisherId(number % 3 + 1, "n", 1), 1_000 + number % 7)
-            )
+            publisher = PublisherId(number % 3 + 1, "n", 1)
+            logs[number % 3].append(numbered_events(number + 1, 2, publisher, 1_000 + number % 7))
             if number % 5 == 0:
                 await self.moment()
         await self.until(lambda: all(log.head.seq == 60 for log in logs))
@@ -71,7 +79,7 @@ class SeveralDaemonsTests(Logs):
                 await log.flush()
         await log.flush()
         self.assertTrue(log.is_trimmed_by_size)
-        self.assertLess(int(server.ask("XLEN", "{norikv-vizd}:stream")), 1_300)
+        self.assertLess(int(server.ask("XLEN", STREAM)), 1_300)
         late = await self.opened(server.url, max_bytes=60_000)
         self.assertEqual(windows_of(late)[-3:], windows_of(log)[-3:])
         self.assertEqual(late.head, log.head)
@@ -81,17 +89,17 @@ class SeveralDaemonsTests(Logs):
         log = await self.opened(server.url)
         log.append(draft(0, 1))
         await log.flush()
-        server.ask("XADD", "{norikv-vizd}:stream", "*", "w", "1 2 1 50 60 61 other 1\n0 0 0 0 0 0 0 0\nnonsense")
+        server.ask("XADD", STREAM, "*", "w", "1 2 1 50 60 61 other 1\n0 0 0 0 0 0 0 0\nnonsense")
         await self.until(lambda: log.head.seq == 2)
         self.assertEqual(len(self.flushLoggedErrors()), 0)
-        self.assertEqual([len(each[4]) for each in windows_of(log)], [1, 0])
+        self.assertEqual([len(fragments) for _, _, _, _, fragments, *_ in windows_of(log)], [1, 0])
 
     async def test_entries_that_are_no_windows_are_ignored(self) -> None:
         server = self.redis()
         log = await self.opened(server.url)
         log.append(numbered_events(1, 1))
         await log.flush()
-        entry_id = server.ask("XADD", "{norikv-vizd}:stream", "*", "w", "somebody else's").strip()
+        entry_id = server.ask("XADD", STREAM, "*", "w", "somebody else's").strip()
         await self.until(lambda: log._read_point.entry_id == entry_id)
         log.append(numbered_events(2, 1))
         await log.flush()
@@ -105,9 +113,9 @@ class SeveralDaemonsTests(Logs):
         for number in range(5):
             log.append(numbered_events(number + 1, 1))
         await log.flush()
-        third = server.ask("XRANGE", "{norikv-vizd}:stream", "-", "+").split("\n")
-        entry_id = [each for each in third if re.fullmatch(r"\d{13}-\d+", each)][2]
-        self.assertEqual(server.ask("XDEL", "{norikv-vizd}:stream", entry_id), "1\n")
+        lines = server.ask("XRANGE", STREAM, "-", "+").split("\n")
+        entry_ids = [line for line in lines if re.fullmatch(r"\d{13}-\d+", line)]
+        self.assertEqual(server.ask("XDEL", STREAM, entry_ids[2]), "1\n")
         late = await self.opened(server.url)
         self.assertEqual((late.oldest.seq, late.head), (3, log.head))
         self.assertEqual(events_of(late), list(numbered_events(4, 2).fragments))
@@ -164,31 +172,37 @@ class MovingNodeTests(Logs):
 
     async def test_a_window_is_stored_without_the_events_of_a_node_that_has_moved(self) -> None:
         url = self.redis().url
-        here, there = await self.opened(url, nodes=(1, 2)), await self.opened(url, nodes=())
+        here = await self.opened(url, nodes=(1, 2))
+        there = await self.opened(url, nodes=())
         lost: list[int] = []
         here.nodes.claims.on_lost = lost.append
         here.append(numbered_events(1, 2))
         await here.flush()
         await there.nodes.claim(1)
-        both = [numbered_events(3, 2), numbered_events(1, 3, OTHER)]
+        moved = numbered_events(3, 2)
+        stayed = numbered_events(1, 3, OTHER)
         merged = WindowDraft(
-            2_000, 50, [*both[0].facets, *both[1].facets], [*both[0].fragments, *both[1].fragments],
-            [*both[0].marks, *both[1].marks],
-        )  # fmt: skip
+            opened_ms=2_000,
+            length_ms=50,
+            facets=[*moved.facets, *stayed.facets],
+            fragments=[*moved.fragments, *stayed.fragments],
+            marks=[*moved.marks, *stayed.marks],
+        )
         here.append(merged)
         await here.flush()
         self.assertEqual(lost, [1])
-        self.assertEqual(events_of(here)[2:], list(both[1].fragments))
-        self.assertEqual(windows_of(here)[1][5], list(both[1].marks))
+        self.assertEqual(events_of(here)[2:], list(stayed.fragments))
+        self.assertEqual(windows_of(here)[1][5], list(stayed.marks))
         there.append(numbered_events(3, 2))
         await there.flush()
         await self.until(lambda: here.head == there.head)
-        self.assertEqual(sorted(events_of(here)), sorted([*numbered_events(1, 4).fragments, *both[1].fragments]))
+        self.assertEqual(sorted(events_of(here)), sorted([*numbered_events(1, 4).fragments, *stayed.fragments]))
         self.assertEqual(windows_of(here), windows_of(there))
 
     async def test_after_a_claim_the_log_has_all_earlier_events_of_the_node(self) -> None:
         url = self.redis().url
-        here, there = await self.opened(url), await self.opened(url, nodes=())
+        here = await self.opened(url)
+        there = await self.opened(url, nodes=())
         for number in range(30):
             here.append(numbered_events(number + 1, 1))
         await here.flush()
@@ -197,7 +211,8 @@ class MovingNodeTests(Logs):
 
     async def test_a_window_of_another_daemon_shows_that_a_node_has_moved(self) -> None:
         url = self.redis().url
-        here, there = await self.opened(url), await self.opened(url, nodes=())
+        here = await self.opened(url)
+        there = await self.opened(url, nodes=())
         lost: list[int] = []
         here.nodes.claims.on_lost = lost.append
         await there.nodes.claim(1)
@@ -240,8 +255,8 @@ class MovingNodeTests(Logs):
         dead.append(numbered_events(1, 1))
         dead.append(numbered_events(1, 1, OTHER))
         await dead.flush()
-        clock = [1_000.0]
-        heirs = [await self.opened(url, nodes=(), monotonic=lambda: clock[0]) for _ in range(2)]
+        clock = running_clock()
+        heirs = [await self.opened(url, nodes=(), monotonic=clock.seconds) for _ in range(2)]
         for heir in heirs:
             heir.append(numbered_events(0, 0))
             await heir.flush()
@@ -255,33 +270,35 @@ class MovingNodeTests(Logs):
         self.assertEqual(events_of(dead), [*numbered_events(1, 1).fragments, *numbered_events(1, 1, OTHER).fragments])
 
     async def test_a_node_whose_windows_were_trimmed_is_taken_over_too(self) -> None:
-        url, clock = self.redis().url, [1_000.0]
+        url = self.redis().url
+        clock = running_clock()
         await self.opened(url)  # It claims the node, and appends nothing.
-        heir = await self.opened(url, nodes=(), monotonic=lambda: clock[0])
+        heir = await self.opened(url, nodes=(), monotonic=clock.seconds)
         await heir.nodes.read_owners([PUBLISHER])
         await self.listen(clock, [heir], 5.5)
         self.assertEqual(await heir.adopt_orphans(), [PUBLISHER])
 
-    async def listen(self, clock: list[float], logs: list[RedisLog], duration_s: float) -> None:
+    async def listen(self, clock: Clock, logs: list[RedisLog], duration_s: float) -> None:
         """Let this time pass while all logs read the stream."""
         for _ in range(int(duration_s / 0.5)):
-            clock[0] += 0.5
-            await self.until(lambda: all(log._read_s == clock[0] for log in logs))
+            clock.advance(0.5)
+            await self.until(lambda: all(log._read_s == clock.seconds() for log in logs))
 
     async def test_a_paused_daemon_does_not_take_over_nodes_of_running_ones(self) -> None:
-        url, clock = self.redis().url, [1_000.0]
-        paused = await self.opened(url, nodes=(), monotonic=lambda: clock[0])
+        url = self.redis().url
+        clock = running_clock()
+        paused = await self.opened(url, nodes=(), monotonic=clock.seconds)
         other = await self.opened(url, nodes=(1,))
         other.append(numbered_events(1, 1))
         await other.flush()
         await self.until(lambda: paused.head.seq == 1)
         await self.listen(clock, [paused], 0.5)
-        clock[0] += 7.0
+        clock.advance(7.0)
         self.assertEqual(await paused.adopt_orphans(), [], "it has not read yet what the other has appended")
-        await self.until(lambda: paused._read_s == clock[0])
+        await self.until(lambda: paused._read_s == clock.seconds())
         self.assertEqual(await paused.adopt_orphans(), [], "the other may have been paused, too")
         await self.listen(clock, [paused], 5.0)
-        clock[0] += 60.0
+        clock.advance(60.0)
         self.assertEqual(await paused.adopt_orphans(), [], "the other may have returned during this second pause")
         await self.listen(clock, [paused], 0.5)
         self.assertEqual(await paused.adopt_orphans(), [PUBLISHER])
@@ -314,8 +331,8 @@ class BrokenConnectionTests(Logs):
         server = self.redis()
         proxy = Proxy(server.port)
         self.addCleanup(proxy.close)
-        clock = [1_000.0]
-        log = await self.opened(f"redis://127.0.0.1:{proxy.port}", monotonic=lambda: clock[0])
+        clock = running_clock()
+        log = await self.opened(f"redis://127.0.0.1:{proxy.port}", monotonic=clock.seconds)
         log.append(numbered_events(1, 1))
         await log.flush()
         self.assertIsNone(log.stall)
@@ -324,9 +341,9 @@ class BrokenConnectionTests(Logs):
         log.listen_stalled(lambda: stalled.append(log.waiting_count))
         proxy.stall(proxy.up, proxy.down)
         log.append(numbered_events(2, 1))
-        clock[0] += STALLED_AFTER_S * 0.9
+        clock.advance(STALLED_AFTER_S * 0.9)
         self.assertIsNone(log.stall)
-        clock[0] += STALLED_AFTER_S * 0.2
+        clock.advance(STALLED_AFTER_S * 0.2)
         self.assertIsNotNone(log.stall)
         log.append(numbered_events(3, 1))
         self.assertEqual(stalled[-1], 2)
@@ -335,11 +352,11 @@ class BrokenConnectionTests(Logs):
         while (window := log.waiting_window_after(seq)) is not None:
             shown.append(window)
             seq = window.seq
-        self.assertEqual([list(each.fragments) for each in shown], [[each] for each in numbered_events(2, 2).fragments])
+        second, third = numbered_events(2, 2).fragments
+        self.assertEqual([list(window.fragments) for window in shown], [[second], [third]])
         self.assertGreater(shown[0].seq, PROVISIONAL_SEQ)
-        big = WindowDraft(
-            0, 1, numbered_events(1, 1).facets * 60, [b'{"ts":1,"is":"%s"}' % (b"x" * 1_000_000)] * 60, []
-        )
+        megabyte_event = b'{"ts":1,"is":"%s"}' % (b"x" * 1_000_000)
+        big = WindowDraft(0, 1, numbered_events(1, 1).facets * 60, [megabyte_event] * 60, [])
         self.assertTrue(log.can_append)
         log.append(big)
         log.append(big)
@@ -355,7 +372,8 @@ class RestartTests(Logs):
 
     async def test_with_its_data_the_log_continues_and_stores_waiting_windows_once(self) -> None:
         server = self.redis()
-        log, other = await self.opened(server.url), await self.opened(server.url, nodes=(2,))
+        log = await self.opened(server.url)
+        other = await self.opened(server.url, nodes=(2,))
         ended: list[str] = []
         log.on_replaced = other.on_replaced = ended.append
         for turn in range(4):
@@ -368,15 +386,13 @@ class RestartTests(Logs):
             log.append(numbered_events(turn * 20 + 11, 10))
             other.append(numbered_events(turn * 20 + 11, 10, OTHER))
             await self.until(lambda: log.stall is not None and other.stall is not None)
-            self.assertIn("Redis", log.stall.reason + " Redis")
+            self.assertIn("redis", log.stall.reason.lower())
             server.start()
             await self.until(lambda: not log.waiting_count and not other.waiting_count and log.head == other.head)
             await self.until(lambda: log.stall is None and other.stall is None)
-        mine = [each for each in events_of(log) if b'"of":1' in each]
-        self.assertEqual(mine, list(numbered_events(1, 80).fragments))
-        self.assertEqual(
-            [each for each in events_of(log) if b'"of":2' in each], list(numbered_events(1, 80, OTHER).fragments)
-        )
+        for publisher in (PUBLISHER, OTHER):
+            stored = [event for event in events_of(log) if b'"of":%d' % publisher.node in event]
+            self.assertEqual(stored, list(numbered_events(1, 80, publisher).fragments))
         self.assertEqual(windows_of(log), windows_of(other))
         self.assertEqual(ended, [])
 

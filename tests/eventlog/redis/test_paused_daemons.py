@@ -44,6 +44,9 @@ class Daemon:
     since_s: float = 0.0
     silent_at_s: float = float("-inf")
 
+    def content_text(self) -> str:
+        return repr([(window.position, list(window.fragments)) for window in self.windows])
+
     def seqs_of(self, publisher: PublisherId) -> list[int]:
         events = [json.loads(text) for window in self.windows for text in window.fragments]
         return [event["is"] for event in events if event["of"] == publisher.node]
@@ -62,7 +65,7 @@ def in_reactor(step: Callable[..., Any]) -> Callable[..., None]:
 
 
 class PausedDaemons(RuleBasedStateMachine):
-    """See the module docstring.
+    """The steps of the test, and what it expects after them.
 
     :ivar owners: the daemon of each connected node.
     :ivar sent: the last seq that each node has sent on its connection.
@@ -70,7 +73,9 @@ class PausedDaemons(RuleBasedStateMachine):
 
     def __init__(self, case: Logs, server: RedisServer, proxies: list[Proxy]) -> None:
         super().__init__()
-        self.case, self.server, self.proxies = case, server, proxies
+        self.case = case
+        self.server = server
+        self.proxies = proxies
         self.now_s = 0.0
         self.daemons: list[Daemon] = []
         self.owners: dict[PublisherId, Daemon] = {}
@@ -125,10 +130,11 @@ class PausedDaemons(RuleBasedStateMachine):
     @rule(which=st.sets(DAEMONS, min_size=1), seconds=st.sampled_from([0, 3, 7]))
     @in_reactor
     async def pause(self, which: set[int], seconds: int) -> None:
-        for daemon in (self.daemons[each] for each in which):
+        for daemon in (self.daemons[index] for index in which):
             if not daemon.is_paused:
                 daemon.proxy.stall(daemon.proxy.up, daemon.proxy.down)
-                daemon.is_paused, daemon.since_s = True, self.now_s
+                daemon.is_paused = True
+                daemon.since_s = self.now_s
         await self.pass_time(seconds)
 
     @rule(which=DAEMONS, seconds=st.sampled_from([0, 3, 7]))
@@ -141,7 +147,8 @@ class PausedDaemons(RuleBasedStateMachine):
         """Continue a daemon. It looks for silent daemons before it has read anything."""
         if daemon.is_paused:
             daemon.proxy.heal()
-            daemon.is_paused, daemon.since_s = False, self.now_s
+            daemon.is_paused = False
+            daemon.since_s = self.now_s
             await self.adopt_orphans(daemon, max_age_s=SILENT_AFTER_S)
             await self.append_and_read()
 
@@ -156,15 +163,17 @@ class PausedDaemons(RuleBasedStateMachine):
                 await self.adopt_orphans(daemon)
             listening_since_s = min((daemon.since_s for daemon in self.running), default=self.now_s)
             for publisher, owner in self.owners.items():
-                silent_s = self.now_s - max(owner.since_s, listening_since_s) if owner.is_paused else 0
-                assert silent_s <= SILENT_AFTER_S, f"{publisher} stays at a silent daemon"
+                if owner.is_paused:
+                    silent_s = self.now_s - max(owner.since_s, listening_since_s)
+                    assert silent_s <= SILENT_AFTER_S, f"{publisher} stays at a silent daemon"
 
     async def append_and_read(self) -> None:
         """Let each running daemon append windows, until all of them have read the stream as of now."""
         while True:
             for daemon in self.running:
                 daemon.log.append(WindowDraft(0, 1, [], [], []))
-            while any(each.log.waiting_count or each.log.head != self.running[0].log.head for each in self.running):
+            logs = [daemon.log for daemon in self.running]
+            while any(log.waiting_count or log.head != logs[0].head for log in logs):
                 await deferLater(reactor, 0.001)
             if all(daemon.log._read_s == self.now_s for daemon in self.running):
                 return
@@ -185,11 +194,13 @@ class PausedDaemons(RuleBasedStateMachine):
             for daemon in self.daemons:
                 await self.continue_daemon(daemon)
             await self.append_and_read()
-            contents = {repr([(each.position, list(each.fragments)) for each in one.windows]) for one in self.daemons}
+            contents = {daemon.content_text() for daemon in self.daemons}
             assert len(contents) <= 1
             for publisher, sent in self.sent.items():
                 seqs = self.daemons[0].seqs_of(publisher)
-                assert seqs == list(range(1, 1 + (sent if publisher in self.owners else len(seqs)))), (publisher, seqs)
+                # The last events of a node that was taken over may have been refused.
+                last_seq = sent if publisher in self.owners else len(seqs)
+                assert seqs == list(range(1, last_seq + 1)), (publisher, seqs)
         finally:
             for daemon in self.daemons:
                 daemon.proxy.heal()

@@ -32,7 +32,8 @@ class ClusterTests(Logs):
         return server
 
     async def test_the_log_is_on_the_node_to_which_the_cluster_refers_also_when_the_first_is_gone(self) -> None:
-        empty, owner = self.node(), self.node()
+        empty = self.node()
+        owner = self.node()
         owner.ask("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
         bus = owner.ask("CONFIG", "GET", "cluster-port").split()[1]
         empty.ask("CLUSTER", "MEET", "127.0.0.1", str(owner.port), bus)
@@ -53,7 +54,7 @@ class ClusterTests(Logs):
         address = parse_address("rediss://me:secret@redis.example:7000")
         for given, host in (("", "redis.example"), ("?", "redis.example"), ("::1", "::1")):
             moved = moved_address(f"MOVED 1 {given}:7001", address)
-            self.assertEqual(moved, RedisAddress(host, 7_001, 0, "me", "secret", True))
+            self.assertEqual(moved, RedisAddress(host, 7_001, username="me", password="secret", is_tls=True))
         self.assertIsNone(moved_address("ERR unknown command", address))
 
 
@@ -63,7 +64,8 @@ class SentinelTests(Logs):
 
     def sentinel(self, configuration: str = "") -> int:
         """Start a Sentinel and return its port."""
-        place, port = Path(self.mktemp()).absolute(), reserved_port()
+        port = reserved_port()
+        place = Path(self.mktemp()).absolute()
         place.mkdir()
         file = place / "sentinel.conf"
         file.write_text(f"port {port}\nbind 127.0.0.1\ndir {place}\n{configuration}\n")
@@ -83,7 +85,8 @@ class SentinelTests(Logs):
         return subprocess.run(arguments, check=True, capture_output=True, text=True).stdout
 
     async def test_the_log_is_on_the_primary_that_the_sentinel_names(self) -> None:
-        server, port = self.redis(password="s3cret"), self.sentinel()
+        server = self.redis(password="s3cret")
+        port = self.sentinel()
         url = f"redis://:s3cret@127.0.0.1:{port}/3"
         connector = Connector(parse_address(url), None, reactor)
         why = await self.assertFailure(ensureDeferred(connector.connect()), RedisError)
@@ -101,7 +104,8 @@ class SentinelTests(Logs):
     async def test_after_a_failover_the_log_continues_on_the_new_primary(self) -> None:
         """The old primary still stores windows. None of them is lost, and the epoch stays."""
         self.patch(sentinel_module, "FAILOVER_WAIT_S", self.timeout)
-        first, port = self.redis(), self.sentinel()
+        first = self.redis()
+        port = self.sentinel()
         second = await self.replica_of(first)
         self.command(port, "MONITOR", "one", "127.0.0.1", str(first.port), "1")
         log = await self.opened(f"redis://127.0.0.1:{port}")
@@ -119,7 +123,8 @@ class SentinelTests(Logs):
 
     async def test_if_a_replica_fails_the_log_continues_on_the_primary(self) -> None:
         self.patch(sentinel_module, "FAILOVER_WAIT_S", 0.1)
-        primary, port = self.redis(), self.sentinel()
+        primary = self.redis()
+        port = self.sentinel()
         replica = await self.replica_of(primary)
         self.command(port, "MONITOR", "one", "127.0.0.1", str(primary.port), "1")
         log = await self.opened(f"redis://127.0.0.1:{port}")
@@ -129,7 +134,8 @@ class SentinelTests(Logs):
         self.assertEqual((log.head.seq, log.stall), (1, None))
 
     async def test_a_user_without_rights_at_the_sentinel_is_told_those_of_the_guide(self) -> None:
-        server, port = self.redis(), self.sentinel("user vizd on >pw +@connection")
+        server = self.redis()
+        port = self.sentinel("user vizd on >pw +@connection")
         server.ask("ACL", "SETUSER", "vizd", "on", ">pw", "+@all", "~*")
         self.command(port, "MONITOR", "one", "127.0.0.1", str(server.port), "1")
         url = f"redis://vizd:pw@127.0.0.1:{port}"

@@ -13,16 +13,20 @@ from vizd.eventlog.block import FacetTable
 from vizd.eventlog.redis import unread_blocks
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry
 from vizd.eventlog.redis.log import RedisLog
-from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES
+from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES, STREAM
 from vizd.eventlog.redis.unread_blocks import UnreadBlock
 from vizd.eventlog.window import START, Position, WindowDraft
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facets
 
 FILTERS = (
-    Wanted(empty=True), with_events, nothing, Wanted(types=1 << ALIVE.type.index), Wanted(nodes=frozenset([2])),
+    Wanted(empty=True),
+    with_events,
+    nothing,
+    Wanted(types=1 << ALIVE.type.index),
+    Wanted(nodes=frozenset([2])),
     Wanted(types=1 << HEAT.type.index, nodes=frozenset([1])),
-)  # fmt: skip
+)
 
 
 class UnreadTests(Logs):
@@ -30,91 +34,101 @@ class UnreadTests(Logs):
 
     read_all = LogContract.read_all
 
-    async def written(self, url: str, max_age_ms: int = 600_000) -> RedisLog:
+    async def write_history(self, url: str, max_age_ms: int = 600_000) -> RedisLog:
         self.patch(unread_blocks, "BLOCK_EVENTS", 30)
         log = await self.opened(url, max_age_ms=max_age_ms, keyframe=lambda: [b"%d" % log.head.seq])
-        chance, facets, seq = random.Random(4), Facets(), 0
+        chance = random.Random(4)
+        facets = Facets()
+        seq = 0
         for number in range(600):
             kinds = chance.choices((FSYNC, HEAT, ALIVE), (20, 5, 1), k=chance.choice((0, 1, 5)))
-            looked_at = [facets.facet_of(kind, (chance.choice((1, 1, 2)),), None) for kind in kinds]
+            window_facets = [facets.facet_of(kind, (chance.choice((1, 1, 2)),), None) for kind in kinds]
             seq += len(kinds)
-            fragments = [b'{"ts":%d,"is":%d}' % (number, at) for at in range(len(kinds))]
-            log.append(WindowDraft(2_000 * number, 1_500, looked_at, fragments, [mark(seq, len(kinds))]))
+            fragments = [b'{"ts":%d,"is":%d}' % (number, index) for index in range(len(kinds))]
+            log.append(WindowDraft(2_000 * number, 1_500, window_facets, fragments, [mark(seq, len(kinds))]))
             if number % 10 == 0:
                 await log.flush()
                 await self.moment()
         await log.flush()
         return log
 
-    async def said(self, log: RedisLog, wanted: Any) -> list[Any]:
+    async def history(self, log: RedisLog, wanted: Any) -> tuple[list[tuple[Any, ...]], list[str]]:
+        """Return what a reader receives: the values of each window, starting with its seq, and the reasons of gaps."""
         gaps, windows = await self.read_all(log, START, wanted=wanted)
-        return [
-            (each.seq, each.start_ms, each.end_ms, each.origin, each.position, wanted.of(each.facets, each.fragments))
-            for each in windows
-            if wanted.empty or wanted.of(each.facets, each.fragments)
-        ] + [each.reason for each in gaps]
+        values = []
+        for window in windows:
+            events = wanted.of(window.facets, window.fragments)
+            if wanted.empty or events:
+                values.append((window.seq, window.start_ms, window.end_ms, window.origin, window.position, events))
+        return values, [gap.reason for gap in gaps]
+
+    async def history_after(self, log: RedisLog, wanted: Any, seq: int) -> list[tuple[Any, ...]]:
+        values, _ = await self.history(log, wanted)
+        return [window for window in values if window[0] > seq]
+
+    async def newest_marks(self, log: RedisLog) -> list[Any]:
+        _, windows = await self.read_all(log)
+        return [window.marks for window in windows[-300:]]
 
     async def test_readers_receive_the_same_from_both(self) -> None:
         url = self.redis().url
-        log = await self.written(url)
+        log = await self.write_history(url)
         for wanted in FILTERS:
             late = await self.opened(url, max_age_ms=600_000, nodes=())
             self.assertGreater(self.beginning.position.seq, 500, "only a few windows have to be processed")
-            self.assertTrue([each for each in late._headers if isinstance(each, UnreadBlock)])
+            self.assertTrue(any(isinstance(header, UnreadBlock) for header in late._headers))
             self.assertEqual((late.head, late.newest_event_ms), (log.head, log.newest_event_ms))
             first_seq = max(log.oldest.seq, late.oldest.seq)
-            both = [
-                [each for each in await self.said(one, wanted) if isinstance(each, tuple) and each[0] > first_seq]
-                for one in (log, late)
-            ]
-            self.assertEqual(both[0], both[1])
-            self.assertEqual({shard for each in late._headers for shard in each.everything.shards}, {None})
-            self.assertEqual(bool(both[0]), wanted is not nothing)
+            expected = await self.history_after(log, wanted, first_seq)
+            self.assertEqual(await self.history_after(late, wanted, first_seq), expected)
+            self.assertEqual({shard for header in late._headers for shard in header.everything.shards}, {None})
+            self.assertEqual(bool(expected), wanted is not nothing)
             for at_ms in range(700_000, 1_200_000, 7_777):
                 self.assertEqual(late.position_before_ms(at_ms), log.position_before_ms(at_ms))
                 self.assertEqual(late.position_ended_by(at_ms), log.position_ended_by(at_ms))
-            marks = [[each.marks for each in (await self.read_all(one))[1]][-300:] for one in (log, late)]
-            self.assertEqual(marks[0], marks[1])
+            self.assertEqual(await self.newest_marks(late), await self.newest_marks(log))
 
     async def test_it_has_the_keyframes_that_others_have_stored(self) -> None:
         url = self.redis().url
-        log = await self.written(url, max_age_ms=3_600_000)
+        log = await self.write_history(url, max_age_ms=3_600_000)
         late = await self.opened(url, max_age_ms=600_000, nodes=())
         whole = await self.opened(url, nodes=())
         for at_ms in (0, 1_400, 1_500, 60_000, 700_000, 1_199_000, 1_300_000):
             seq = min(600, (at_ms + 500) // 2_000)
             self.assertEqual(whole.position_ended_by(at_ms).seq, seq)
-            self.assertLessEqual((await whole.read_keyframe(whole.position_ended_by(at_ms))).position.seq, seq)
+            keyframe = await whole.read_keyframe(whole.position_ended_by(at_ms))
+            self.assertLessEqual(keyframe.position.seq, seq)
         known = set()
-        for each in (await self.read_all(late, late.oldest))[1]:
-            if each.seq > 400:
-                keyframe = await late.read_keyframe(each.position)
+        _, windows = await self.read_all(late, late.oldest)
+        for window in windows:
+            if window.seq > 400:
+                keyframe = await late.read_keyframe(window.position)
                 self.assertEqual(list(keyframe.pieces()), [b"%d" % keyframe.position.seq])
-                self.assertLess(each.seq - keyframe.position.seq, 70)
+                self.assertLess(window.seq - keyframe.position.seq, 70)
                 known.add(keyframe.position.seq)
         self.assertGreater(len(known), 5)
         self.assertEqual((late.epoch, late.head), (log.epoch, log.head))
 
     async def test_if_the_newest_keyframe_is_damaged_it_starts_at_the_one_before(self) -> None:
         server = self.redis()
-        await self.written(server.url)
+        await self.write_history(server.url)
         await self.opened(server.url, nodes=())
         newest = self.beginning.position.seq
         names = [name for name in server.ask("HKEYS", FOLDS).split("\n") if name]
         self.assertEqual(len(names), 2)
-        name = next(each for each in names if each.split(" ")[1] == str(newest))
-        server.ask("HSET", FOLDS, name, "nonsense")
+        newest_name = next(name for name in names if name.split(" ")[1] == str(newest))
+        server.ask("HSET", FOLDS, newest_name, "nonsense")
         late = await self.opened(server.url, nodes=())
         self.assertTrue(0 < self.beginning.position.seq < newest)
         self.assertEqual(late.head.seq, 600)
         server.ask("DEL", FOLDS, KEYFRAMES)
-        server.ask("XTRIM", "{norikv-vizd}:stream", "MAXLEN", "100")
+        server.ask("XTRIM", STREAM, "MAXLEN", "100")
         late = await self.opened(server.url, nodes=())
         self.assertEqual((late.oldest.seq, late.head.seq, self.beginning.parts), (500, 600, {}))
 
     async def test_if_the_newest_windows_are_lost_earlier_keyframes_are_used(self) -> None:
         server = self.redis()
-        log = await self.written(server.url, max_age_ms=3_600_000)
+        log = await self.write_history(server.url, max_age_ms=3_600_000)
         ended: list[str] = []
         log.on_replaced = ended.append
         lose_newest(server)
@@ -126,19 +140,21 @@ class UnreadTests(Logs):
 
     async def test_unread_blocks_become_ordinary_blocks(self) -> None:
         url = self.redis().url
-        log = await self.written(url)
+        log = await self.write_history(url)
         late = await self.opened(url, max_age_ms=600_000, nodes=())
         await self.until(lambda: not late._unread)
-        self.assertEqual([each for each in late._headers if isinstance(each, UnreadBlock)], [])
-        self.assertEqual([each for segment in late._segments for each in segment.blocks], late._headers)
+        self.assertEqual([header for header in late._headers if isinstance(header, UnreadBlock)], [])
+        self.assertEqual([block for segment in late._segments for block in segment.blocks], late._headers)
         for segment in late._segments:
-            of_blocks = segment.memory_bytes - segment.own_bytes
-            self.assertEqual(of_blocks, sum(block.memory_bytes for block in segment.blocks))
-        self.assertEqual((await self.said(late, with_events))[-200:], (await self.said(log, with_events))[-200:])
+            blocks_bytes = segment.memory_bytes - segment.own_bytes
+            self.assertEqual(blocks_bytes, sum(block.memory_bytes for block in segment.blocks))
+        late_windows, late_gaps = await self.history(late, with_events)
+        windows, gaps = await self.history(log, with_events)
+        self.assertEqual((late_windows[-200:], late_gaps), (windows[-200:], gaps))
 
     async def test_its_size_is_limited(self) -> None:
         url = self.redis().url
-        log = await self.written(url)
+        log = await self.write_history(url)
         whole = await self.opened(url, nodes=())
         late = await self.opened(url, max_bytes=40_000, nodes=())
         self.assertLess(sum(segment.memory_bytes for segment in self.beginning.segments), 40_000)
@@ -149,9 +165,12 @@ class UnreadTests(Logs):
 class OtherVersionsTests(SynchronousTestCase):
     def test_windows_with_fewer_and_more_types_keep_their_counts_and_positions(self) -> None:
         known = len(TYPES)
-        stored, before = [], START
+        stored = []
+        before = START
         for number, counts in enumerate(([1] * (known - 1), [2] * (known + 1), [3] * known), 1):
-            stored.append(StoredEntry(before, number, number + 1, "origin", number, counts, b""))
+            stored.append(
+                StoredEntry(before, number, number + 1, origin="origin", number=number, counts=counts, packed=b"")
+            )
             before = Position(number, before.total_events + sum(counts), number + 1)
         block = UnreadBlock(stored, FacetTable(), EntryDecoder())
         counts = [list(block.counts(window)) for window in range(3)]

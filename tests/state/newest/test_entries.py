@@ -14,9 +14,18 @@ FACET, _ = window_event("Wal.Fsync")
 KEYS = [b"%d" % number for number in range(12)]
 
 
-def seen(chain: EntryChain, seq: int) -> View:
+def view_of(chain: EntryChain, seq: int) -> View:
     """Return a view that contains only this chain."""
-    return View(Position(seq, 0, seq), False, {}, {}, seq, False, None, (ChainView(*chain.chunks(), None),))
+    return View(
+        position=Position(seq, 0, seq),
+        truncated=False,
+        nodes={},
+        shard_terms={},
+        latest_ms=seq,
+        is_permanently_truncated=False,
+        newest_missing_gauge_ms=None,
+        chains=(ChainView(*chain.chunks(), fresh_ms=None),),
+    )
 
 
 class AnyHistory(TestCase):
@@ -39,22 +48,26 @@ class AnyHistory(TestCase):
             self.assertEqual(len(chain), len(model))
             self.assertEqual([chain.newest_event(key) for key in KEYS], [model.get(key) for key in KEYS])
             self.assertEqual(chain.memory_bytes, sum(entry_bytes(*item) for item in model.items()))
-            views.append((seen(chain, seq), list(reversed(model.values()))))
+            views.append((view_of(chain, seq), list(reversed(model.values()))))
         for view, expected in views:
             self.assertEqual(walked(view.slices(2)), expected)
 
     @given(st.lists(st.sampled_from(KEYS), unique=True), st.integers(0, 12), st.integers(1, 5))
-    def test_entries_can_be_inserted_before_the_oldest(self, keys: list[bytes], at: int, chunk_rows: int) -> None:
-        chain, expected = EntryChain(chunk_rows), EntryChain(chunk_rows)
+    def test_entries_can_be_inserted_before_the_oldest(
+        self, keys: list[bytes], older_count: int, chunk_rows: int
+    ) -> None:
+        chain = EntryChain(chunk_rows)
+        expected = EntryChain(chunk_rows)
         for key in keys:
             expected.append_entries(1, [key], [FACET], [key], [1])
-        newer, older = keys[at:], keys[:at]
+        older = keys[:older_count]
+        newer = keys[older_count:]
         for key in newer:
             chain.append_entries(1, [key], [FACET], [key], [1])
         older.reverse()
         for part in (older[:2], older[2:]):
             chain.prepend_entries(part, [FACET] * len(part), part, [1] * len(part))
-        self.assertEqual(walked(seen(chain, 1).slices()), walked(seen(expected, 1).slices()))
+        self.assertEqual(walked(view_of(chain, 1).slices()), walked(view_of(expected, 1).slices()))
         self.assertEqual([chain.newest_event(key) for key in keys], keys)
         self.assertEqual(chain.memory_bytes, expected.memory_bytes)
 

@@ -1,6 +1,7 @@
 """Tests of ``vizd.state.newest.keyframe``: a restored projection is equal to the original."""
 
 from collections.abc import Sequence
+from itertools import islice
 
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
@@ -28,22 +29,23 @@ class RestoredKeyframes(TestCase):
     def check(self, given_steps: list[Step], at: int, max_keys: int = 10**6) -> None:
         windows = list(WindowWriter().windows(given_steps))
         at = min(at, len(windows))
-        model, original = Model(MAX_AGE_MS, max_keys), SmallProjection(MAX_AGE_MS, max_keys)
-        for each in windows[:at]:
-            model.fold(each)
-            original.fold(each)
+        model = Model(MAX_AGE_MS, max_keys)
+        original = SmallProjection(MAX_AGE_MS, max_keys)
+        for next_window in windows[:at]:
+            model.fold(next_window)
+            original.fold(next_window)
         view = original.view()
-        making = encode_view(view)
-        keyframe = [next(making)]
-        for each in windows[at:]:  # The pieces are made while windows are folded.
-            original.fold(each)
-            keyframe += [piece for piece in [next(making, None)] if piece]
-        keyframe += making
+        pieces = encode_view(view)
+        keyframe = [next(pieces)]
+        for next_window in windows[at:]:  # The pieces are made while windows are folded.
+            original.fold(next_window)
+            keyframe += islice(pieces, 1)
+        keyframe += pieces
         projection = restored(keyframe, max_keys)
         self.assertEqual(view_contents(projection.view()), view_contents(view))
-        for each in windows[at:]:
-            projection.fold(each)
-            model.fold(each)
+        for next_window in windows[at:]:
+            projection.fold(next_window)
+            model.fold(next_window)
             self.assertEqual(holds(projection.view()), model.fragments())
             self.assertEqual(nodes(projection.view()), model.nodes)
             self.assertEqual(projection.truncated, model.truncated)
@@ -66,8 +68,8 @@ class RestoredKeyframes(TestCase):
         self, given_steps: list[Step], max_keys: int
     ) -> None:
         original = SmallProjection(MAX_AGE_MS)
-        for each in WindowWriter().windows(given_steps):
-            original.fold(each)
+        for next_window in WindowWriter().windows(given_steps):
+            original.fold(next_window)
         held = holds(original.view())
         projection = restored(list(encode_view(original.view())), max_keys)
         self.assertEqual(holds(projection.view()), held[:max_keys])
@@ -121,10 +123,9 @@ class DamagedKeyframes(TestCase):
         for index in range(len(self.keyframe)):
             without = self.keyframe[:index] + self.keyframe[index + 1 :]
             self.refused(without, "keyframe: the last piece is missing|it has the index")
-            self.refused(
-                [*without, self.keyframe[index]] if without[index:] else [],
-                "it has the index|the last piece is missing",
-            )
+            if index < len(without):
+                self.refused([*without, self.keyframe[index]], "it has the index|the last piece is missing")
+        self.refused([], "the last piece is missing")
 
     def test_an_additional_piece_is_detected(self) -> None:
         self.refused([*self.keyframe, self.keyframe[-1]], "it follows the last piece")

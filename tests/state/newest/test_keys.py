@@ -24,13 +24,13 @@ def decoded(sent: Sent) -> tuple[Facet, bytes]:
     return found.facets[0], found.fragments[0]
 
 
-def slow_key(fragment: bytes) -> tuple[Any, ...] | None:
+def model_key(fragment: bytes) -> tuple[Any, ...] | None:
     """Return the key according to the model; ``None`` if the event has none."""
     kind, fields = kind_and_fields(json.loads(fragment))
     if kind not in KEPT:
         return None
-    _, life, names = KEPT[kind]
-    return (life, *(fields.get(name) for name in names))
+    _, lifecycle, names = KEPT[kind]
+    return (lifecycle, *(fields.get(name) for name in names))
 
 
 class AnyEvent(TestCase):
@@ -39,13 +39,13 @@ class AnyEvent(TestCase):
         keys = Keys()
         found = []
         for facet, fragment in (decoded(one), decoded(other)):
-            slow = slow_key(fragment)
-            self.assertEqual(keys[facet] is None, slow is None)
-            if slow is not None:
-                found.append((keys.key_of(facet, fragment), slow))
+            expected = model_key(fragment)
+            self.assertEqual(keys[facet] is None, expected is None)
+            if expected is not None:
+                found.append((keys.key_of(facet, fragment), expected))
         if len(found) == 2:
-            (key, slow), (other_key, other_slow) = found
-            self.assertEqual(key == other_key, slow == other_slow)
+            (key, expected), (other_key, other_expected) = found
+            self.assertEqual(key == other_key, expected == other_expected)
 
     @given(st.integers(0, 2**64 - 1), st.sampled_from(["Raft.LeaderElected", "Raft.StepDown"]))
     def test_a_term_is_read_completely(self, term: int, name: str) -> None:

@@ -7,7 +7,7 @@ from vizd.state.newest.leadership import Leadership, ShardTerm
 from vizd.state.nodes import Node
 
 KEY = b"shard 1"
-MOST = 2**64 - 1
+U64_MAX = 2**64 - 1
 
 
 class LeadershipOfAShard(TestCase):
@@ -19,8 +19,10 @@ class LeadershipOfAShard(TestCase):
         self.leadership = Leadership(self.node)
 
     def node(self, number: int) -> Node | None:
-        incarnation, away_ms = self.incarnations.get(number), self.away_ms.get(number)
-        return None if incarnation is None else Node("", incarnation, away_ms is None, away_ms)
+        if number not in self.incarnations:
+            return None
+        away_ms = self.away_ms.get(number)
+        return Node("", self.incarnations[number], connected=away_ms is None, away_ms=away_ms)
 
     def elected(self, term: int, publisher: int = 1, leader: int = 1_001, ts: int = 1) -> bool:
         facet, _ = window_event("Raft.LeaderElected", publisher, shard=1, term=term, node=leader)
@@ -36,9 +38,9 @@ class LeadershipOfAShard(TestCase):
         self.assertEqual([self.elected(1, ts=4_000), self.elected(1, ts=6_000)], [False, True])
 
     def test_an_event_with_a_lower_term_is_ignored(self) -> None:
-        self.assertTrue(self.elected(MOST - 1))
-        self.assertTrue(self.stepped_down(MOST, publisher=2))
-        self.assertFalse(self.elected(MOST - 1, publisher=2))
+        self.assertTrue(self.elected(U64_MAX - 1))
+        self.assertTrue(self.stepped_down(U64_MAX, publisher=2))
+        self.assertFalse(self.elected(U64_MAX - 1, publisher=2))
         self.assertFalse(self.stepped_down(5))
 
     def test_the_last_of_two_elections_in_a_term_is_the_newest(self) -> None:

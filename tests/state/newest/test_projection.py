@@ -11,13 +11,11 @@ from tests.support.folds.state_model import MAX_AGE_MS, Model, SmallProjection, 
 from tests.support.folds.strategies import RAFT, Step, WindowWriter, sealed, steps, steps_of_one_subject
 from tests.support.folds.windows import Windows
 from tests.support.search import examples, given
-from vizd.eventlog.window import Window, WindowDraft
+from vizd.eventlog.window import START, Window, WindowDraft
 from vizd.events.catalogue import KINDS
-from vizd.state.newest import keys
+from vizd.events.facet import Facet
 from vizd.state.newest.projection import Projection
 from vizd.state.newest.view import Slice, View
-
-key_of = keys.Keys().key_of
 
 
 class Log:
@@ -29,13 +27,16 @@ class Log:
 
     def add(self, events: Sequence[WindowEvent] = (), after_ms: int = 50, length_ms: int = 50) -> list[bytes]:
         """Fold a window that starts ``after_ms`` after the previous one, and return all events of the state."""
-        before = self.last
-        start_ms = before.start_ms + after_ms if before else 1_000
-        draft = WindowDraft(
-            start_ms, length_ms, [facet for facet, _ in events], [fragment for _, fragment in events], ()
-        )
-        before_events = before.position.total_events if before else 0
-        self.last = Window(before.seq + 1 if before else 1, start_ms, "test", draft, before_events)
+        if self.last is None:
+            start_ms = 1_000
+            before = START
+        else:
+            start_ms = self.last.start_ms + after_ms
+            before = self.last.position
+        facets = [facet for facet, _ in events]
+        fragments = [fragment for _, fragment in events]
+        draft = WindowDraft(start_ms, length_ms, facets, fragments, marks=())
+        self.last = Window(before.seq + 1, start_ms, "test", draft, before.total_events)
         self.projection.fold(self.last)
         return holds(self.projection.view())
 
@@ -44,7 +45,8 @@ class ComparisonWithTheModel(TestCase):
     """After each window the view is equal to the model, and later windows do not change it."""
 
     def check(self, windows: Sequence[Window], max_keys: int = 10**6) -> None:
-        projection, model = SmallProjection(MAX_AGE_MS, max_keys), Model(MAX_AGE_MS, max_keys)
+        projection = SmallProjection(MAX_AGE_MS, max_keys)
+        model = Model(MAX_AGE_MS, max_keys)
         views: list[tuple[View, list[bytes], dict[int, tuple[str, int, bool]], bool]] = []
         walks: list[tuple[Iterator[Slice], list[bytes]]] = []
         for window in windows:
@@ -57,9 +59,11 @@ class ComparisonWithTheModel(TestCase):
             self.assertLessEqual(len(projection), max_keys)
             views.append((view, model.fragments(), dict(model.nodes), model.truncated))
             walks.append((view.slices(1), []))
+            # Each earlier view is read one step further after each window.
             for walk, got in walks:
                 part = next(walk, None)
-                got += part.fragments if part else []
+                if part is not None:
+                    got += part.fragments
         for (view, fragments, known, truncated), (walk, got) in zip(views, walks, strict=True):
             self.assertEqual(holds(view), fragments)
             self.assertEqual(got + walked(walk), fragments)
@@ -86,7 +90,8 @@ class ComparisonWithTheModel(TestCase):
     def test_the_state_does_not_depend_on_when_it_is_read(
         self, given_steps: list[Step], read_after: set[int], max_keys: int
     ) -> None:
-        projection, model = SmallProjection(MAX_AGE_MS, max_keys), Model(MAX_AGE_MS, max_keys)
+        projection = SmallProjection(MAX_AGE_MS, max_keys)
+        model = Model(MAX_AGE_MS, max_keys)
         views = []
         for window in WindowWriter().windows(given_steps):
             projection.fold(window)
@@ -109,20 +114,22 @@ class Keys(TestCase):
         return Log(Projection(MAX_AGE_MS)).add(events)
 
     def test_the_last_event_of_a_key_is_the_newest_whatever_its_ts(self) -> None:
-        older, newer = window_event("Wal.Fsync", ts=9, node=1, ms=1), window_event("Wal.Fsync", ts=1, node=1, ms=2)
+        older = window_event("Wal.Fsync", ts=9, node=1, ms=1)
+        newer = window_event("Wal.Fsync", ts=1, node=1, ms=2)
         self.assertEqual(self.kept(older, newer), [newer[1]])
 
     def test_two_equal_facet_objects_have_the_same_key(self) -> None:
-        (facet, older), (_, newer) = window_event("Wal.Fsync", node=1, ms=1), window_event("Wal.Fsync", node=1, ms=2)
-        other = type(facet)(facet.kind, facet.nodes, facet.shard)
+        facet, older = window_event("Wal.Fsync", node=1, ms=1)
+        _, newer = window_event("Wal.Fsync", node=1, ms=2)
+        other = Facet(facet.kind, facet.nodes, facet.shard)
         self.assertEqual(self.kept((facet, older), (other, older), (facet, newer)), [newer])
         self.assertEqual(self.kept((facet, older), (other, newer)), [newer])
 
-    def test_kinds_with_the_same_life_replace_each_other(self) -> None:
+    def test_kinds_with_the_same_lifecycle_replace_each_other(self) -> None:
         done = window_event("Compaction.Finish", node=1, level=2)
         self.assertEqual(self.kept(window_event("Compaction.Start", node=1, level=2), done), [done[1]])
-        begun = window_event("Lsm.FlushStart", node=1)
-        self.assertEqual(self.kept(begun, window_event("Lsm.FlushComplete", node=1), begun), [begun[1]])
+        started = window_event("Lsm.FlushStart", node=1)
+        self.assertEqual(self.kept(started, window_event("Lsm.FlushComplete", node=1), started), [started[1]])
 
     def test_the_owner_shard_is_part_of_the_key(self) -> None:
         ours = [window_event("Wal.Fsync", node=1, owner=shard) for shard in (None, 0, 1)]
@@ -145,10 +152,8 @@ class Newest(TestCase):
 
     def test_an_event_is_the_newest_until_another_one_has_its_key(self) -> None:
         log = Log(Projection(MAX_AGE_MS))
-        start, finish = (
-            window_event("Compaction.Start", node=1, level=2),
-            window_event("Compaction.Finish", node=1, level=2),
-        )
+        start = window_event("Compaction.Start", node=1, level=2)
+        finish = window_event("Compaction.Finish", node=1, level=2)
         other = window_event("Compaction.Start", node=1, level=3)
         log.add([start, other])
         self.assertEqual(self.are_newest(log, start, other, finish), [True, True, False])
@@ -219,11 +224,10 @@ class Expiry(TestCase):
         log.add([window_event("Lsm.FlushStart", node=1), window_event("Swim.Alive", node=1)])
         self.assertEqual(len(log.add(after_ms=10**9)), 2)
 
-    def test_a_stall_expires_after_five_seconds_and_a_write_pressure_after_a_minute(
-        self,
-    ) -> None:
+    def test_a_stall_expires_after_five_seconds_and_a_write_pressure_after_a_minute(self) -> None:
         log = Log(Projection(3_600_000))
-        stall, pressure = (window_event(f"Lsm.{kind}", owner=7, node=1) for kind in ("L0Stall", "WritePressureUpdate"))
+        stall = window_event("Lsm.L0Stall", owner=7, node=1)
+        pressure = window_event("Lsm.WritePressureUpdate", owner=7, node=1)
         log.add([stall, pressure])
         log.add([stall], after_ms=4_000)
         self.assertEqual(len(log.add(after_ms=5_000)), 2)
@@ -231,11 +235,10 @@ class Expiry(TestCase):
         self.assertEqual(log.add(after_ms=52_000), [])
 
     def test_a_restated_move_does_not_replace_one_with_a_later_ts(self) -> None:
-        projection, windows = Projection(MAX_AGE_MS), Windows()
-        later, earlier = (
-            window_event("Shard.Cutover", 1, ts=90, shard=7),
-            window_event("Shard.SnapshotStart", 2, ts=50, shard=7),
-        )
+        projection = Projection(MAX_AGE_MS)
+        windows = Windows()
+        later = window_event("Shard.Cutover", 1, ts=90, shard=7)
+        earlier = window_event("Shard.SnapshotStart", 2, ts=50, shard=7)
         for events in ([later, earlier], [earlier, later]):
             projection.fold(windows.make(1_000, events, [restated(1, events=2)]))
             self.assertEqual(holds(projection.view()), [later[1]])
@@ -253,8 +256,10 @@ class Expiry(TestCase):
         self.assertEqual(len(log.add(after_ms=MAX_AGE_MS + 1)), 1)
 
     def test_a_report_expires_although_an_older_one_is_restated_after_it(self) -> None:
-        projection, windows = Projection(MAX_AGE_MS), Windows()
-        dead, alive = window_event("Swim.Confirm", 1, ts=90, node=3), window_event("Swim.Alive", 1, ts=50, node=3)
+        projection = Projection(MAX_AGE_MS)
+        windows = Windows()
+        dead = window_event("Swim.Confirm", 1, ts=90, node=3)
+        alive = window_event("Swim.Alive", 1, ts=50, node=3)
         projection.fold(windows.make(1_000, [alive, dead, alive], [restated(1, events=3)]))
         self.assertEqual(holds(projection.view()), [dead[1]])
         projection.fold(windows.make(1_001 + MAX_AGE_MS))
@@ -273,15 +278,16 @@ class Expiry(TestCase):
 class Bounds(TestCase):
     def test_beyond_the_limit_the_oldest_gauges_are_deleted_first_then_phases_then_transitions(self) -> None:
         log = Log(Projection(MAX_AGE_MS, max_keys=3))
-        gauge, phase, alive, other = (
-            window_event(name, node=node)
-            for name, node in (("Wal.Fsync", 1), ("Lsm.L0Stall", 1), ("Swim.Alive", 1), ("Swim.Alive", 2))
-        )
+        gauge = window_event("Wal.Fsync", node=1)
+        phase = window_event("Lsm.L0Stall", node=1)
+        alive = window_event("Swim.Alive", node=1)
+        other = window_event("Swim.Alive", node=2)
         log.add([alive, phase, gauge])
         self.assertFalse(log.projection.truncated)
         self.assertEqual(log.add([other]), [other[1], alive[1], phase[1]])
         self.assertTrue(log.projection.truncated)
-        third, fourth = window_event("Swim.Alive", node=3), window_event("Swim.Alive", node=4)
+        third = window_event("Swim.Alive", node=3)
+        fourth = window_event("Swim.Alive", node=4)
         self.assertEqual(log.add([third]), [third[1], other[1], alive[1]])
         self.assertEqual(log.add([gauge, fourth]), [fourth[1], third[1], other[1]])
 
@@ -303,14 +309,16 @@ class Bounds(TestCase):
     def test_with_a_limit_in_bytes_the_newest_events_of_each_class_are_kept(
         self, given_steps: list[Step], max_bytes: int
     ) -> None:
-        bounded, free = SmallProjection(MAX_AGE_MS, max_bytes=max_bytes), SmallProjection(MAX_AGE_MS)
+        bounded = SmallProjection(MAX_AGE_MS, max_bytes=max_bytes)
+        free = SmallProjection(MAX_AGE_MS)
         # Without restated events: they can only replace a newer event if it was deleted because of the bounds.
-        fresh = [(*times, [each for each in happenings if each[1] != "restate"]) for *times, happenings in given_steps]
+        fresh = [(*times, [act for act in acts if act[1] != "restate"]) for *times, acts in given_steps]
         for window in WindowWriter().windows(fresh):
             bounded.fold(window)
             free.fold(window)
             self.assertLessEqual(bounded.memory_bytes, max_bytes)
-            kept, all_of_them = holds(bounded.view()), holds(free.view())
+            kept = holds(bounded.view())
+            all_of_them = holds(free.view())
             self.assertEqual(len(set(kept) - set(all_of_them)), 0)
             self.assertTrue(bounded.truncated or kept == all_of_them)
 
@@ -321,7 +329,7 @@ class Bounds(TestCase):
         first = window_event("Swim.Alive", node=1)
         log.add([first])
         for number in range(0, 60_000, 2_000):
-            held = log.add([(facet, text % each) for each in range(number, number + 2_000)])
+            held = log.add([(facet, text % name) for name in range(number, number + 2_000)])
             self.assertEqual((len(held), held[0], held[1]), (500, first[1], text % (number + 1_999)))
         rows = sum(len(chunk) for chain in log.projection.view().chains for chunk in chain.chunks)
         self.assertLess(rows, 2 * 500 + 2 * Projection.CHUNK_ROWS)

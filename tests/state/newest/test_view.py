@@ -9,7 +9,7 @@ from vizd.state.newest.projection import Projection
 from vizd.state.newest.view import View
 
 
-def of_fsyncs(count: int) -> View:
+def view_of_fsyncs(count: int) -> View:
     """Return a view with one fsync of each of ``count`` nodes."""
     projection = Projection(1_000)
     projection.fold(window([event for node in range(1, count + 1) for event in fsyncs(1, node)]))
@@ -18,13 +18,13 @@ def of_fsyncs(count: int) -> View:
 
 class SlicesOfAView(TestCase):
     def test_a_slice_has_at_most_count_events(self) -> None:
-        sizes = [len(part.fragments) for part in of_fsyncs(1_000).slices(100)]
+        sizes = [len(part.fragments) for part in view_of_fsyncs(1_000).slices(100)]
         self.assertLessEqual(max(sizes), 100)
         self.assertEqual(sum(sizes), 1_000)
         self.assertLess(len(sizes), 13)
 
     def test_the_columns_of_a_slice_match(self) -> None:
-        for part in of_fsyncs(600).slices():
+        for part in view_of_fsyncs(600).slices():
             for facet, fragment, end_ms in zip(part.facets, part.fragments, part.ends_ms, strict=True):
                 self.assertIn(b'"node":%d,' % facet.nodes[0], fragment)
                 self.assertEqual(end_ms, 1_050)
@@ -37,7 +37,7 @@ class SlicesOfAView(TestCase):
         self.assertIsNot(projection.view(), before)
 
     def test_chunks_are_released_after_they_were_read(self) -> None:
-        slices = of_fsyncs(1_200).slices()
+        slices = view_of_fsyncs(1_200).slices()
         newest = next(slices).fragments[0]
         held_before = len(gc.get_referrers(newest))
         next(slices)

@@ -1,6 +1,7 @@
 """Tests of ``vizd.state.timeline.fold`` and ``vizd.state.timeline.answer``."""
 
 import json
+import math
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -18,13 +19,17 @@ from vizd.state.timeline.answer import timeline_json
 from vizd.state.timeline.fold import Timeline
 from vizd.state.timeline.histogram import ERROR
 
-NAMES = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat", "requests", "watch"]
-OF_A_NODE = ["node", "name", "fsync_p50", "fsync_p99", "fsync_max", "pressure", "fsyncs", "liveness", "coverage"]
+COUNT_NAMES = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat", "requests", "watch"]
+NODE_FIELDS = ["node", "name", "fsync_p50", "fsync_p99", "fsync_max", "pressure", "fsyncs", "liveness", "coverage"]
 SWIM = ("Alive", "Suspect", "Confirm", "Leave")
 
 
 def nearest_rank(values: list[int], percent: int) -> int:
-    return sorted(values)[-(-len(values) * percent // 100) - 1]
+    return sorted(values)[math.ceil(len(values) * percent / 100) - 1]
+
+
+def node_numbers(answer: dict[str, Any]) -> list[int]:
+    return [entry["node"] for entry in answer["nodes"]]
 
 
 @dataclass
@@ -34,19 +39,20 @@ class Model:
     coverage: Coverage
     windows: list[Window] = field(default_factory=list)
 
-    def told(self, from_ms: int, to_ms: int) -> list[tuple[Window, dict[str, Any]]]:
+    def events_between(self, from_ms: int, to_ms: int) -> list[tuple[Window, dict[str, Any]]]:
         """Return all events of the windows that start in a range."""
         inside = [window for window in self.windows if from_ms <= window.start_ms < to_ms]
         return [(window, json.loads(text)) for window in inside for text in window.fragments]
 
     def has_windows(self, from_ms: int, to_ms: int) -> bool:
         """Return whether a window overlaps one of the seconds in this range."""
-        begin_ms, end_ms = from_ms // 1_000 * 1_000, -(-to_ms // 1_000) * 1_000
-        return any(window.start_ms < end_ms and window.end_ms > begin_ms for window in self.windows)
+        start_ms = math.floor(from_ms / 1_000) * 1_000
+        end_ms = math.ceil(to_ms / 1_000) * 1_000
+        return any(window.start_ms < end_ms and window.end_ms > start_ms for window in self.windows)
 
     def kinds(self, node: int, name: str, kind: str, from_ms: int, to_ms: int) -> list[dict[str, Any]]:
         found = []
-        for _, event in self.told(from_ms, to_ms):
+        for _, event in self.events_between(from_ms, to_ms):
             data = event["event"]["data"]
             if event["event"]["type"] == name and data["node"] == node and data["kind"]["kind"] == kind:
                 found.append(data["kind"])
@@ -55,13 +61,15 @@ class Model:
     def liveness(self, node: int, from_ms: int, to_ms: int) -> str | None:
         swim = [
             event["event"]["data"]["kind"].lower()
-            for _, event in self.told(0, to_ms)
+            for _, event in self.events_between(0, to_ms)
             if event["event"]["type"] == "Swim" and event["event"]["data"]["node"] == node
         ]
         if swim:
             return str(swim[-1])
         [is_open] = self.coverage.step_connections(node, to_ms - 1, 1, 1)
-        return None if is_open is None else "connected" if is_open else "unknown"
+        if is_open is None:
+            return None
+        return "connected" if is_open else "unknown"
 
 
 EVENTS = st.lists(
@@ -97,9 +105,9 @@ class Case(SynchronousTestCase):
     """Provides a timeline, and folds windows into it."""
 
     def setUp(self) -> None:
-        self.begin()
+        self.reset()
 
-    def begin(self, **bounds: int) -> None:
+    def reset(self, **bounds: int) -> None:
         self.coverage = Coverage()
         self.timeline = Timeline(self.coverage, **bounds)
         self.windows = Windows()
@@ -125,7 +133,7 @@ class Case(SynchronousTestCase):
         return answer
 
     def node(self, number: int, **asked: int) -> dict[str, Any]:
-        [found] = [each for each in self.ask(**asked)["nodes"] if each["node"] == number]
+        [found] = [entry for entry in self.ask(**asked)["nodes"] if entry["node"] == number]
         return dict(found)
 
 
@@ -142,7 +150,7 @@ class ModelTests(Case):
         step_ms: int | None,
         asked_at: int,
     ) -> None:
-        self.begin()
+        self.reset()
         at_ms = 0
         for number, (distance_ms, length_ms, events, marks) in enumerate(log):
             at_ms += distance_ms
@@ -150,7 +158,7 @@ class ModelTests(Case):
             if number == asked_at:  # A request does not change later answers.
                 self.ask()
         answer = self.ask(from_ms, to_ms, step_ms)
-        self.assertEqual((list(answer), list(answer["counts"])), (["from", "step_ms", "counts", "nodes"], NAMES))
+        self.assertEqual((list(answer), list(answer["counts"])), (["from", "step_ms", "counts", "nodes"], COUNT_NAMES))
         if not log:
             self.assertEqual((answer["from"], answer["nodes"], answer["counts"]["wal"]), (None, [], []))
             return
@@ -158,52 +166,56 @@ class ModelTests(Case):
         edges = [answer["from"] + number * answer["step_ms"] for number in range(steps + 1)]
         newest_ms = max(window.end_ms for window in self.model.windows)
         end_ms = newest_ms if to_ms is None else min(to_ms, newest_ms)
-        begin_ms = max(from_ms or 0, self.model.windows[0].start_ms)
-        if begin_ms < end_ms:
-            self.assertTrue(edges[0] <= begin_ms < edges[1] and edges[-2] < end_ms <= edges[-1], edges)
+        start_ms = max(from_ms or 0, self.model.windows[0].start_ms)
+        if start_ms < end_ms:
+            self.assertTrue(edges[0] <= start_ms < edges[1] and edges[-2] < end_ms <= edges[-1], edges)
         else:
             self.assertEqual(steps, 0)
         for number in range(steps):
             self.check_counts(answer, number, edges[number], edges[number + 1])
-        self.assertEqual([each["node"] for each in answer["nodes"]], sorted(each["node"] for each in answer["nodes"]))
+        self.assertEqual(node_numbers(answer), sorted(node_numbers(answer)))
+        entries = {entry["node"]: entry for entry in answer["nodes"]}
+        without_values = {name: [None] * steps for name in NODE_FIELDS[2:]}
         for node in (1, 2, 3):
-            found = [each for each in answer["nodes"] if each["node"] == node]
             for number in range(steps):
-                self.check_node(node, found, number, edges[number], edges[number + 1])
+                self.check_node(node, entries.get(node, without_values), number, edges[number], edges[number + 1])
 
     def check_counts(self, answer: dict[str, Any], step: int, from_ms: int, to_ms: int) -> None:
-        found = [answer["counts"][name][step] for name in NAMES]
+        found = [answer["counts"][name][step] for name in COUNT_NAMES]
         if not self.model.has_windows(from_ms, to_ms):
-            self.assertEqual(found, [None] * len(NAMES))
+            self.assertEqual(found, [None] * len(COUNT_NAMES))
             return
-        types = [event["event"]["type"] for _, event in self.model.told(from_ms, to_ms)]
+        types = [event["event"]["type"] for _, event in self.model.events_between(from_ms, to_ms)]
         names = ["Wal", "Compaction", "Lsm", "Raft", "Swim", "Shard", "Cache", "SlotHeat", "Requests", "Watch"]
         self.assertEqual(found, [types.count(name) for name in names])
 
-    def check_node(self, node: int, found: list[dict[str, Any]], step: int, from_ms: int, to_ms: int) -> None:
-        told = {name: found[0][name][step] if found else None for name in OF_A_NODE[2:]}
-        took = [kind["ms"] for kind in self.model.kinds(node, "Wal", "Fsync", from_ms, to_ms)]
-        self.assertEqual(told["fsync_max"], max(took, default=None))
-        self.assertEqual(told["fsyncs"], round(len(took) / ((to_ms - from_ms) // 1_000), 2) if took else None)
+    def check_node(self, node: int, entry: dict[str, Any], step: int, from_ms: int, to_ms: int) -> None:
+        values = {name: entry[name][step] for name in NODE_FIELDS[2:]}
+        durations_ms = [kind["ms"] for kind in self.model.kinds(node, "Wal", "Fsync", from_ms, to_ms)]
+        self.assertEqual(values["fsync_max"], max(durations_ms, default=None))
+        step_s = (to_ms - from_ms) // 1_000
+        rate = round(len(durations_ms) / step_s, 2) if durations_ms else None
+        self.assertEqual(values["fsyncs"], rate)
         for name, percent in (("fsync_p50", 50), ("fsync_p99", 99)):
-            if took:
-                right = nearest_rank(took, percent)
-                self.assertLessEqual(abs(told[name] - right), right * ERROR)
+            if durations_ms:
+                expected = nearest_rank(durations_ms, percent)
+                self.assertLessEqual(abs(values[name] - expected), expected * ERROR)
             else:
-                self.assertIsNone(told[name])
+                self.assertIsNone(values[name])
         ratios = [kind["ratio"] for kind in self.model.kinds(node, "Lsm", "WritePressureUpdate", from_ms, to_ms)]
-        self.assertEqual(told["pressure"], max((each for each in ratios if each is not None), default=None))
-        self.assertEqual(told["liveness"], self.model.liveness(node, from_ms, to_ms))
+        self.assertEqual(values["pressure"], max((ratio for ratio in ratios if ratio is not None), default=None))
+        self.assertEqual(values["liveness"], self.model.liveness(node, from_ms, to_ms))
         covered = self.coverage.range_coverage(node, from_ms, to_ms)
         has_windows = self.model.has_windows(from_ms, to_ms)
-        self.assertEqual(told["coverage"], covered.status if covered and has_windows else None)
+        status = covered.status if covered and has_windows else None
+        self.assertEqual(values["coverage"], status)
 
 
 class TimelineTests(Case):
     """Examples."""
 
     def test_before_the_first_window_the_answer_is_empty(self) -> None:
-        empty = {"from": None, "step_ms": 1_000, "counts": {name: [] for name in NAMES}, "nodes": []}
+        empty = {"from": None, "step_ms": 1_000, "counts": {name: [] for name in COUNT_NAMES}, "nodes": []}
         self.assertEqual(self.ask(), empty)
         self.assertEqual(self.ask(5, 10**15, 1_000, 1, 2), empty)
 
@@ -216,7 +228,7 @@ class TimelineTests(Case):
             {
                 "from": 10_000,
                 "step_ms": 1_000,
-                "counts": {name: [0, 0, None, 0] for name in NAMES}
+                "counts": {name: [0, 0, None, 0] for name in COUNT_NAMES}
                 | {"wal": [0, 3, None, 0], "swim": [0, 1, None, 0], "lsm": [0, 0, None, 1]},
                 "nodes": [
                     {
@@ -244,13 +256,13 @@ class TimelineTests(Case):
                 ],
             },
         )
-        self.assertEqual(list(self.ask()["nodes"][0]), OF_A_NODE)
+        self.assertEqual(list(self.ask()["nodes"][0]), NODE_FIELDS)
 
     def test_the_answer_has_the_requested_nodes_that_are_known(self) -> None:
         self.fold(1_000, *(window_event("Wal.Fsync", node=node) for node in (1, 2, 2**32 - 1)))
-        self.assertEqual([each["node"] for each in self.ask()["nodes"]], [1, 2, 2**32 - 1])
+        self.assertEqual(node_numbers(self.ask()), [1, 2, 2**32 - 1])
         asked = self.ask(None, None, None, 2**32 - 1, 77)
-        self.assertEqual(([each["node"] for each in asked["nodes"]], asked["counts"]["wal"]), ([2**32 - 1], [3]))
+        self.assertEqual((node_numbers(asked), asked["counts"]["wal"]), ([2**32 - 1], [3]))
 
     def test_a_window_counts_in_the_second_in_which_it_starts(self) -> None:
         self.fold(1_999, *fsyncs(1), length_ms=900)
@@ -333,7 +345,8 @@ class LogTests(Case):
 
     def test_reading_the_log_again_results_in_the_same_answers(self) -> None:
         log = MemoryLog("test", 3_600_000, 1 << 30)
-        followed, again = Timeline(Coverage()), Timeline(Coverage())
+        followed = Timeline(Coverage())
+        again = Timeline(Coverage())
 
         def fold(timeline: Timeline, window: Window) -> None:
             timeline.coverage.fold(window)
@@ -342,7 +355,8 @@ class LogTests(Case):
         log.listen(lambda window: fold(followed, window))
         for number in range(600):
             events = [*fsyncs(number % 7, node=number % 3), window_event("Swim.Alive", node=number)]
-            facets, texts = [facet for facet, _ in events], [text for _, text in events]
+            facets = [facet for facet, _ in events]
+            texts = [text for _, text in events]
             log.append(WindowDraft(50 * number, 50, facets, texts, [mark(number % 3, lost=int(number % 50 == 0))]))
         self.assertGreater(log.tail.seq, 100, "most of it is sealed")
         position = START
@@ -359,30 +373,28 @@ class BoundsTests(Case):
     """Invented ids and many events do not exceed the limits."""
 
     def test_beyond_the_limit_new_nodes_are_left_out_and_the_answer_is_truncated(self) -> None:
-        self.begin(max_nodes=3)
+        self.reset(max_nodes=3)
         self.fold(1_000, *(window_event("Wal.Fsync", node=node) for node in range(1, 6)))
         self.fold(2_000, *(window_event("Swim.Alive", node=node) for node in range(1, 6)))
         answer = self.ask()
-        self.assertEqual([each["node"] for each in answer["nodes"]], [1, 2, 3])
+        self.assertEqual(node_numbers(answer), [1, 2, 3])
         self.assertEqual((list(answer)[-1], answer["truncated"]), ("truncated", True))
         self.assertEqual(answer["counts"]["wal"], [5, 0], "the counts include all nodes")
 
     def test_a_publishing_node_replaces_one_that_does_not_publish(self) -> None:
-        self.begin(max_nodes=3)
+        self.reset(max_nodes=3)
         self.fold(1_000, *(window_event("Wal.Fsync", node=node, ms=5) for node in range(1, 6)))
-        for second in (2, 3):
-            self.fold(
-                second * 1_000, window_event("Wal.Fsync", node=9, ms=7), marks=[mark(9, connected=second == 2 or None)]
-            )
+        self.fold(2_000, window_event("Wal.Fsync", node=9, ms=7), marks=[mark(9, connected=True)])
+        self.fold(3_000, window_event("Wal.Fsync", node=9, ms=7), marks=[mark(9, connected=None)])
         self.fold(4_000, *(window_event("Wal.Fsync", node=node, ms=6) for node in (1, 2, 3, 9)))
-        told = {each["node"]: each["fsync_max"] for each in self.ask()["nodes"]}
-        self.assertEqual(told[9], [None, None, 7, 6])
-        self.assertEqual((len(told), self.timeline.truncated), (3, True))
-        for node in set(told) - {9}:
-            self.assertEqual(told[node], [5, None, None, 6])
+        longest_ms = {entry["node"]: entry["fsync_max"] for entry in self.ask()["nodes"]}
+        self.assertEqual(longest_ms[9], [None, None, 7, 6])
+        self.assertEqual((len(longest_ms), self.timeline.truncated), (3, True))
+        for node in set(longest_ms) - {9}:
+            self.assertEqual(longest_ms[node], [5, None, None, 6])
 
     def test_the_memory_is_bounded(self) -> None:
-        self.begin(max_bytes=60_000)
+        self.reset(max_bytes=60_000)
         values = [window_event("Wal.Fsync", node=node, ms=1 << bit) for bit in range(15) for node in (1, 2)]
         for second in range(2_000):
             self.fold(second * 1_000, *values)
@@ -409,5 +421,5 @@ class BoundsTests(Case):
     def test_the_pressure_is_the_f32_that_the_node_sent(self) -> None:
         for second, ratio in enumerate((0.1, 0.9, 1e-10, 3.4028234663852886e38, -1.5)):
             self.fold(second * 1_000, window_event("Lsm.WritePressureUpdate", node=1, ratio=ratio, owner=3))
-        right = [0.1, 0.9, 1e-10, 3.4028235e38, -1.5]
-        self.assertEqual(self.node(1)["pressure"], right)
+        expected = [0.1, 0.9, 1e-10, 3.4028235e38, -1.5]
+        self.assertEqual(self.node(1)["pressure"], expected)

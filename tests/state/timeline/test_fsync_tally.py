@@ -1,5 +1,7 @@
 """Tests of ``vizd.state.timeline.fsync_tally``."""
 
+from collections import Counter
+
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -12,7 +14,7 @@ DURATIONS = st.integers(0, 40) | st.integers(0, 2**32 - 1) | st.sampled_from((9_
 OWNERS = st.none() | st.integers(0, 12) | st.just(2**32 - 1)
 
 
-def tallied(tally: FsyncTally, *events: WindowEvent) -> None:
+def add_to(tally: FsyncTally, *events: WindowEvent) -> None:
     tally.count_fsyncs([facet for facet, _ in events], [text for _, text in events])
 
 
@@ -23,26 +25,27 @@ class FsyncTallyTests(SynchronousTestCase):
     ) -> None:
         events = [window_event("Wal.Fsync", node=node, ms=ms, seg=ms, owner=owner) for node, ms, owner in fsyncs]
         tally = FsyncTally(lambda node: node)
-        tallied(tally, *events[:first])
-        tallied(tally, *events[first:])
+        add_to(tally, *events[:first])
+        add_to(tally, *events[first:])
         taken = tally.take_counts()
         self.assertEqual(set(taken), {node for node, _, _ in fsyncs})
         for node, (bins, longest_ms) in taken.items():
-            of_node = [ms for each, ms, _ in fsyncs if each == node]
-            self.assertEqual(bins, {bin_of(ms): sum(bin_of(ms) == bin_of(each) for each in of_node) for ms in of_node})
-            right = max(of_node)
-            self.assertLessEqual(abs(longest_ms - right), right * ERROR if right >= EXACT_MS else 0)
+            durations_ms = [ms for fsync_node, ms, _ in fsyncs if fsync_node == node]
+            self.assertEqual(bins, dict(Counter(map(bin_of, durations_ms))))
+            expected_ms = max(durations_ms)
+            allowed_error_ms = expected_ms * ERROR if expected_ms >= EXACT_MS else 0
+            self.assertLessEqual(abs(longest_ms - expected_ms), allowed_error_ms)
         self.assertEqual(tally.take_counts(), {})
 
     def test_a_node_without_an_index_is_not_counted_until_it_has_one(self) -> None:
         indexes: dict[int, int] = {}
         tally = FsyncTally(indexes.get)
-        tallied(tally, window_event("Wal.Fsync", node=5, ms=1))
+        add_to(tally, window_event("Wal.Fsync", node=5, ms=1))
         indexes[5] = 77
-        tallied(tally, window_event("Wal.Fsync", node=5, ms=2))
+        add_to(tally, window_event("Wal.Fsync", node=5, ms=2))
         self.assertEqual(tally.take_counts(), {77: ({2: 1}, 2)})
         indexes[5] = 78
-        tallied(tally, window_event("Wal.Fsync", node=5, ms=3))
+        add_to(tally, window_event("Wal.Fsync", node=5, ms=3))
         self.assertEqual(tally.take_counts(), {78: ({3: 1}, 3)})
 
     def test_a_fragment_without_a_duration_is_not_counted(self) -> None:

@@ -13,7 +13,11 @@ U32 = st.integers(0, 2**32 - 1) | st.integers(0, 300) | st.integers(0, 31).map(l
 
 def nearest_rank(values: list[int], percent: int) -> int:
     """Return the percentile by its definition: the lowest value that at least ``percent`` of all do not exceed."""
-    return next(each for each in sorted(values) if sum(one <= each for one in values) * 100 >= percent * len(values))
+    for candidate in sorted(values):
+        not_above = [value for value in values if value <= candidate]
+        if len(not_above) * 100 >= percent * len(values):
+            return candidate
+    raise ValueError("there are no values")
 
 
 class HistogramTests(SynchronousTestCase):
@@ -33,5 +37,5 @@ class HistogramTests(SynchronousTestCase):
     @given(st.lists(U32, min_size=1, max_size=60), st.lists(st.integers(1, 100), max_size=4))
     def test_a_percentile_is_within_the_error_bound(self, values: list[int], percents: list[int]) -> None:
         for percent, found in zip(percents, percentiles(Counter(map(bin_of, values)), percents), strict=True):
-            right = nearest_rank(values, percent)
-            self.assertLessEqual(abs(found - right), right * ERROR)
+            expected = nearest_rank(values, percent)
+            self.assertLessEqual(abs(found - expected), expected * ERROR)

@@ -1,9 +1,12 @@
 """Tests of ``vizd.state.timeline.readings``."""
 
+from collections import Counter
+
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.search import given
+from vizd.state.timeline.histogram import bin_of
 from vizd.state.timeline.readings import StorageReading, merge_readings
 
 READINGS = st.builds(
@@ -18,12 +21,15 @@ class ReadingTests(SynchronousTestCase):
     @given(st.lists(READINGS, max_size=5))
     def test_merged_readings_have_the_sums_and_the_highest_values(self, readings: list[StorageReading]) -> None:
         whole = StorageReading()
-        whole.add_packed(merge_readings(each.to_bytes() for each in readings))
-        numbers = {number for each in readings for number in each.bins}
-        self.assertEqual(whole.bins, {each: sum(one.bins.get(each, 0) for one in readings) for each in numbers})
-        self.assertEqual(whole.longest_ms, max((each.longest_ms for each in readings), default=0))
-        pressures = [each.pressure for each in readings if each.pressure is not None]
+        whole.add_packed(merge_readings(reading.to_bytes() for reading in readings))
+        expected_bins: Counter[int] = Counter()
+        for reading in readings:
+            expected_bins.update(reading.bins)
+        self.assertEqual(whole.bins, dict(expected_bins))
+        self.assertEqual(whole.longest_ms, max((reading.longest_ms for reading in readings), default=0))
+        pressures = [reading.pressure for reading in readings if reading.pressure is not None]
         self.assertEqual(whole.pressure, max(pressures, default=None))
 
     def test_a_percentile_is_not_above_the_longest_fsync(self) -> None:
-        self.assertEqual(StorageReading({16 + 8 * 3: 1}, 128).percentiles(50, 99), [128, 128])
+        reading = StorageReading(bins={bin_of(128): 1}, longest_ms=128)
+        self.assertEqual(reading.percentiles(50, 99), [128, 128])

@@ -1,6 +1,7 @@
 """Tests of ``vizd.state.timeline.series``."""
 
 from collections.abc import Iterable
+from itertools import pairwise
 
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
@@ -8,7 +9,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.search import examples, given
 from vizd.state.timeline.series import TIERS, Series, finest_width_s
 
-FEW = ((1, 20), (5, 100), (10, 400))
+SMALL_TIERS = ((1, 20), (5, 100), (10, 400))
 """Small tiers, for short tests."""
 
 
@@ -33,33 +34,35 @@ class SeriesTests(SynchronousTestCase):
         st.integers(0, 60),
         st.integers(0, 20),
     )
-    def test_a_step_has_all_its_records_whenever_tend_was_called(
+    def test_a_step_has_all_its_records_whenever_the_series_was_compacted(
         self, puts: list[tuple[int, bytes, bool]], step_s: int, first_step: int, count: int
     ) -> None:
-        series, told, second = Series(joined, FEW), [], 0
-        for distance, record, tended in puts:
+        series = Series(joined, SMALL_TIERS)
+        added = []
+        second = 0
+        for distance, record, is_compacted in puts:
             second += distance
             series.add_record(second, record)
-            told.append((second, record))
-            if tended:
+            added.append((second, record))
+            if is_compacted:
                 series.compact(second, 0)
         from_s = first_step * step_s
         to_s = from_s + count * step_s
-        width_s = max(width for width, _ in FEW if step_s % width == 0)
-        kept_s = second - next(keep_s for width, keep_s in FEW if width == width_s)
-        right: dict[int, bytes] = {}
-        for at, record in told:
+        width_s = max(width for width, _ in SMALL_TIERS if step_s % width == 0)
+        kept_s = second - next(keep_s for width, keep_s in SMALL_TIERS if width == width_s)
+        expected: dict[int, bytes] = {}
+        for at, record in added:
             if from_s <= at < to_s:
-                right[at - at % step_s] = right.get(at - at % step_s, b"") + record
+                expected[at - at % step_s] = expected.get(at - at % step_s, b"") + record
         found = read(series, from_s, to_s, step_s)
         self.assertEqual(
             {at: record for at, record in found.items() if at > kept_s},
-            {at: record for at, record in right.items() if at > kept_s},
+            {at: record for at, record in expected.items() if at > kept_s},
         )
-        self.assertLessEqual(found.keys(), right.keys())
+        self.assertLessEqual(found.keys(), expected.keys())
 
     def test_records_that_are_too_old_for_their_tier_or_for_the_log_are_deleted(self) -> None:
-        series = Series(joined, FEW)
+        series = Series(joined, SMALL_TIERS)
         for second in range(1_000):
             series.add_record(second, b"x")
             series.compact(second, 0)
@@ -72,7 +75,7 @@ class SeriesTests(SynchronousTestCase):
         self.assertTrue(series.is_empty)
 
     def test_a_reader_gets_records_that_are_deleted_while_it_reads(self) -> None:
-        series = Series(joined, FEW)
+        series = Series(joined, SMALL_TIERS)
         for second in range(10):
             series.add_record(second, b"%d" % second)
         reading = series.read(0, 10, 1)
@@ -81,7 +84,7 @@ class SeriesTests(SynchronousTestCase):
         self.assertEqual([first, *reading], [(second, b"%d" % second) for second in range(10)])
 
     def test_beyond_the_limit_the_oldest_records_are_deleted(self) -> None:
-        series = Series(joined, FEW)
+        series = Series(joined, SMALL_TIERS)
         for second in range(400):
             series.add_record(second, bytes(50))
             series.compact(second, 0)
@@ -91,9 +94,12 @@ class SeriesTests(SynchronousTestCase):
         series.shrink_to(0)
         self.assertTrue(series.is_empty)
 
-    def test_records_are_kept_a_minute_longer_than_width_kept_returns(self) -> None:
-        for finer, (width_s, keep_s) in zip((0, *(width for width, _ in TIERS)), TIERS, strict=False):
+    def test_answers_do_not_use_the_oldest_minute_of_a_tier(self) -> None:
+        for width_s, keep_s in TIERS:
             self.assertEqual(finest_width_s(keep_s - 60), width_s)
-            self.assertTrue(not finer or width_s % finer == 0)
         self.assertEqual([finest_width_s(minutes * 60) for minutes in (0, 5, 15, 60, 1_440)], [1, 1, 5, 10, 60])
         self.assertEqual(finest_width_s(10**9), 60)
+
+    def test_each_width_divides_the_next_one(self) -> None:
+        for (finer_s, _), (coarser_s, _) in pairwise(TIERS):
+            self.assertEqual(coarser_s % finer_s, 0)

@@ -10,7 +10,7 @@ from vizd.state.timeline.steps import MAX_STEPS, Steps, steps_of
 NOW_S = 1_765_000_123
 
 
-def usual(minutes: float, step_ms: int | None = None) -> Steps:
+def last_minutes(minutes: float, step_ms: int | None = None) -> Steps:
     """Return the steps for the last ``minutes``."""
     return steps_of(
         int((NOW_S - minutes * 60) * 1_000), NOW_S * 1_000, step_ms, lambda second: finest_width_s(NOW_S - second)
@@ -20,7 +20,7 @@ def usual(minutes: float, step_ms: int | None = None) -> Steps:
 class StepsTests(SynchronousTestCase):
     def test_by_default_there_are_about_200_steps_of_a_round_number_of_seconds(self) -> None:
         for minutes, step_s in ((1, 1), (4, 1), (5, 2), (15, 5), (60, 20), (120, 30), (720, 300), (1_440, 600)):
-            steps = usual(minutes)
+            steps = last_minutes(minutes)
             self.assertEqual(steps.step_s, step_s, minutes)
             self.assertLessEqual(steps.count, 242)
 
@@ -54,9 +54,15 @@ class StepsTests(SynchronousTestCase):
 
     def test_the_width_is_rounded_up_to_a_multiple_of_the_record_width(self) -> None:
         for minutes, step_ms, step_s in (
-            (1, 1, 1), (1, 1_001, 2), (4, 7_000, 7), (15, 1_000, 5), (15, 7_000, 10), (60, 15_000, 20), (600, 1, 60),
-        ):  # fmt: skip
-            self.assertEqual(usual(minutes, step_ms).step_s, step_s, (minutes, step_ms))
+            (1, 1, 1),
+            (1, 1_001, 2),
+            (4, 7_000, 7),
+            (15, 1_000, 5),
+            (15, 7_000, 10),
+            (60, 15_000, 20),
+            (600, 1, 60),
+        ):
+            self.assertEqual(last_minutes(minutes, step_ms).step_s, step_s, (minutes, step_ms))
 
     def test_an_empty_range_has_no_steps(self) -> None:
         self.assertEqual(steps_of(7_500, 7_500, 5_000, lambda _: 1), Steps(5, 5, 0))
@@ -70,5 +76,5 @@ class StepsTests(SynchronousTestCase):
             steps_of(0, MAX_STEPS * 1_000 + 1, 1_000, width_at)
         text = str(caught.exception)
         self.assertTrue(text.startswith("step_ms: 1000 results in 3601 steps"), text)
-        right = int(text.split("use ")[1].split()[0])
-        self.assertLessEqual(steps_of(0, MAX_STEPS * 1_000 + 1, right, width_at).count, MAX_STEPS)
+        advised_ms = int(text.split("use ")[1].split()[0])
+        self.assertLessEqual(steps_of(0, MAX_STEPS * 1_000 + 1, advised_ms, width_at).count, MAX_STEPS)
