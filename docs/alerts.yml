@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. docs/howto/alerts.md has a runbook for each alert, under its name.
-# They expect the job name of docs/reference/metrics.md. `promtool check rules docs/alerts.yml` checks them.
+# They expect the job name norikv-vizd. `promtool check rules docs/alerts.yml` checks them.
 #
 # A failed scrape removes all series of a daemon. That says nothing about a problem, and must not resolve its alert. The
 # rules therefore use the last value within 5 minutes. By then, NorikvVizdDown or NorikvVizdMissing is firing.

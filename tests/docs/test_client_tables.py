@@ -15,35 +15,57 @@ from vizd.client.stream import StreamTiming
 from vizd.client.subscription import Subscription
 
 PAGE = (DOCS / "reference/client.md").read_text()
+TABLE_BODY = re.compile(r"^\|[-|]+\|\n((?:\|.*\n)+)", re.MULTILINE)
+"""The rows of a table, after the line below its header."""
+CELL_BORDER = re.compile(r"(?<!\\)\|")
+"""A bar that is not escaped. Types such as ``str | None`` contain escaped ones."""
+
+Row = list[str]
 
 
-def tables(title: str) -> list[list[list[str]]]:
-    """Return the cells of each table of a section, without backquotes and without the header."""
+def cells(line: str) -> Row:
+    """Return the cells of a row, without backquotes."""
+    texts = CELL_BORDER.split(line)[1:-1]
+    return [text.strip().replace("`", "").replace("\\|", "|") for text in texts]
+
+
+def tables(title: str) -> list[list[Row]]:
+    """Return the rows of each table of a section, without the header."""
     [section] = re.findall(rf"^#+ {re.escape(title)}\n(.*?)(?=^#|\Z)", PAGE, re.MULTILINE | re.DOTALL)
-    found = re.findall(r"^\|[-|]+\|\n((?:\|.*\n)+)", section, re.MULTILINE)
-    return [
-        [
-            [cell.strip().replace("`", "").replace("\\|", "|") for cell in re.split(r"(?<!\\)\|", line)[1:-1]]
-            for line in table.splitlines()
-        ]
-        for table in found
-    ]
+    return [[cells(line) for line in body.splitlines()] for body in TABLE_BODY.findall(section)]
 
 
 def type_text(annotation: Any) -> str:
     """Return a type as in the source, without module names."""
-    text = annotation.__name__ if isinstance(annotation, type) else str(annotation)
-    return re.sub(r"Optional\[(.*)\]", r"\1 | None", re.sub(r"\b(\w+\.)+", "", text))
+    if isinstance(annotation, type):
+        return annotation.__name__
+    without_modules = re.sub(r"\b(\w+\.)+", "", str(annotation))
+    return re.sub(r"Optional\[(.*)\]", r"\1 | None", without_modules)
 
 
-def methods(owner: type) -> set[str]:
-    """Return the public methods with their parameters, and the public properties."""
-    found = set()
+def field_types(owner: type) -> dict[str, str]:
+    """Return the type of each field of a class, as text."""
+    return {name: type_text(annotation) for name, annotation in get_type_hints(owner).items()}
+
+
+def public_members(owner: type) -> set[str]:
+    """Return the public methods with their parameters, such as ``resume(catch_up)``, and the public properties."""
+    members = set()
     for name, member in vars(owner).items():
-        if not name.startswith("_"):
-            parameters = list(inspect.signature(member).parameters)[1:] if inspect.isfunction(member) else None
-            found.add(name if parameters is None else f"{name}({', '.join(parameters)})")
-    return found
+        if name.startswith("_"):
+            continue
+        if inspect.isfunction(member):
+            _self, *parameters = inspect.signature(member).parameters
+            members.add(f"{name}({', '.join(parameters)})")
+        else:
+            members.add(name)
+    return members
+
+
+def listed_members(title: str) -> set[str]:
+    """Return the methods and attributes in the first column of the table of a section."""
+    [table] = tables(title)
+    return {member for row in table for member in re.findall(r"\w+(?:\(.*?\))?", row[0])}
 
 
 def default_of(function: Any, parameter: str) -> Any:
@@ -52,45 +74,46 @@ def default_of(function: Any, parameter: str) -> Any:
 
 class Tables(SynchronousTestCase):
     def test_each_message_is_listed_with_its_fields(self) -> None:
+        expected = {}
+        for owner in (*get_args(messages.Message), messages.Windows):
+            fields = [f"{name}: {text}" for name, text in field_types(owner).items()]
+            expected[owner.__name__] = ", ".join(fields)
+
         [table] = tables("Messages")
-        expected = {
-            owner.__name__: ", ".join(f"{name}: {type_text(each)}" for name, each in get_type_hints(owner).items())
-            for owner in (*get_args(messages.Message), messages.Windows)
-        }
         listed = {name: fields for name, _, fields in table}
-        # The fields of an incident are in a generated table of the HTTP reference.
-        self.assertEqual(listed | {"IncidentUpdate": expected["IncidentUpdate"]}, expected)
         self.assertIn("IncidentUpdate", listed)
+        # The fields of an incident are in a generated table of the HTTP reference.
+        listed["IncidentUpdate"] = expected["IncidentUpdate"]
+        self.assertEqual(listed, expected)
 
     def test_the_counters_of_a_publisher_have_a_table_of_their_fields(self) -> None:
         for owner in (PublisherStats, Counts):
             [table] = tables(owner.__name__)
-            expected = [[name, type_text(each)] for name, each in get_type_hints(owner).items()]
-            self.assertEqual([row[:2] for row in table], expected, owner.__name__)
+            listed = [(name, text) for name, text, _meaning in table]
+            self.assertEqual(listed, list(field_types(owner).items()), owner.__name__)
 
     def test_the_fields_of_a_subscription_have_their_defaults(self) -> None:
-        [table] = tables("Subscription")
         types = inspect.get_annotations(Subscription)
-        expected = [
-            [each.name, type_text(types[each.name]), repr(each.default)] for each in dataclasses.fields(Subscription)
-        ]
-        self.assertCountEqual([[name, *row[1:]] for row in table for name in row[0].split(", ")], expected)
+        fields = dataclasses.fields(Subscription)
+        expected = [(field.name, type_text(types[field.name]), repr(field.default)) for field in fields]
+
+        [table] = tables("Subscription")
+        # Fields with the same type and default share a row.
+        listed = [(name, text, default) for names, text, default in table for name in names.split(", ")]
+        self.assertCountEqual(listed, expected)
 
     def test_each_method_is_listed_with_its_parameters(self) -> None:
-        for title, owner, attributes in (
-            ("Subscriber", follower.Follower, {"course"}),
-            ("Api", api.Api, set()),
-            ("Publisher", publisher.Publisher, set()),
-        ):
-            [table] = tables(title)
-            listed = {name for row in table for name in re.findall(r"\w+(?:\(.*?\))?", row[0])}
-            self.assertEqual(listed, methods(owner) | attributes)
+        # The constructor sets ``subscription``, so the class does not have it.
+        self.assertEqual(listed_members("Subscriber"), public_members(follower.Follower) | {"subscription"})
+        self.assertEqual(listed_members("Api"), public_members(api.Api))
+        self.assertEqual(listed_members("Publisher"), public_members(publisher.Publisher))
 
-    def test_errors_that_may_pass(self) -> None:
+    def test_each_status_is_listed_with_whether_it_is_retryable(self) -> None:
         [table] = tables("Errors")
-        for statuses, may_pass, _ in table:
+        for statuses, retryable, _cause in table:
             for status in re.findall(r"\d+", statuses):
-                self.assertEqual(may_pass, str(from_refusal("", int(status), b"").may_pass).lower(), status)
+                error = from_refusal("", int(status), b"")
+                self.assertEqual(retryable, str(error.retryable).lower(), status)
 
     def test_limits_and_defaults(self) -> None:
         timing = StreamTiming()
@@ -118,4 +141,5 @@ class Tables(SynchronousTestCase):
                 f"{newest_transitions.MAX_KEYS:,}",
             ],
         ]
-        self.assertEqual([[row[1] for row in table] for table in tables("Limits and defaults")], expected)
+        listed = [[value for _subject, value, _parameter in table] for table in tables("Limits and defaults")]
+        self.assertEqual(listed, expected)

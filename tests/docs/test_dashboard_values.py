@@ -163,12 +163,12 @@ PANELS = {
     "Tick": [Truth("tick_lateness_seconds"), Truth("tick_duration_seconds"), Truth("tick_failures_total")],
     "Inbox": [Truth("inbox_events"), Truth("inbox_limit_events")],
     "Memory of the log": [Truth("log_bytes"), Truth("log_limit_bytes")],
-    "How far it reaches back": [
+    "Time range of the log": [
         Truth("log_oldest_age_seconds", combine=min),
         Truth("log_wanted_age_seconds", combine=min),
         Truth("log_shortened", combine=max),
     ],
-    "In it": [
+    "Content of the log": [
         Truth("log_events"),
         Truth("log_windows"),
         Truth("windows_total"),
@@ -176,7 +176,7 @@ PANELS = {
         Truth("log_stalled_seconds", combine=max),
     ],
     "Connected": [Truth("clients", by="encoding"), Truth("clients_limit")],
-    "How far behind": [Truth("client_lag_seconds", by="rank", combine=max)],
+    "Lag of dashboards": [Truth("client_lag_seconds", by="rank", combine=max)],
     "Sent": [Truth("sent_bytes_total", by="encoding")],
     "Messages": [Truth("sent_frames_total"), Truth("sent_batches_total"), Truth("sent_events_total")],
     "Gaps, by reason": [Truth("gaps_total", by="reason", seconds=RATE_INTERVAL_S)],
@@ -200,7 +200,7 @@ PANELS = {
     "Time of the log ahead of the clock": [Truth("log_ahead_seconds", by="job instance")],
     "Memory": [Truth("process_resident_memory_bytes", by="job instance")],
     "CPU": [Truth("process_cpu_seconds_total", by="job instance")],
-    "Open files, and collections of garbage": [
+    "Open files and garbage collections": [
         Truth("process_open_fds", by="job instance"),
         Truth("process_max_fds", by="job instance"),
         Truth("python_gc_collections_total", by="job instance generation", where={"generation": "2"}),
