@@ -386,6 +386,18 @@ class TemplateTests(TestCase):
             made.append(len(templates.by_node[7]))
         self.assertEqual((made[5], made[35], made[37], made[67]), (12, 12, 16, 16))
 
+    def test_skipped_events_count_neither_as_found_templates_nor_as_decoded_without_them(self) -> None:
+        templates = FsyncTemplates()
+        decoder = Decoder(7, Facets(), templates)
+        decoder.MAX_CREDIT = 2
+        decoder.PLAIN_EVENTS = 3
+        counts = []
+        for seg in range(7):
+            message = Events(events=[VizEvent(ts_ms=NOW_MS, wal={"seg": seg, "fsync": {}})] * 10)
+            decoder.decode_message(message, 9, NOW_MS)
+            counts.append(len(templates.by_node[7]))
+        self.assertEqual(counts, [1, 2, 3, 3, 3, 3, 4])
+
     def test_the_number_of_templates_is_limited(self) -> None:
         templates = FsyncTemplates()
         templates.MAX_KEPT = 3

@@ -157,7 +157,7 @@ class Decoder:
         """Return ``decode(message.events[first:], now_ms)``. Fsyncs with a template take a third of the time."""
         events = message.events
         if self._plain_events_left > 0:
-            self._plain_events_left -= len(events)
+            self._plain_events_left -= len(events) - first
             return self.decode(events[first:], now_ms)
 
         decoded = Decoded()
@@ -181,7 +181,7 @@ class Decoder:
             if kind is _FSYNC:
                 self._templates.add(self._node, event, serialized, facets[-1], fragments[-1])
 
-        hits = len(events) - misses
+        hits = len(events) - first - misses
         self._credit = min(self._credit + hits - misses, self.MAX_CREDIT)
         if self._credit <= 0:
             self._credit = self.TRIAL_CREDIT
