@@ -17,6 +17,9 @@ from vizd.config.environment import is_service_link
 __all__ = ["daemon_address", "unhealthy_reason"]
 
 DEFAULT_PORT = 9090
+"""The default of ``--port``. It is repeated here, because importing the options would make each check slow."""
+_MAX_ANSWER_BYTES = 1_000
+"""So much of an unhealthy answer is printed."""
 TIMEOUT_S = 4.0
 """Shorter than the timeout in the Containerfile, so that the reason is printed."""
 _LOOPBACK = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 -- compared, not bound
@@ -28,9 +31,11 @@ def daemon_address(environment: Mapping[str, str]) -> tuple[str, int]:
 
     :raises ValueError: ``VIZD_PORT`` is not a number.
     """
+    # An IPv6 address may be written in brackets.
     interface = environment.get("VIZD_INTERFACE", "").strip().strip("[]")
     host = _LOOPBACK.get(interface, interface)
     port = environment.get("VIZD_PORT", "").strip()
+    # Kubernetes sets the variable to a URL if there is a Service named "vizd". The daemon ignores that, too.
     if not port or is_service_link(port):
         return host, DEFAULT_PORT
     # The daemon also accepts "9090.0".
@@ -46,7 +51,7 @@ def unhealthy_reason(environment: Mapping[str, str]) -> str | None:
         with closing(_create_connection(environment)) as connection:
             connection.request("GET", "/health")
             response = connection.getresponse()
-            answer = response.read(1_000).decode(errors="replace")
+            answer = response.read(_MAX_ANSWER_BYTES).decode(errors="replace")
     except (OSError, ValueError, http.client.HTTPException) as error:
         return f"the daemon does not answer: {error}"
     if response.status != 200:

@@ -29,8 +29,9 @@ MAX_PEM_BYTES = 1 << 20
 _CERTIFICATE_ADVICE = "use a file with certificates in PEM format"
 _KEY_ADVICE = "use a file with a private key in PEM format, without a passphrase"
 _GRPC_CURVES = (ec.SECP256R1, ec.SECP384R1)
+"""The elliptic curves with which nodes can connect over gRPC: P-256 and P-384."""
 _TRUSTED_CERTIFICATE = re.compile(rb"-----BEGIN TRUSTED CERTIFICATE-----[^-]*-----END TRUSTED CERTIFICATE-----")
-"""A form of OpenSSL, which gRPC reads and ``cryptography`` skips."""
+"""OpenSSL's own form of a certificate with trust settings. gRPC reads it, but ``cryptography`` skips it."""
 
 
 def read_certificates(path: Path) -> list[x509.Certificate]:
@@ -64,7 +65,7 @@ def read_key(path: Path) -> PrivateKeyTypes:
 def certificates_pem(path: Path) -> bytes:
     """Return the certificates in the file in the standard form of PEM. gRPC cannot read indented lines, for example.
 
-    :raises ValueError: see ``read_certificates``.
+    :raises ValueError: the file cannot be used, as in ``read_certificates``.
     """
     blocks = [certificate.public_bytes(serialization.Encoding.PEM) for certificate in read_certificates(path)]
     blocks += _TRUSTED_CERTIFICATE.findall(_read_pem(path, _CERTIFICATE_ADVICE))
@@ -74,7 +75,7 @@ def certificates_pem(path: Path) -> bytes:
 def key_pem(path: Path) -> bytes:
     """Return the private key in the file in the standard form of PEM.
 
-    :raises ValueError: see ``read_key``.
+    :raises ValueError: the file cannot be used, as in ``read_key``.
     """
     return read_key(path).private_bytes(
         encoding=serialization.Encoding.PEM,
@@ -84,7 +85,10 @@ def key_pem(path: Path) -> bytes:
 
 
 def grpc_key_problem(path: Path) -> str | None:
-    """Return a message if gRPC cannot use the kind of key of the first certificate in the file, else ``None``."""
+    """Return a message if gRPC cannot use the kind of key of the first certificate in the file, else ``None``.
+
+    :raises ValueError: the file cannot be used.
+    """
     certificate = read_certificates(path)[0]
     key = certificate.public_key()
     if isinstance(key, ec.EllipticCurvePublicKey):
@@ -96,6 +100,7 @@ def grpc_key_problem(path: Path) -> str | None:
             return None
         kind = "RSA-PSS"
     else:
+        # Such as "Ed25519".
         kind = type(key).__name__.removesuffix("PublicKey")
     return (
         f"{path}: the key of the certificate is {kind}, with which nodes cannot connect over gRPC:"
@@ -106,7 +111,7 @@ def grpc_key_problem(path: Path) -> str | None:
 def check_key_matches(certificates: Path, key: Path) -> None:
     """Check that ``key`` belongs to the first of ``certificates``.
 
-    :raises ValueError: it belongs to another one.
+    :raises ValueError: it does not, or one of the files cannot be used.
     """
     certified_key = read_certificates(certificates)[0].public_key()
     given_key = read_key(key).public_key()
@@ -120,7 +125,7 @@ def check_key_matches(certificates: Path, key: Path) -> None:
 def host_name_of(certificate: x509.Certificate) -> str | None:
     """Return a host name or address that the certificate is valid for, or ``None``.
 
-    ``*`` in a wildcard name becomes ``demo``.
+    A wildcard is valid for any label, so ``*.example.org`` gives ``demo.example.org``.
     """
     try:
         alternatives = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
@@ -134,7 +139,10 @@ def host_name_of(certificate: x509.Certificate) -> str | None:
 
 
 def validity_warning(path: Path, now: datetime | None = None) -> str | None:
-    """Return a warning if the first certificate in the file has expired or is not valid yet, else ``None``."""
+    """Return a warning if the first certificate in the file has expired or is not valid yet, else ``None``.
+
+    :raises ValueError: the file cannot be used.
+    """
     certificate = read_certificates(path)[0]
     now = now or datetime.now(UTC)
     if now > certificate.not_valid_after_utc:

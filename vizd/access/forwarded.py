@@ -1,4 +1,4 @@
-"""The client of a request that has passed through trusted proxies.
+"""Finds the client of a request that has passed through trusted proxies, and parses and writes IP addresses.
 
 A proxy appends the address of its own client to ``X-Forwarded-For`` or ``Forwarded``. What a client has sent in these
 headers comes before it. So they are read from the end, for as long as the address is that of a trusted proxy.
@@ -20,12 +20,16 @@ MAX_PROXIES = 16
 MAX_READ_CHARS = 4_096
 """How much of a header is read, from its end: 256 for each proxy. What a client has sent before that costs no time."""
 
-# These patterns are for a text that is reversed. A quote in a quoted string is then followed by its backslash.
-_REVERSED_ELEMENT = re.compile(r'(?P<element>(?:[^",]|"(?:[^"]|"\\)*+")*+)(?P<comma>,|\Z)')
-_REVERSED_PAIR = re.compile(r'(?:[^";]|"(?:[^"]|"\\)*+")++')
+# ``Forwarded`` has an element for each proxy, and each element has pairs: ``for=a;proto=https, for="[::1]:80"``.
+# Patterns can't match backwards, so these are for the reversed text. They never backtrack (``*+``, ``++``).
+_REVERSED_QUOTED = r'"(?:[^"]|"\\)*+"'
+"""A quoted string. An escaped quote in it is followed by its backslash."""
+_REVERSED_ELEMENT = re.compile(rf'(?P<element>(?:[^",]|{_REVERSED_QUOTED})*+)(?P<comma>,|\Z)')
+_REVERSED_PAIR = re.compile(rf'(?:[^";]|{_REVERSED_QUOTED})++')
 
 _ESCAPE = re.compile(r"\\(.)")
 _ADDRESS_WITH_PORT = re.compile(r"\[(?P<ipv6>[^\]]+)\](?::\w+)?|(?P<ipv4>[\d.]+):\w+")
+"""``[::1]``, ``[::1]:80`` or ``10.0.0.1:80``. A proxy may hide the port behind a word."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +47,7 @@ class Client:
 
 
 def parse_network(text: str) -> Network:
-    """Return an IP address or network.
+    """Parse a network such as ``10.0.0.0/8``. A single address becomes a network that contains only itself.
 
     :raises ValueError: the text is something else.
     """
@@ -74,7 +78,7 @@ def find_client(trusted: Collection[Network], peer: str, headers: Callable[[str]
 
     :param trusted: the addresses of the proxies.
     :param peer: the address that the request comes from.
-    :param headers: returns all values of a header.
+    :param headers: returns all lines of the header with a name.
     """
     proxy = _parse_address(peer)
     if proxy is None or not _is_trusted(proxy, trusted):
@@ -97,7 +101,7 @@ def find_client(trusted: Collection[Network], peer: str, headers: Callable[[str]
 
 
 def _follow_proxies(proxy: Address, chain: Sequence[str], trusted: Collection[Network]) -> Address:
-    """Return the nearest address that is not a trusted proxy, or the nearest proxy that does not name its client.
+    """Return the nearest address that is not a trusted proxy. If the chain ends before one, return its last proxy.
 
     :param chain: the client of ``proxy``, then the client of that one, and so on.
     """
@@ -118,11 +122,11 @@ def _is_trusted(address: Address, trusted: Collection[Network]) -> bool:
 
 
 def _last_entries(lines: Sequence[str]) -> list[str]:
-    """Return the last entries of a list that is separated by commas, the last one first."""
+    """Return up to ``MAX_PROXIES`` entries of a header that separates them by commas, the last one first."""
     text = ",".join(lines)
     entries = text[-MAX_READ_CHARS:].split(",")
     if len(text) > MAX_READ_CHARS:
-        # It may be the end of a longer entry.
+        # The first entry may be cut, and its rest could look like another address.
         entries[0] = "unknown"
     # Iterators, so that a client can't make the daemon strip thousands of entries.
     stripped = map(str.strip, reversed(entries))

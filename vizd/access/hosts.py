@@ -10,6 +10,8 @@ __all__ = ["DEFAULT_PORTS", "Origin", "parse_host", "parse_host_and_port", "pars
 
 DEFAULT_PORTS = {"http": 80, "https": 443}
 _MAX_PORT = 65_535
+_MAX_SHOWN_CHARS = 80
+"""An error message repeats this much of an invalid text, which may come from a client."""
 _MAX_HOST_CHARS = 1_024
 """Four times the longest name in DNS. Without a limit, the pattern takes 25 ms to refuse 128 KiB."""
 _HOST = re.compile(
@@ -39,7 +41,7 @@ def parse_origin(text: str) -> Origin:
     scheme, separator, authority = text.partition("://")
     scheme = scheme.lower()
     if not separator or scheme not in DEFAULT_PORTS:
-        raise ValueError(f"{text[:80]!r} is not a valid origin: use http(s)://host[:port]")
+        raise ValueError(f"{_quote(text)} is not a valid origin: use http(s)://host[:port]")
     host, port = parse_host_and_port(authority)
     return Origin(scheme, host, port or DEFAULT_PORTS[scheme])
 
@@ -59,7 +61,7 @@ def parse_host_and_port(text: str) -> tuple[str, int | None]:
     :raises ValueError: the text is not a valid host.
     """
     if not text.isascii():
-        raise ValueError(f"{text[:80]!r} is not ASCII: use the form that browsers send, xn--...")
+        raise ValueError(f"{_quote(text)} is not ASCII: use the form that browsers send, xn--...")
     if len(text) > _MAX_HOST_CHARS:
         raise _invalid_host(text)
     match = _HOST.fullmatch(text)
@@ -78,4 +80,8 @@ def parse_host_and_port(text: str) -> tuple[str, int | None]:
 
 
 def _invalid_host(text: str) -> ValueError:
-    return ValueError(f"{text[:80]!r} is not a valid host: use a name or an IP address")
+    return ValueError(f"{_quote(text)} is not a valid host: use a name or an IP address")
+
+
+def _quote(text: str) -> str:
+    return repr(text[:_MAX_SHOWN_CHARS])

@@ -1,4 +1,7 @@
-"""Rate limits: a token bucket for each client address, in a table of limited size."""
+"""Limits how often each client address may do something, such as send an invalid token.
+
+Each address has a bucket of permits that refills at a constant rate. An action takes one permit.
+"""
 
 import functools
 import ipaddress
@@ -11,6 +14,7 @@ _IPV6_PREFIX = 64
 """A customer of a provider has at least a /64 network, and can use any address in it."""
 
 
+# Parsing an address costs more than the limit itself, and the same clients come again and again.
 @functools.lru_cache(maxsize=4_096)
 def client_network(address: str) -> str:
     """Return the key under which an IP address is limited.
@@ -46,23 +50,23 @@ class RateLimits:
         self._max_burst = max_burst
         self._monotonic = monotonic
         self._buckets: dict[str, tuple[float, float]] = {}
-        """By key, the tokens that were left at its last use, and the time of that. The most recent key is last."""
+        """By key, the permits that were left at its last use, and the time of that. The most recent key is last."""
 
     def __len__(self) -> int:
         return len(self._buckets)
 
     def try_acquire(self, key: str) -> bool:
-        """Return whether ``key`` may act now. Refused attempts do not count."""
+        """Take a permit of ``key`` if it has one, and return whether it had. A refused attempt costs nothing."""
         now_s = self._monotonic()
         full_bucket = (self._max_burst, now_s)
-        # Removing the key and adding it again moves it to the end.
-        tokens, used_s = self._buckets.pop(key, full_bucket)
+        # Removing the key and adding it again moves it to the end, so the first key is the one inactive longest.
+        permits, used_s = self._buckets.pop(key, full_bucket)
         refill = (now_s - used_s) * self._per_s
-        tokens = min(self._max_burst, tokens + refill)
-        is_allowed = tokens >= 1
+        permits = min(self._max_burst, permits + refill)
+        is_allowed = permits >= 1
         if is_allowed:
-            tokens -= 1
-        self._buckets[key] = (tokens, now_s)
+            permits -= 1
+        self._buckets[key] = (permits, now_s)
         if len(self._buckets) > self.MAX_KEYS:
             oldest_key = next(iter(self._buckets))
             del self._buckets[oldest_key]

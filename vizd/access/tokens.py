@@ -1,7 +1,7 @@
-"""Tokens: files with one in each line, which are read again when they change, and a limit for invalid ones.
+"""Checks the tokens that clients and nodes send, and limits how many invalid ones an address may send.
 
-Tokens are kept as digests, and error messages contain the number of a line instead of its text.
-``TokenFile.accepts_header`` is thread-safe.
+The valid tokens are in a file, one in each line, which is read again when it changes. They are kept as digests, and
+error messages contain the number of a line instead of its text.
 
 A valid token is accepted however many invalid ones came from the same address: all clients behind a proxy have one
 address, and an attacker must not be able to lock out the others. The length of a token protects it against guessing.
@@ -23,7 +23,7 @@ from twisted.logger import Logger
 from vizd.access.rate_limits import RateLimits, client_network
 from vizd.util.text_file import describe_read_error, to_utf8
 
-__all__ = ["TokenFile", "FailedTokens"]
+__all__ = ["FailedTokens", "TokenFile"]
 
 _logger = Logger("vizd.tokens")
 _failures_logger = Logger("vizd.failures")
@@ -37,9 +37,9 @@ CHECK_EVERY_S = 1.0
 LOG_EVERY_S = 60.0
 """How often the same error of the file, or the number of invalid tokens, is logged."""
 FAILURES_PER_S = 1.0
-"""The limit of invalid tokens from one address."""
+"""The rate of invalid tokens that one address may send for a long time."""
 MAX_BURST = 20
-"""A page with an old token sends about a dozen requests before it receives the first refusal."""
+"""How many it may send at once. A page with an old token sends about a dozen requests before its first refusal."""
 
 _TOKEN = re.compile(rb"[A-Za-z0-9_-]+")
 _LINE_END = re.compile(rb"\r\n|\r|\n")
@@ -51,7 +51,7 @@ _Stamp = tuple[int, ...]
 
 
 class TokenFile:
-    """The valid tokens: those of the file, or the last ones that could be read from it."""
+    """The valid tokens: the last ones that could be read from the file, and those of ``issue_token``."""
 
     def __init__(self, path: Path, monotonic: Callable[[], float] = time.monotonic) -> None:
         """
@@ -76,7 +76,7 @@ class TokenFile:
     def accepts_header(self, header: str | None) -> bool:
         """Return whether ``header``, the value of ``Authorization`` (``Bearer T``), contains a valid token.
 
-        The time that this takes does not depend on the tokens.
+        It is thread-safe. The time that it takes does not reveal how near a token is to a valid one.
         """
         self._reload_if_changed()
         match = _BEARER.fullmatch(header or "")
@@ -140,6 +140,7 @@ def _read_file(path: Path) -> tuple[_Stamp, tuple[bytes, ...]]:
 
 
 def _parse_tokens(content: bytes) -> tuple[bytes, ...]:
+    """Return the digests of the tokens in the content of a file."""
     if len(content) > MAX_FILE_BYTES:
         raise ValueError(f"it is over {MAX_FILE_BYTES} bytes long; {_FILE_ADVICE}")
     digests = set()

@@ -2,8 +2,8 @@
 
 The protobuf decoder, the JSON encoder, validation, the filters, the texts in ``vizctl`` and on the page, and the table
 in ``docs/reference/events.md`` all read ``TYPES``. A new kind needs one entry here and one message in ``vizd.proto``;
-then ``python tools/generate.py`` updates the generated files. ``definitions`` describes the parts of an entry, and
-``to_json`` how fields are read, checked and written.
+then ``python tools/generate.py`` updates the generated files. ``definitions`` describes the parts of an entry,
+``text_template`` the braces and brackets in its texts, and ``to_json`` how fields are read, checked and written.
 
 The first eight types are those of NoriKV's crate ``nori-observe``. ``vizd.watch`` publishes the other two.
 """
@@ -11,15 +11,15 @@ The first eight types are those of NoriKV's crate ``nori-observe``. ``vizd.watch
 from vizd.events.definitions import LOG_AGE, OWNER_SHARD, EventClass, EventType, Field, Kind, parse_fields
 
 __all__ = [
-    "EventClass",
-    "EventType",
-    "Field",
-    "Kind",
     "KINDS",
     "OWNER_SHARD",
     "REASON_TEXTS",
     "TYPES",
     "TYPES_BY_NAME",
+    "EventClass",
+    "EventType",
+    "Field",
+    "Kind",
 ]
 
 TRANSITION = EventClass.TRANSITION
@@ -47,8 +47,9 @@ def _kind(
     """Return a ``Kind``, whose docstring describes the parameters.
 
     :param name: empty for a type that has only this kind.
-    :param fields: a text such as ``"seg u64, ms u32"``.
+    :param fields: a text such as ``"seg u64, ms u32"``, for ``parse_fields``.
     :param key: a text such as ``"node shard"``.
+    :param lifecycle: by default the name, so that an event replaces only those of its own kind.
     """
     return Kind(
         name=name,
@@ -158,7 +159,7 @@ _LSM = EventType(
             lifecycle="flush",
             text="flush done, [{bytes:bytes}]",
         ),
-        # A stall is reported repeatedly while it lasts; its end is not reported.
+        # A stall is reported repeatedly while it lasts, and its end is not reported. So the event expires soon.
         _kind(
             "L0Stall",
             PHASE,

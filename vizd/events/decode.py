@@ -15,7 +15,14 @@ from google.protobuf.unknown_fields import UnknownFieldSet
 
 from vizd.events.catalogue import KINDS, TYPES, EventType, Kind
 from vizd.events.facet import Facet, Facets
-from vizd.events.fsync_templates import DURATION_TEXTS, TS_BYTES, FsyncTemplates, serialize_events
+from vizd.events.fsync_templates import (
+    DURATION_BYTE,
+    DURATION_TEXTS,
+    KEY_PART,
+    TS_PART,
+    FsyncTemplates,
+    serialize_events,
+)
 from vizd.events.to_json import InvalidEvent, UnknownEvent, compile_writer
 from vizd.wire.vizd_pb2 import Events, VizEvent
 
@@ -37,7 +44,12 @@ def enum_kinds(event_type: EventType) -> dict[int, Kind]:
 
 @dataclass(frozen=True, slots=True)
 class Rejection:
-    """Describes an invalid event: its index in the message, the path of the field from ``VizEvent``, and the reason."""
+    """An invalid event.
+
+    :ivar index: its index among the events that were decoded. Those that ``decode_message`` skips do not count.
+    :ivar field: the path of the invalid field from ``VizEvent``, such as ``compaction.progress.pct``.
+    :ivar reason: what is wrong, for the author of the publisher.
+    """
 
     index: int
     field: str
@@ -78,10 +90,10 @@ class _KindFinder:
         self.kinds: dict[Any, Kind] = {}
         if event_type.has_enum_kind:
             self.kinds = enum_kinds(event_type)
-        elif event_type.kinds[0].name:
+        elif event_type.has_named_kinds:
             self.kinds = {kind.proto_name: kind for kind in event_type.kinds}
         else:
-            self.only_kind = event_type.kinds[0]
+            [self.only_kind] = event_type.kinds
 
     def kind_of(self, message: Any) -> Kind | None:
         """Return the kind of a message, or ``None`` if it is not set or not known."""
@@ -94,7 +106,8 @@ class _KindFinder:
     def missing_kind_error(self, message: Any) -> Exception:
         """Return the error for a message for which ``kind_of`` is ``None``."""
         if self.has_enum_kind:
-            if message.kind:
+            # 0 means "unspecified". Any other number is from a newer proto file.
+            if message.kind != 0:
                 return UnknownEvent()
             return InvalidEvent(f"{self.name}.kind", "unspecified: a kind is needed")
         # A kind from a newer proto file arrives as an unknown field.
@@ -120,12 +133,13 @@ class Decoder:
     """Decodes the messages of one publishing node. Each event is either valid, rejected or counted as unknown.
 
     Looking for an fsync template in vain costs time. The decoder therefore keeps a credit: an event with a template
-    adds one, and any other event subtracts one. When the credit is used up, it does without templates for a while. So
-    a node whose events never repeat costs almost nothing more.
+    adds one, and any other event subtracts one. When the credit is used up, the decoder does without templates for a
+    while, and then gives them another trial.
 
-    :cvar MAX_CREDIT: also the credit at the start, which is enough to make the templates of 4,096 shards.
-    :cvar PLAIN_EVENTS: how many events are decoded without templates when the credit is used up.
-    :cvar TRIAL_CREDIT: the credit for the next attempt after them.
+    :cvar MAX_CREDIT: also the credit at the start. It suffices for the first fsyncs of 4,096 shards with two logs each.
+    :cvar PLAIN_EVENTS: how many events are decoded without templates between two trials. With more, less time is lost
+        on a node whose events never repeat, but one whose events repeat again waits longer for its templates.
+    :cvar TRIAL_CREDIT: the credit at the start of a trial. It is small, so that a trial that fails ends soon.
     """
 
     MAX_CREDIT = 8_192
@@ -135,7 +149,8 @@ class Decoder:
     def __init__(self, node: int, facets: Facets, templates: FsyncTemplates | None = None) -> None:
         """
         :param node: the publishing node, ``Hello.node``.
-        :param facets: shared by all decoders of one thread, like ``templates``.
+        :param facets: shared by all decoders of one thread.
+        :param templates: shared in the same way; ``None``: this decoder has its own.
         """
         self._node = node
         self._credit = self.MAX_CREDIT
@@ -153,43 +168,53 @@ class Decoder:
             self._add_event(decoded, index, event, now_ms)
         return decoded
 
-    def decode_message(self, message: Events, first: int, now_ms: int) -> Decoded:
-        """Return ``decode(message.events[first:], now_ms)``. Fsyncs with a template take a third of the time."""
-        events = message.events
-        if self._plain_events_left > 0:
-            self._plain_events_left -= len(events) - first
-            return self.decode(events[first:], now_ms)
+    def decode_message(self, message: Events, skip: int, now_ms: int) -> Decoded:
+        """Return the same as ``decode(message.events[skip:], now_ms)``, but faster, by using the fsync templates.
 
+        :param skip: the number of events at the start of the message that the daemon has received before.
+        """
+        if self._plain_events_left > 0:
+            new_events = message.events[skip:]
+            self._plain_events_left -= len(new_events)
+            return self.decode(new_events, now_ms)
+        return self._decode_with_templates(message, skip, now_ms)
+
+    def _decode_with_templates(self, message: Events, skip: int, now_ms: int) -> Decoded:
+        events = message.events
+        serialized_events = serialize_events(message, skip)
         decoded = Decoded()
         facets = decoded.facets
         fragments = decoded.fragments
         ts_texts = self._templates.ts_texts
         find_template = self._templates.by_node.get(self._node, {}).get
         misses = 0
-        for index, serialized in enumerate(serialize_events(message, first)):
-            template = find_template(serialized[TS_BYTES:-1])
+        for index, serialized in enumerate(serialized_events):
+            template = find_template(serialized[KEY_PART])
             if template is not None:
-                ts_text = ts_texts[serialized[:TS_BYTES]]
+                ts_text = ts_texts[serialized[TS_PART]]
+                # It is empty if the event does not start with a time of the usual size.
                 if ts_text:
-                    facet, before, after = template
+                    facet, before_duration, after_duration = template
+                    duration_text = DURATION_TEXTS[serialized[DURATION_BYTE]]
                     facets.append(facet)
-                    fragments.append(b"".join((ts_text, before, DURATION_TEXTS[serialized[-1]], after)))
+                    fragments.append(b"".join((ts_text, before_duration, duration_text, after_duration)))
                     continue
             misses += 1
-            event = events[first + index]
+            event = events[skip + index]
             kind = self._add_event(decoded, index, event, now_ms)
             if kind is _FSYNC:
-                self._templates.add(self._node, event, serialized, facets[-1], fragments[-1])
+                self._templates.add(self._node, serialized, facet=facets[-1], fragment=fragments[-1])
+        self._update_credit(hits=len(serialized_events) - misses, misses=misses)
+        return decoded
 
-        hits = len(events) - first - misses
+    def _update_credit(self, hits: int, misses: int) -> None:
         self._credit = min(self._credit + hits - misses, self.MAX_CREDIT)
         if self._credit <= 0:
             self._credit = self.TRIAL_CREDIT
             self._plain_events_left = self.PLAIN_EVENTS
-        return decoded
 
     def _add_event(self, decoded: Decoded, index: int, event: VizEvent, now_ms: int) -> Kind | None:
-        """Decode one event. Return its kind if it is valid."""
+        """Add one event to ``decoded``, as valid, rejected or unknown. Return its kind if it is valid."""
         try:
             name = event.WhichOneof("event")
             if name is None:
@@ -198,6 +223,7 @@ class Decoder:
             kind = _KIND_FINDERS[name].kind_of(message)
             if kind is None:
                 raise _KIND_FINDERS[name].missing_kind_error(message)
+            # The writer appends the facet itself, which saves a tuple for each event.
             text = self._writers[kind](event, message, now_ms, decoded.facets)
             decoded.fragments.append(text.encode())
         except UnknownEvent:

@@ -34,7 +34,7 @@ OWNER_SHARD = "owner_shard"
 
 _VALUE_TYPES = ("u8", "u32", "u64", "f32", "f64", "bool", "string", "reason")
 _RESERVED_NAMES = ("event", "type", "data", "kind", "publisher")
-"""Names in the JSON of every event, and a name with another meaning in keys and texts."""
+"""No field may have these names. The JSON of events uses the first four, and keys and texts use ``publisher``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +42,8 @@ class Field:
     """A field of a type or kind.
 
     :ivar name: the key in JSON.
-    :ivar value_type: ``u8``, ``u32``, ``u64``, ``f32``, ``f64``, ``bool``, ``string`` or ``reason``.
+    :ivar value_type: ``u8``, ``u32``, ``u64``, ``f32``, ``f64``, ``bool``, ``string``, or ``reason`` for the enum
+        ``FlushReason``.
     :ivar proto_name: the name in the proto; it differs from ``name`` if that is a Python keyword.
     :ivar is_optional: it was added later, so events that earlier versions have stored do not have it.
     """
@@ -54,7 +55,9 @@ class Field:
 
 
 def parse_fields(text: str) -> tuple[Field, ...]:
-    """Parse a text such as ``"seg u64, from u32 = from_node"``. A ``?`` after the type marks an optional field.
+    """Parse a text such as ``"seg u64, from u32 = from_node, cause string?"``.
+
+    Each field has its name and its type. ``=`` gives it another name in the proto, and ``?`` makes it optional.
 
     :raises ValueError: the text is invalid. The message says what would be valid.
     """
@@ -79,18 +82,19 @@ def _parse_field(spec: str) -> Field:
 class Kind:
     """A kind of event. Created at import, never changed.
 
-    :ivar name: the name in JSON, such as ``Fsync``; empty if the type has no kinds.
-    :ivar fields: the fields that the type does not have.
+    :ivar name: the name in JSON, such as ``Fsync``; empty if it is the only kind of its type.
+    :ivar fields: its fields in addition to those of its type.
     :ivar text: describes an event to people, in ``vizctl`` and on the page; ``text_template`` defines the syntax.
     :ivar key: the names of the values that form the key: fields, ``shard`` and ``publisher``. The state contains the
         newest event of each key.
-    :ivar lifecycle: kinds of one type with the same ``lifecycle`` replace each other; by default the name of the kind.
+    :ivar lifecycle: in the state, an event replaces one with the same type, lifecycle and key, even of another kind.
+        So ``StepDown`` replaces ``LeaderElected``: both have the lifecycle ``leadership``.
     :ivar subject: the field with the node that the event is about, if it differs from ``EventType.subject``.
     :ivar matches_publisher: a filter on the publishing node matches, too.
     :ivar expires_after_ms: how long the event is part of the state; ``None``: until another event of its key replaces
         it; ``LOG_AGE``: as long as the log contains it.
     :ivar page_text: replaces ``text`` on the page, if the two differ.
-    :ivar type: set by ``EventType``.
+    :ivar type: the type that it belongs to. ``EventType`` sets it.
     """
 
     name: str
@@ -116,7 +120,9 @@ class Kind:
         return _snake_case(self.name)
 
     def __str__(self) -> str:
-        return f"{self.type.name}.{self.name}" if self.name else self.type.name
+        if not self.name:
+            return self.type.name
+        return f"{self.type.name}.{self.name}"
 
 
 @dataclass(slots=True, eq=False)
@@ -129,9 +135,11 @@ class EventType:
     :ivar subject: the field with the node that the event is about; empty: the event is about the publishing node.
     :ivar shard: the field with the shard; ``OWNER_SHARD``; or empty if the type has no shard.
     :ivar has_enum_kind: the kind is a string in JSON and an enum in the proto, not an object.
-    :ivar count_name: the name in a summary, without ``_count``; also a second name in filters.
-    :ivar label: the name where people read it, of at most five letters.
-    :ivar index: the index in ``TYPES`` and in summaries.
+    :ivar count_name: the ``summary`` of a batch counts its events as ``<count_name>_count``. Filters accept this
+        name, too. By default it is ``name`` in lower case.
+    :ivar label: the name where people read it, of at most five letters. By default it is ``name``.
+    :ivar index: its index in ``TYPES``. The catalogue sets it.
+    :ivar has_named_kinds: its events have a ``kind``. If not, as with ``Cache``, it has one ``Kind`` without a name.
     """
 
     name: str
@@ -144,8 +152,10 @@ class EventType:
     count_name: str = ""
     label: str = ""
     index: int = dataclasses.field(init=False)
+    has_named_kinds: bool = dataclasses.field(init=False)
 
     def __post_init__(self) -> None:
+        self.has_named_kinds = any(kind.name for kind in self.kinds)
         self.count_name = self.count_name or self.name.lower()
         self.label = self.label or self.name
         for kind in self.kinds:
@@ -203,4 +213,5 @@ def _check_lifecycle(kind: Kind) -> None:
 
 @cache
 def _snake_case(name: str) -> str:
+    """Return ``l0_stall`` for ``L0Stall``."""
     return re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "_", name).lower()

@@ -43,6 +43,7 @@ class Facet:
     kind_index: int = field(init=False, repr=False)
 
     def __post_init__(self) -> None:
+        # A frozen dataclass allows no ordinary assignment.
         object.__setattr__(self, "kind_index", _KIND_INDEXES[self.kind])
 
     def to_row(self) -> FacetRow:
@@ -51,6 +52,7 @@ class Facet:
 
 
 _Key = tuple[Kind, int | tuple[int, ...], int | None] | FacetRow
+"""A kind, one node or several, and a shard; or the stored form."""
 
 
 class Facets(dict[_Key, Facet]):
@@ -86,6 +88,7 @@ class Facets(dict[_Key, Facet]):
         """Return the shared facet for these properties; ``nodes`` is not empty."""
         if len(nodes) > 1:
             return self[kind, nodes, shard]
+        # The decoder looks up a single node without a tuple, and both have to find the same facet.
         return self[kind, nodes[0], shard]
 
     def facets_of_rows(self, rows: Iterable[FacetRow]) -> list[Facet]:
@@ -102,6 +105,7 @@ def kind_table(value_of: Callable[[Kind], int]) -> bytes:
     A window has the kinds of its events as one byte each. With a table, they are classified without a loop in Python.
     """
     values = bytes(value_of(kind) for kind in KINDS)
+    # ``translate`` requires an entry for each of the 256 values of a byte.
     return values.ljust(256, b"\0")
 
 

@@ -12,6 +12,10 @@ __all__ = ["f32_text", "f64_text"]
 _F32 = struct.Struct("<f")
 _SMALLEST_NORMAL = 2.0**-126
 """The smallest f32 with full precision."""
+_SAFE_DIGITS = 6
+"""A decimal number with so many digits is unchanged by a conversion to an f32 of full precision and back."""
+_MAX_DIGITS = 9
+"""So many digits distinguish all values of f32."""
 _MAX_CACHED = 65_536
 """The maximum number of cached texts, about 8 MB; the cache is then cleared. Ratios and heats often repeat."""
 
@@ -39,15 +43,16 @@ def f32_text(value: float) -> str:
 
 def _shortest(value: float) -> float:
     """Return the f64 with the fewest decimal digits that rounds to the f32 ``value``."""
-    # Six digits survive decimal -> f32 -> decimal, so this also finds shorter numbers. Denormals are less precise.
-    fewest_digits = 6 if abs(value) >= _SMALLEST_NORMAL else 1
+    # Fewer than the safe digits need no attempt: a shorter number is found among them, with zeros at its end.
+    has_full_precision = abs(value) >= _SMALLEST_NORMAL
+    fewest_digits = _SAFE_DIGITS if has_full_precision else 1
     mantissa, _ = math.frexp(value)
     is_power_of_two = mantissa in (0.5, -0.5)
-    for digits in range(fewest_digits, 9):
+    for digits in range(fewest_digits, _MAX_DIGITS):
         candidates = [float(f"{value:.{digits}g}")]
         if is_power_of_two:
-            # At a power of two the gap below is half the gap above: the nearest decimal of this
-            # length can round to another f32 although its neighbour rounds to this one.
+            # Below a power of two, the next f32 is only half as far away as above it. So the nearest decimal number
+            # of this length can round to another f32, although one of its two neighbours rounds to this one.
             exponent = math.floor(math.log10(abs(value)))
             last_digit = 10.0 ** (exponent - digits + 1)
             candidates.append(float(f"{value + last_digit:.{digits}g}"))
@@ -55,13 +60,13 @@ def _shortest(value: float) -> float:
         for candidate in candidates:
             if _as_f32(candidate) == value:
                 return candidate
-    # Nine digits always suffice.
-    return float(f"{value:.9g}")
+    return float(f"{value:.{_MAX_DIGITS}g}")
 
 
 def _as_f32(value: float) -> float:
-    """Return ``value`` rounded to the nearest f32."""
+    """Return ``value`` rounded to the nearest f32; infinity if it is out of range."""
     try:
-        return float(_F32.unpack(_F32.pack(value))[0])
+        [rounded] = _F32.unpack(_F32.pack(value))
     except OverflowError:
         return math.inf
+    return float(rounded)

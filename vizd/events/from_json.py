@@ -1,4 +1,4 @@
-"""Converts the JSON of an event back to protobuf: the inverse of ``to_json``, from the same catalogue."""
+"""Converts the JSON of an event back to protobuf, so that it can be published again. The inverse of ``to_json``."""
 
 import math
 from collections.abc import Mapping
@@ -12,7 +12,7 @@ from vizd.wire.vizd_pb2 import VizEvent
 __all__ = ["event_from_json"]
 
 _TYPE_NAMES = [event_type.name for event_type in TYPES]
-_KINDS = {(kind.type.name, kind.name): kind for kind in KINDS}
+_KINDS_BY_NAMES = {(kind.type.name, kind.name): kind for kind in KINDS}
 _REASON_NUMBERS = {name: number for number, name in FLUSH_REASONS.items()}
 _ENUM_TYPES = [event_type for event_type in TYPES if event_type.has_enum_kind]
 _ENUM_NUMBERS = {kind: number for event_type in _ENUM_TYPES for number, kind in enum_kinds(event_type).items()}
@@ -42,31 +42,39 @@ def event_from_json(decoded: Mapping[str, Any]) -> VizEvent:
     if "shard" in decoded:
         _set(event, "owner_shard", decoded["shard"], where="shard")
     message = getattr(event, kind.type.oneof_field)
+    # ``SetInParent`` selects a member of a oneof, even if none of its fields is set afterwards.
     message.SetInParent()
     _fill(message, kind.type.fields, data, where=f"event.data of {kind}")
     if kind.type.has_enum_kind:
         message.kind = _ENUM_NUMBERS[kind]
-    elif kind.name:
+    elif kind.type.has_named_kinds:
         kind_message = getattr(message, kind.proto_name)
-        # This selects the kind even if it has no fields.
         kind_message.SetInParent()
         _fill(kind_message, kind.fields, data["kind"], where=f"event.data.kind of {kind}")
     return event
 
 
 def _kind_of(type_name: str, value: Any) -> Kind:
-    """Return the kind for the value of ``event.data.kind``: a name if the type has an enum, otherwise an object."""
+    """Return the kind for the value of ``event.data.kind``.
+
+    :param value: a name if the type has an enum; ``""`` if it has no named kinds; otherwise an object with the name.
+    :raises ValueError: the type has no such kind, or the value has the wrong form.
+    """
     is_object = isinstance(value, Mapping)
     name = value.get("kind") if is_object else value
-    if isinstance(name, str) and (type_name, name) in _KINDS:
-        kind = _KINDS[type_name, name]
+    if isinstance(name, str) and (type_name, name) in _KINDS_BY_NAMES:
+        kind = _KINDS_BY_NAMES[type_name, name]
         needs_object = not kind.type.has_enum_kind
-        if not kind.name or is_object == needs_object:
+        if not kind.type.has_named_kinds or is_object == needs_object:
             return kind
     raise ValueError(f"event.data.kind {value!r}: {type_name} has no such kind")
 
 
 def _fill(message: Any, fields: tuple[Field, ...], data: Mapping[str, Any], where: str) -> None:
+    """Copy ``fields`` from ``data`` to ``message``.
+
+    :param where: the place of ``data`` in the event, for error messages.
+    """
     for field in fields:
         if field.name not in data:
             if field.is_optional:
@@ -77,7 +85,7 @@ def _fill(message: Any, fields: tuple[Field, ...], data: Mapping[str, Any], wher
 
 
 def _proto_value(field: Field, value: Any) -> Any:
-    """Return what to assign to a field for a JSON value; ``None`` for an invalid value that protobuf would accept."""
+    """Return what to assign to a field for a JSON value, or ``None`` if it is invalid. Protobuf checks the rest."""
     if field.value_type in ("f32", "f64") and value is None:
         return math.nan
     if field.value_type == "reason":
@@ -88,6 +96,7 @@ def _proto_value(field: Field, value: Any) -> Any:
 
 
 def _set(message: Any, name: str, value: Any, where: str) -> None:
+    """Assign a field, or raise a ``ValueError`` that names ``where``."""
     if value is None:
         raise ValueError(f"{where} has an invalid value")
     try:

@@ -3,7 +3,7 @@
 Nine events of ten are fsyncs, and those of one WAL segment differ only in their time and duration. When the protobuf
 library serializes one, the time is at the beginning and the duration is the last byte::
 
-    | ts_ms: TS_BYTES | key: node, segment, shard and tags | ms: 1 byte |
+    | TS_PART: the time | KEY_PART: node, segment, shard and protobuf's tags | DURATION_BYTE |
 
 The first fsync with a key is decoded as usual, and its JSON is kept as a template. ``Decoder.decode_message`` makes the
 JSON of the following ones from this template and the two numbers, in a third of the time.
@@ -17,12 +17,16 @@ from google.protobuf.descriptor_pool import DescriptorPool
 from vizd.events.facet import Facet
 from vizd.wire.vizd_pb2 import Events, VizEvent, WalEvt
 
-__all__ = ["DURATION_TEXTS", "TS_BYTES", "FsyncTemplates", "serialize_events"]
+__all__ = ["DURATION_BYTE", "DURATION_TEXTS", "KEY_PART", "TS_PART", "FsyncTemplates", "serialize_events"]
 
-TS_BYTES = 7
+_TS_BYTES = 7
 """The size of a serialized ``ts_ms`` from 1971 to 2109, with its tag."""
+TS_PART = slice(0, _TS_BYTES)
+KEY_PART = slice(_TS_BYTES, -1)
+DURATION_BYTE = -1
+
 _TS_TAG = 0x08
-"""The tag of field 1 as a varint."""
+"""The first byte of a serialized ``ts_ms``: it says that field 1 follows, as a varint."""
 _VARINT_CONTINUES = 0x80
 """This bit is set in each byte of a varint except the last."""
 
@@ -41,30 +45,31 @@ It is a plain tuple, which is the fastest to unpack.
 
 
 class _TsTexts(dict[bytes, bytes]):
-    """The beginning of an event's JSON, by its first ``TS_BYTES``; empty if these are not exactly a ``ts_ms``.
+    """The beginning of an event's JSON, by its ``TS_PART``; empty if that part is not exactly a ``ts_ms``.
 
     :cvar MAX_KEPT: the milliseconds of four seconds. Then all texts are removed, since times do not return.
     """
 
     MAX_KEPT = 4_096
 
-    def __missing__(self, head: bytes) -> bytes:
+    def __missing__(self, ts_part: bytes) -> bytes:
         if len(self) >= self.MAX_KEPT:
             self.clear()
         text = b""
-        is_ts_field = len(head) == TS_BYTES and head[0] == _TS_TAG
-        ends_at_last_byte = is_ts_field and min(head[1:-1]) >= _VARINT_CONTINUES and 0 < head[-1] < _VARINT_CONTINUES
-        if ends_at_last_byte:
-            text = b'{"ts":%d' % VizEvent.FromString(head).ts_ms
-        self[head] = text
+        if len(ts_part) == _TS_BYTES and ts_part[0] == _TS_TAG:
+            does_not_end_earlier = min(ts_part[1:-1]) >= _VARINT_CONTINUES
+            ends_at_last_byte = 0 < ts_part[-1] < _VARINT_CONTINUES
+            if does_not_end_earlier and ends_at_last_byte:
+                text = b'{"ts":%d' % VizEvent.FromString(ts_part).ts_ms
+        self[ts_part] = text
         return text
 
 
 class FsyncTemplates:
     """The templates of recent fsyncs. All decoders of one thread share them.
 
-    :ivar by_node: the templates by publishing node and key.
-    :ivar ts_texts: the JSON of the time of a serialized event, by its first ``TS_BYTES``.
+    :ivar by_node: the templates by publishing node and ``KEY_PART``.
+    :ivar ts_texts: the JSON of the time of a serialized event, by its ``TS_PART``.
     :cvar MAX_KEPT: about 15 MB, and enough for 5,000 shards with three replicas. Beyond it, all are removed.
     """
 
@@ -75,25 +80,27 @@ class FsyncTemplates:
         self.ts_texts = _TsTexts()
         self._count = 0
 
-    def add(self, node: int, event: VizEvent, serialized: bytes, facet: Facet, fragment: bytes) -> None:
-        """Make a template of a decoded fsync, if it has the usual form. This removes the unknown fields of ``event``.
+    def add(self, node: int, serialized: bytes, facet: Facet, fragment: bytes) -> None:
+        """Make a template of a valid fsync, if it starts with its time and ends with a duration of one byte.
 
+        :param serialized: the fsync as ``serialize_events`` returns it.
         :param fragment: its JSON.
         """
-        ms = event.wal.fsync.ms
-        ts_text = self.ts_texts[serialized[:TS_BYTES]]
-        event.DiscardUnknownFields()
+        ts_text = self.ts_texts[serialized[TS_PART]]
+        ms = serialized[DURATION_BYTE]
         if not ts_text or ms > _MAX_DURATION_MS or not serialized.endswith(_SERIALIZED_ENDS[ms]):
             return
         # An unknown field may come last, and only look like a duration.
-        if event.ByteSize() != len(serialized):
+        event = VizEvent.FromString(serialized)
+        event.DiscardUnknownFields()
+        if event.ByteSize() != len(serialized) or event.wal.fsync.ms != ms:
             return
         if self._count >= self.MAX_KEPT:
             self.by_node = {}
             self._count = 0
-        key = serialized[TS_BYTES:-1]
-        before, _, after = fragment[len(ts_text) :].partition(DURATION_TEXTS[ms])
-        self.by_node.setdefault(node, {})[key] = (facet, before, after)
+        before_duration, _, after_duration = fragment.removeprefix(ts_text).partition(DURATION_TEXTS[ms])
+        templates = self.by_node.setdefault(node, {})
+        templates[serialized[KEY_PART]] = (facet, before_duration, after_duration)
         self._count += 1
 
 
@@ -114,10 +121,12 @@ def _serialized_events_class() -> Any:
 _SerializedEvents = _serialized_events_class()
 
 
-def serialize_events(message: Events, first: int) -> list[bytes]:
-    """Return each event of ``message``, from the index ``first`` on, as the protobuf library serializes it.
+def serialize_events(message: Events, skip: int) -> list[bytes]:
+    """Return each event of ``message``, except the first ``skip``, as the protobuf library serializes it.
 
     The bytes that the node has sent would not do: it may write fields in any order, and repeat them.
     """
-    serialized: list[bytes] = _SerializedEvents.FromString(message.SerializeToString()).events[first:]
+    # Two calls of the library for the whole message, in place of one for each event.
+    reparsed = _SerializedEvents.FromString(message.SerializeToString())
+    serialized: list[bytes] = reparsed.events[skip:]
     return serialized

@@ -33,29 +33,35 @@ FORMATS = {
 
 _DEFAULT_FORMATS = {"f32": "ratio", "f64": "ratio", "bool": "yes_no", "reason": "reason"}
 """The format of a field without one, by value type; ``plain`` for all others."""
-_FIELD_COUNTS = {"node": (1, 2), "change": (2,), "bytes_change": (2,)}
-"""The number of fields that a format accepts; one for all others."""
+_FIELD_COUNTS = {"node": {1, 2}, "change": {2}, "bytes_change": {2}}
+"""The numbers of fields that a format accepts. All other formats accept one."""
 
-_TEMPLATE = re.compile(r"(?P<text>[^][]+?)((?P<separator>[,:]? )\[(?P<value>[^][]+)\])?")
+_TEMPLATE = re.compile(r"(?P<text>[^\[\]]+?)((?P<separator>[,:]? )\[(?P<value>[^\[\]]+)\])?")
 """A text without brackets, optionally followed by a separator and a value in brackets."""
 
 
 @dataclass(frozen=True, slots=True)
 class Placeholder:
-    """The place of one or two fields in a text."""
+    """The place of one or two fields in a text, such as ``{in_bytes,out_bytes:bytes_change}``.
+
+    :ivar format: a key of ``FORMATS``.
+    :ivar fields: the names of the fields.
+    """
 
     format: str
     fields: tuple[str, ...]
 
 
 Part = str | Placeholder
+"""Literal text, or the place of a value."""
 
 
 @dataclass(frozen=True, slots=True)
 class TextTemplate:
     """A parsed text.
 
-    :ivar separator: stands between the text and the value.
+    :ivar text: the part before the brackets.
+    :ivar separator: stands between the text and the value, such as ``", "``.
     :ivar value: the part in brackets; empty if there is none.
     """
 
@@ -102,6 +108,6 @@ def _parse_placeholder(kind: Kind, names: str, format_name: str | None) -> Place
         format_name = _DEFAULT_FORMATS.get(value_types[fields[0]], "plain")
     if format_name not in FORMATS:
         raise ValueError(f"no format {format_name!r}: use one of {', '.join(FORMATS)}")
-    if len(fields) not in _FIELD_COUNTS.get(format_name, (1,)):
+    if len(fields) not in _FIELD_COUNTS.get(format_name, {1}):
         raise ValueError(f"the format {format_name!r} does not accept {len(fields)} fields")
     return Placeholder(format_name, fields)

@@ -34,7 +34,7 @@ The arguments are the ``VizEvent``, the message in its oneof, the ``ts`` for an 
 
 
 class InvalidEvent(Exception):
-    """The event is invalid. ``args`` are the path of the field from ``VizEvent`` and the reason."""
+    """The event is invalid. ``args`` are the path of the field, such as ``compaction.progress.pct``, and the reason."""
 
 
 class UnknownEvent(Exception):
@@ -77,7 +77,7 @@ def _reason_json(path: str, value: int) -> str:
 
 
 def compile_writer(kind: Kind) -> Callable[[int, Facets], WriteEvent]:
-    """Return ``bind(node, facets)``, which returns the writer for the events of a publishing node.
+    """Return ``bind(node, facet_of)``, which returns the writer for the events of one publishing node.
 
     :raises SyntaxError: a name in the catalogue is not a valid Python name.
     """
@@ -122,6 +122,7 @@ class _FieldCode(NamedTuple):
 def writer_source(kind: Kind) -> str:
     """Return the Python code of ``bind`` for a kind."""
     body = []
+    # ``message`` has the fields of the type, and the message ``inside`` it has those of the kind.
     if kind.fields:
         body.append(f"inside = message.{kind.proto_name}")
     variables = {}
@@ -136,6 +137,7 @@ def writer_source(kind: Kind) -> str:
 
 
 def _read_field(kind: Kind, field: Field, number: int) -> _FieldCode:
+    """:param number: the index of the field, which makes the names of its variables unique."""
     value = f"value_{number}"
     if field in kind.fields:
         path = f"{kind.type.oneof_field}.{kind.proto_name}.{field.proto_name}"
@@ -156,7 +158,10 @@ def _read_field(kind: Kind, field: Field, number: int) -> _FieldCode:
 
 
 def _append_facet(kind: Kind, variables: Mapping[str, str]) -> list[str]:
-    """Return the statements that append the facet. For a type with an ``OWNER_SHARD``, they also set ``shard``."""
+    """Return the statements that append the facet. For a type with an ``OWNER_SHARD``, they also set ``shard``.
+
+    :param variables: by the name of each field, the variable that has its value.
+    """
     statements = []
     subject_field = kind.subject or kind.type.subject
     subject = variables[subject_field] if subject_field else "node"
@@ -182,7 +187,7 @@ def _return_json(kind: Kind, variables: Mapping[str, str]) -> list[str]:
     data = _field_members(kind.type.fields, variables)
     if kind.type.has_enum_kind:
         data["kind"] = f'"{kind.name}"'
-    elif kind.name:
+    elif kind.type.has_named_kinds:
         data["kind"] = _json_object({"kind": f'"{kind.name}"', **_field_members(kind.fields, variables)})
     members = {
         "ts": "{event.ts_ms or now_ms}",

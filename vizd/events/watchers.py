@@ -1,17 +1,21 @@
 """Distinguishes the streams of watchers from those of nodes, by the upper 40 bits of their incarnation.
 
-A *watcher* has one stream for each address that it watches. This stream is no member of the cluster. For a node that
-does not publish itself, the watcher also opens a *stand-in*: a stream with the name and the number of the node.
+A *watcher* asks nodes that do not publish, and turns their answers into events. It has a stream of its own for each
+address, which is no member of the cluster. It also opens a *stand-in* for the node: a stream with the node's name and
+number. An *incarnation* is the 64-bit number by which a stream says which run of a process it belongs to.
 
 Logs and incident files store the incarnation of each stream anyway, so they need no further field for this. The random
 incarnation of a node has one of the two prefixes with a probability of 2 ** -39.
+
+The two causes of a watcher's trouble are here as well, because the watcher writes them and the verdicts read them.
 """
 
 __all__ = ["FREE_BITS", "REFUSED", "STAND_IN", "UNANSWERED", "WATCHER", "is_stand_in", "is_watcher"]
 
 FREE_BITS = 24
-"""The lower bits of an incarnation, which the watcher chooses."""
+"""The number of lower bits of an incarnation, which the watcher chooses."""
 _PREFIX_MASK = -1 << FREE_BITS
+"""All bits above the free ones."""
 WATCHER = int.from_bytes(b"WATCH") << FREE_BITS
 """The prefix of a watcher's own stream."""
 STAND_IN = int.from_bytes(b"STAND") << FREE_BITS
@@ -20,7 +24,7 @@ STAND_IN = int.from_bytes(b"STAND") << FREE_BITS
 REFUSED = "refused"
 """The ``cause`` of a ``Watch.Trouble``: no process listens on the gRPC port."""
 UNANSWERED = "unanswered"
-"""The same if the port can't be reached, or does not answer in time."""
+"""The ``cause`` of a ``Watch.Trouble``: the gRPC port can't be reached, or does not answer in time."""
 
 
 def is_watcher(incarnation: int | None) -> bool:

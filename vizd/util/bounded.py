@@ -1,4 +1,4 @@
-"""A cache with a maximum number of items and of bytes."""
+"""A cache with a maximum number of items and of bytes, for results that several clients need at about the same time."""
 
 from collections import OrderedDict
 from typing import Generic, TypeVar
@@ -12,7 +12,7 @@ V = TypeVar("V")
 class BoundedCache(Generic[K, V]):
     """A mapping that drops its oldest items when it exceeds a limit.
 
-    Readers request a shared item within a tick or two, so first in, first out is good enough.
+    Reading an item does not renew it. All readers of an item come soon after it was made, so that would gain nothing.
     """
 
     def __init__(self, max_items: int, max_bytes: int) -> None:
@@ -40,7 +40,7 @@ class BoundedCache(Generic[K, V]):
     def store(self, key: K, value: V, size_bytes: int) -> V:
         """Store ``value`` under ``key``, in place of an earlier one, and return it.
 
-        A value that is larger than ``max_bytes`` is not stored.
+        A value that is larger than ``max_bytes`` is not stored, and the earlier one is dropped all the same.
         """
         # Two readers may have made the same item at the same time.
         if key in self._items:

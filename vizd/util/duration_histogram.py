@@ -1,4 +1,4 @@
-"""A histogram of durations for Prometheus."""
+"""A histogram of durations, in the form that Prometheus expects. The daemon measures its ticks with it."""
 
 from bisect import bisect_left
 from collections.abc import Iterator
@@ -8,12 +8,11 @@ __all__ = ["BOUNDS_S", "DurationHistogram"]
 
 
 BOUNDS_S = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
-"""From the usual duration of a tick to more than the 5 s after which the daemon is unhealthy. Each bound belongs to its
-bucket."""
+"""The longest duration in each bucket: from that of a usual tick to one that makes the daemon unhealthy."""
 
 
 class DurationHistogram:
-    """Counts durations by upper bound, since the start of the daemon.
+    """Counts durations in the buckets of ``BOUNDS_S``, and all longer ones in one further bucket.
 
     :ivar sum_s: the sum of all durations, in seconds.
     """
@@ -23,7 +22,7 @@ class DurationHistogram:
         self._counts = [0] * (len(BOUNDS_S) + 1)
 
     def observe(self, duration_s: float) -> None:
-        """Count a duration. Takes less than 1 us."""
+        """Count a duration."""
         self.sum_s += duration_s
         self._counts[bisect_left(BOUNDS_S, duration_s)] += 1
 

@@ -23,7 +23,7 @@ class ListeningTime:
         self.seconds = 0.0
 
     def count_until(self, now_s: float) -> None:
-        """Count the time until ``now_s``. Everything that was sent until then must have been received."""
+        """Count the time since the last call. Call it only when no received message is still waiting to be read."""
         elapsed_s = max(0.0, now_s - self.counted_until_s)
         self.seconds += min(elapsed_s, self._max_step_s)
         self.counted_until_s = now_s

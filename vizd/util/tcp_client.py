@@ -18,9 +18,9 @@ from zope.interface import implementer
 __all__ = ["connect_to_host"]
 
 MAX_ADDRESSES = 16
-"""Addresses of one host that are tried: more than a name for several servers usually has."""
+"""At most so many addresses of a host are tried. Even a name that stands for several servers usually has fewer."""
 NEXT_ATTEMPT_S = 0.3
-"""The time from one attempt to the next, as RFC 8305 suggests. Earlier attempts continue."""
+"""The time from one attempt to the next, near the 250 ms that RFC 8305 suggests. Earlier attempts continue."""
 
 T = TypeVar("T")
 
@@ -31,7 +31,8 @@ async def connect_to_host(
     """Run ``attempt`` with an endpoint for each address of ``host``. Return the first result and cancel the others.
 
     :param timeout_s: the time for resolving the name, and for each TCP connection.
-    :raises DNSLookupError: the host has no address.
+    :param attempt: connects to one endpoint, and returns when the server has answered as it should.
+    :raises DNSLookupError: the name is invalid, or no address was found in time.
     :raises Exception: all attempts have failed. The error of a server that was reached is preferred to a
         ``ConnectError``.
     """
@@ -52,7 +53,8 @@ async def connect_to_host(
         raise _error_to_report([failure.value for _, failure in outcome])
     for deferred in attempts:
         deferred.cancel()
-    result: T = outcome[0]
+    result: T
+    result, _ = outcome
     return result
 
 
@@ -88,6 +90,7 @@ class _Addresses:
 
 
 async def _resolve(reactor: Any, host: str, port: int, timeout_s: float) -> list[Any]:
+    """Return the addresses of ``host``; there is at least one."""
     try:
         # For a name that can't be encoded, Twisted's resolver would never answer.
         host.encode("idna")
@@ -95,6 +98,7 @@ async def _resolve(reactor: Any, host: str, port: int, timeout_s: float) -> list
         raise error.DNSLookupError(f"invalid host name: {host}") from None
     receiver = _Addresses()
     reactor.nameResolver.resolveHostName(receiver, host, port)
+    # A timeout counts as an answer without addresses.
     addresses = await receiver.complete.addTimeout(timeout_s, reactor, onTimeoutCancel=lambda *_: [])
     if not addresses:
         raise error.DNSLookupError(f"no address was found for {host}")

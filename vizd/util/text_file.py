@@ -6,7 +6,10 @@ __all__ = ["describe_read_error", "to_utf8"]
 
 
 def describe_read_error(error: OSError | ValueError) -> str:
-    """Return why a file could not be read, without its path. A path with a null byte causes a ``ValueError``."""
+    """Return why a file could not be read, without its path.
+
+    :param error: it can be a ``ValueError``, which ``open`` raises for a path with a null byte.
+    """
     if isinstance(error, OSError) and error.strerror:
         return error.strerror
     return str(error)
@@ -15,13 +18,14 @@ def describe_read_error(error: OSError | ValueError) -> str:
 def to_utf8(content: bytes) -> bytes:
     """Return the content of a text file in UTF-8 and without a byte-order mark.
 
-    Files in UTF-16 are recognised by their byte-order mark, or by a zero byte in their first character, which is
-    ASCII in all files that are read with this. Invalid characters in them are replaced.
+    A file in UTF-16 is converted, and its invalid characters are replaced. If it has no byte-order mark, it must start
+    with an ASCII character. Any other content is taken for UTF-8, and is not checked.
     """
     if content.startswith(codecs.BOM_UTF8):
         return content.removeprefix(codecs.BOM_UTF8)
     if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         return content.decode("utf-16", errors="replace").encode()
+    # In UTF-16, exactly one of the two bytes of an ASCII character is zero.
     if len(content) >= 2 and content[:2].count(0) == 1:
         encoding = "utf-16-be" if content[0] == 0 else "utf-16-le"
         return content.decode(encoding, errors="replace").encode()

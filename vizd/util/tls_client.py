@@ -37,6 +37,7 @@ class TlsClient:
         self._connection: SSL.Connection | None = None
 
     def clientConnectionForTLS(self, protocol: TLSMemoryBIOProtocol) -> SSL.Connection:
+        """Create the connection, and keep it for ``check_host``. Twisted calls this."""
         self._connection = SSL.Connection(self._context, None)
         # RFC 6066 allows no IP address as the name of a server.
         if not _is_ip_address(self.host):
