@@ -53,7 +53,7 @@ def rust() -> str:
 
 def _arms_of_type(event_type: EventType) -> str:
     name, value = event_type.name, event_type.oneof_field
-    if not event_type.kinds[0].name:
+    if not event_type.has_named_kinds:
         return _arm(8, f"Some(Event::{name}(_))", _class(event_type.kinds[0]))
     if event_type.has_enum_kind:
         matched, without_kind = f"{value}.kind()", f"{name}Kind::Unspecified"

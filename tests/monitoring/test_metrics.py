@@ -22,7 +22,7 @@ from vizd.folds import Folds
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
-from vizd.monitoring import metrics
+from vizd.monitoring import cluster_metrics
 from vizd.monitoring.health import DaemonStatus
 from vizd.monitoring.metric_definitions import METRICS, MetricType
 from vizd.monitoring.metrics import MAX_REASONS, DaemonCollector, Exposition
@@ -183,7 +183,7 @@ class CollectorTests(SynchronousTestCase):
 
     def test_the_number_of_incidents_with_a_title_is_limited(self) -> None:
         count = 5
-        self.patch(metrics, "MAX_INCIDENTS", 3)
+        self.patch(cluster_metrics, "MAX_INCIDENTS", 3)
         self.log.append(WindowDraft(1_000, 50, [], [], [mark(node, connected=True) for node in range(count)]))
         for node in range(count):  # The same problem of several nodes at one time would be one incident.
             marks = [mark(each, lost=1) for each in range(node + 1)]
@@ -229,7 +229,7 @@ class CollectorTests(SynchronousTestCase):
         self.assertEqual(self.scrape().by("node_fsync_seconds", "rank"), {})
 
     def test_a_limited_number_of_nodes_has_series_and_names_may_be_equal(self) -> None:
-        self.patch(metrics, "MAX_NODES", 2)
+        self.patch(cluster_metrics, "MAX_NODES", 2)
         self.publish(1_000, [window_event("Swim.Alive", node=0)], name="same")
         self.publish(1_100, node=2, name="same")
         scrape = self.scrape()

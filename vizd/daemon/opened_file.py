@@ -1,17 +1,16 @@
 """Serves a loaded incident file as a daemon serves its log: the page, the HTTP API and the WebSocket.
 
-Its clock stands still at the end of the file.
+``vizctl`` serves a file with ``run_server``, and a daemon opens the files of its archive with ``open_file``. The clock
+of an opened file stands still at its end.
 """
 
 import dataclasses
 import importlib
 import sys
 import time
-from collections.abc import Awaitable, Callable, Iterator
-from types import SimpleNamespace
-from typing import Any, BinaryIO, cast
+from collections.abc import Awaitable, Callable
+from typing import Any, BinaryIO
 
-from prometheus_client.metrics_core import Metric
 from twisted.application.service import MultiService
 from twisted.internet.defer import Deferred, ensureDeferred
 from twisted.logger import (
@@ -27,17 +26,21 @@ from twisted.web.server import Request
 from vizd import __version__
 from vizd.daemon.loaded_file import LoadedFile, load
 from vizd.daemon.sessions import create_parts, create_sessions
+from vizd.eventlog.interfaces import ILog
 from vizd.incident_file.chunks import MAX_FILE_BYTES
 from vizd.ingest.inbox import Inbox
-from vizd.ingest.registry import Registry
-from vizd.monitoring.health import DaemonStatus
-from vizd.monitoring.metrics import DaemonCollector, Exposition
+from vizd.ingest.registry import Totals
+from vizd.monitoring.cluster_metrics import ClusterCollector
+from vizd.monitoring.health import StatsSource
+from vizd.monitoring.metrics import Exposition
 from vizd.monitoring.tally import Tally
+from vizd.schema.daemon_stats import STATS, read_fields
 from vizd.web.admission import Admission
 from vizd.web.routes import create_root
 from vizd.web.service import HttpService
 from vizd.web.site import make_site
 from vizd.web.websocket.budget_waker import BudgetWaker
+from vizd.web.websocket.clients import Clients
 
 __all__ = ["OpenedFile", "open_file", "run_server"]
 
@@ -55,8 +58,10 @@ async def open_file(
     wait: Callable[[], Awaitable[object]],
     max_bytes: int = MAX_FILE_BYTES,
 ) -> "OpenedFile":
-    """Load a file in slices of a few milliseconds, and await ``wait`` between them.
+    """Load a file in slices of a few milliseconds, and return it ready to be served.
 
+    :param admission: decides which requests are accepted.
+    :param wait: is awaited before each slice, so that other work can run.
     :raises NotAnIncident: it is not an incident file, needs more than ``max_bytes``, or has no readable window.
     :raises OSError: the file cannot be read.
     """
@@ -68,6 +73,7 @@ async def open_file(
             while time.monotonic() < until_s:
                 next(steps)
     except StopIteration as done:
+        # The steps are a generator, which delivers its result in this way.
         return OpenedFile(done.value, admission, reactor)
 
 
@@ -111,36 +117,22 @@ class OpenedFile(MultiService):
             max_clients=MAX_CLIENTS,
             file=loaded.info,
         )
-        # A file has no tick, no gRPC port and no options. This object has what ``/api/stats`` reads of them.
-        absent = cast(Any, SimpleNamespace(late_s=0.0, failures=0, hosts=(), port=0))
-        status = DaemonStatus(
-            log=loaded.log,
-            clients=sessions.clients,
-            coalescer=absent,
-            ingest=absent,
-            inbox=Inbox(),
-            registry=Registry(),
-            admission=admission,
-            insight=loaded.folds.insight,
-            monotonic=time.monotonic,
-            started_s=time.monotonic(),
-            present=sessions.updates.present,
-        )
-        collector = _ClusterCollector(config=absent, status=status, folds=loaded.folds, tally=Tally())
-        self.parts = dataclasses.replace(
-            create_parts(sessions, loaded.folds, status, Exposition(collector), loaded.settings),
-            health=lambda: (200, {"status": "ok", "version": __version__}),
-            ready=lambda: (200, {"status": "ready"}),
-            stored_folds=loaded.stored_folds,
-        )
+        status = _FileStatus(loaded.log, sessions.clients, admission)
+        metrics = Exposition(ClusterCollector(loaded.log, loaded.folds, sessions.updates.present, Tally()))
+        parts = create_parts(sessions, loaded.folds, status, metrics, loaded.settings)
+        self.parts = dataclasses.replace(parts, stored_folds=loaded.stored_folds)
         self.root = create_root(self.parts)
         sessions.clients.setServiceParent(self)
         budget_waker = BudgetWaker(loaded.log, sessions.conflated_streams, sessions.clients.schedule_wake, reactor)
         budget_waker.setServiceParent(self)
 
     def serve(self, request: Request, path: bytes) -> None:
-        """Answer a request to another root with the endpoint at ``path``, such as ``/api/incidents``."""
+        """Answer a request that a daemon has received for a file of its archive.
+
+        :param path: the endpoint of the file, such as ``/api/incidents``. It replaces the path of the request.
+        """
         request.path = path
+        # The root selects an endpoint by the whole path, and ignores the name of the child.
         endpoint = self.root.getChildWithDefault(b"", request)
         # Twisted sets up compression only for the resource that it has found itself.
         if isinstance(endpoint, EncodingResourceWrapper):
@@ -153,10 +145,38 @@ class OpenedFile(MultiService):
         return closed.addCallback(lambda _: MultiService.stopService(self))
 
 
-class _ClusterCollector(DaemonCollector):
-    """Only the metrics of the cluster, at the end of the file."""
+class _FileStatus:
+    """The ``Status`` of a file. It is always healthy and ready, and receives no events."""
 
-    def collect(self) -> Iterator[Metric]:
-        yield from self._cluster_metrics()
-        yield from self._finding_metrics()
-        yield from self._incident_metrics()
+    def __init__(self, log: ILog, clients: Clients, admission: Admission) -> None:
+        self.admission = admission
+        self.cluster_name: str | None = None
+        self._log = log
+        self._clients = clients
+        self._opened_s = time.monotonic()
+
+    def health(self) -> tuple[int, dict[str, Any]]:
+        return 200, {"status": "ok", "version": __version__}
+
+    def ready(self) -> tuple[int, dict[str, Any]]:
+        return 200, {"status": "ready"}
+
+    def stats(self) -> dict[str, Any]:
+        source = StatsSource(
+            uptime_ms=int((time.monotonic() - self._opened_s) * 1000),
+            log=self._log,
+            clients=self._clients,
+            traffic=self._clients.total_traffic(),
+            refusals=self.admission.refusals,
+            cluster_name=self.cluster_name,
+            # A file has no tick, no gRPC port, no nodes and no archive.
+            tick_late_s=0.0,
+            tick_failures=0,
+            grpc_hosts=(),
+            grpc_port=0,
+            inbox=Inbox(),
+            totals=Totals(),
+            streams=(),
+            archive=None,
+        )
+        return read_fields(STATS, source)

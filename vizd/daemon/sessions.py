@@ -5,12 +5,11 @@ A daemon and an opened incident file are served by the same code, so both use th
 
 import math
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Protocol
 
 from vizd.eventlog.interfaces import ILog
 from vizd.folds import Folds, Settings
 from vizd.messages.websocket import FileInfo
-from vizd.monitoring.health import DaemonStatus
 from vizd.monitoring.metrics import Exposition
 from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.source import ConflationSource
@@ -18,13 +17,34 @@ from vizd.stream.frames import FrameCache
 from vizd.stream.history import ReadSlots
 from vizd.stream.present import Present
 from vizd.stream.updates import ClusterUpdates
+from vizd.web.admission import Admission
 from vizd.web.parts import DaemonParts
 from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.websocket.clients import Clients
 from vizd.web.websocket.dashboard import DaemonServices
 
-__all__ = ["create_parts", "create_sessions"]
+__all__ = ["Status", "create_parts", "create_sessions"]
+
+
+class Status(Protocol):
+    """What a daemon or an opened file says about itself.
+
+    :ivar admission: decides which requests are accepted.
+    :ivar cluster_name: the value of ``--cluster-name``.
+    """
+
+    admission: Admission
+    cluster_name: str | None
+
+    def health(self) -> tuple[int, dict[str, Any]]:
+        """Return the HTTP status and the body of ``/health``."""
+
+    def ready(self) -> tuple[int, dict[str, Any]]:
+        """Return the HTTP status and the body of ``/ready``."""
+
+    def stats(self) -> dict[str, Any]:
+        """Return the body of ``/api/stats``."""
 
 
 def create_sessions(
@@ -40,8 +60,10 @@ def create_sessions(
 ) -> DaemonServices:
     """Return the WebSocket clients, of which there are none yet, and what they share.
 
+    :param folds: what is computed from ``log``: the state, the verdicts, the incidents and more.
     :param monotonic: a monotonic clock, in seconds.
     :param wall_ms: the wall clock, in milliseconds since the Unix epoch.
+    :param coalesce_ms: the length of a window.
     :param reactor_limit: returns how many clients the reactor can have at present.
     :param file: ``None`` unless the log is that of a file.
     """
@@ -72,7 +94,7 @@ def create_sessions(
 
 
 def create_parts(
-    sessions: DaemonServices, folds: Folds, status: DaemonStatus, metrics: Exposition, settings: Settings
+    sessions: DaemonServices, folds: Folds, status: Status, metrics: Exposition, settings: Settings
 ) -> DaemonParts:
     """Return what the HTTP endpoints read.
 

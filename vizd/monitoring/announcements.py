@@ -1,4 +1,8 @@
-"""Log lines about findings and incidents, and about a history that is shorter than configured."""
+"""Writes findings, incidents, and a history that is shorter than configured to the daemon's log output.
+
+The field ``about`` of a line is not part of its text. ``LogRateLimiter`` limits the lines for each value separately,
+so that many findings of one rule do not hide those of another.
+"""
 
 from twisted.logger import Logger, LogLevel
 
@@ -62,6 +66,7 @@ class IncidentsLogger:
         else:
             # An incident that is updated without having been logged was open when the daemon started.
             logged_severity = self._severities.setdefault(incident.id, incident.severity)
+            # The highest severity is the first.
             is_more_severe = SEVERITIES.index(incident.severity) < SEVERITIES.index(logged_severity)
             if is_more_severe:
                 self._log_open_incident(incident)
@@ -72,6 +77,7 @@ class IncidentsLogger:
         _incidents_logger.emit(level, "{id}: {text}", id=incident.id, text=_text(incident), about=incident.cause)
 
     def _log_end(self, incident: Incident) -> None:
+        # It has not really ended: it was merged into a larger incident.
         if incident.part_of is not None:
             _incidents_logger.info("{id}: is a part of {whole}", id=incident.id, whole=incident.part_of)
             return
@@ -83,11 +89,12 @@ class IncidentsLogger:
 
 
 def _text(incident: Incident) -> str:
+    """Return the title, and the sentences after it if there are any."""
     return f"{incident.title} {incident.rest}".rstrip()
 
 
 class ShortHistoryWarning:
-    """A listener of the log. It logs when the limit in bytes starts to shorten the history, and when this has ended."""
+    """A listener of the event log. It warns when lack of space starts to shorten the history, and says when it ends."""
 
     def __init__(self, log: ILog, configured_minutes: int) -> None:
         """:param configured_minutes: ``--buffer-minutes``."""

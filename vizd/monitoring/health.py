@@ -24,10 +24,10 @@ from vizd.stream.traffic import Traffic
 from vizd.web.admission import Admission
 from vizd.web.websocket.clients import Clients
 
-__all__ = ["StatsSource", "DaemonStatus"]
+__all__ = ["DaemonStatus", "StatsSource"]
 
 MAX_LATE_S = 5.0
-"""A daemon whose tick is later than this is unhealthy, see ``docs/reference/http.md``, "Health and readiness"."""
+"""A daemon is unhealthy if its tick, the timer that moves received events into the log, is later than this."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,15 +35,22 @@ class StatsSource:
     """What the values of ``/api/stats`` are read from.
 
     :ivar traffic: what was sent to all clients since the start.
+    :ivar tick_late_s: how long the next tick is overdue; 0 or less if it is not.
+    :ivar grpc_hosts: the addresses on which the gRPC port is open.
+    :ivar inbox: the received events that wait for the next tick.
+    :ivar totals: the counts of the events of all nodes since the start.
     :ivar streams: the open streams of nodes, copied in one step, because another thread changes them.
+    :ivar refusals: the number of refused requests, by error code.
     """
 
     uptime_ms: int
     log: ILog
     clients: Clients
     traffic: Traffic
-    coalescer: Coalescer
-    ingest: IngestService
+    tick_late_s: float
+    tick_failures: int
+    grpc_hosts: Sequence[str]
+    grpc_port: int
     inbox: Inbox
     totals: Totals
     streams: Sequence[Stream]
@@ -57,8 +64,10 @@ class DaemonStatus:
     """Collects the status from the parts of the daemon.
 
     :ivar started_s: when the daemon started, by ``monotonic``.
+    :ivar present: knows whether the daemon is stale, that is, has stored nothing for seconds.
     :ivar is_http_listening: whether the HTTP port is open; ``Vizd`` sets it.
-    :ivar log_time: ``None`` for the log of a file, which follows no clock.
+    :ivar is_draining: whether the daemon is stopping; ``Vizd`` sets it.
+    :ivar log_time: compares the time of the log with the clock; ``None``: they are not compared.
     :ivar certificate_problem: returns a sentence if the daemon's certificate expires soon, or has expired.
     """
 
@@ -97,6 +106,7 @@ class DaemonStatus:
         if tick_failure:
             reasons.append(f"{tick_failure}; its events are lost")
         for finding in self.insight.open_findings():
+            # This rule is about the daemon itself: it reads the messages of all nodes late.
             if finding.rule == DaemonLate.name:
                 reasons.append(finding.detail)
         clock_problem = self.log_time.problem if self.log_time else None
@@ -146,8 +156,10 @@ class DaemonStatus:
             log=self.log,
             clients=self.clients,
             traffic=self.clients.total_traffic(),
-            coalescer=self.coalescer,
-            ingest=self.ingest,
+            tick_late_s=self.coalescer.late_s,
+            tick_failures=self.coalescer.failures,
+            grpc_hosts=self.ingest.hosts,
+            grpc_port=self.ingest.port,
             inbox=self.inbox,
             totals=self.registry.totals,
             streams=self.registry.node_streams(),

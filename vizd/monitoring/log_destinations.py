@@ -20,9 +20,9 @@ Output = Callable[[str, str], None]
 """Writes a message. The arguments are the name of its level, and one or more lines."""
 
 MAX_FILE_BYTES = 10 << 20
+"""A log file is rotated at this size."""
 MAX_OLD_FILES = 10
-"""A file is rotated at ``MAX_FILE_BYTES``, and ``MAX_OLD_FILES`` old ones are kept: at most 110 MiB, enough for days
-of normal operation."""
+"""So many rotated files are kept, which is enough for days of normal operation."""
 _PRIORITIES = {
     "debug": syslog.LOG_DEBUG,
     "info": syslog.LOG_INFO,
@@ -41,7 +41,7 @@ class _LogFile(LogFile):
             self.rotate()
 
     def reopen_if_moved(self) -> bool:
-        """If another program has moved the file, create a new one under its name. Return whether it has."""
+        """If another program has moved the file, create a new one under its name. Return whether it had moved."""
         try:
             is_in_place = os.path.samestat(Path(self.path).stat(), os.fstat(self._file.fileno()))
         except FileNotFoundError:
@@ -61,6 +61,7 @@ def select_output(twistd: Mapping[str, Any], reactor: Any) -> Output:
     if twistd.get("syslog"):
         syslog.openlog(twistd.get("prefix") or "norikv-vizd", syslog.LOG_PID, syslog.LOG_DAEMON)
         return _to_syslog
+    # "-" stands for standard output.
     path = twistd.get("logfile") or ""
     if twistd.get("nodaemon") and path in ("", "-"):
         return _to_stdout()
@@ -70,7 +71,10 @@ def select_output(twistd: Mapping[str, Any], reactor: Any) -> Output:
 
 
 def _to_log_file(path: str, reactor: Any) -> Output:
-    """Open the log file. From now on, SIGUSR1 rotates it, and SIGHUP reopens it if it has been moved."""
+    """Open the log file. From now on, SIGUSR1 rotates it, and SIGHUP reopens it if it has been moved.
+
+    :param path: empty for the default of ``twistd``.
+    """
     try:
         file = _LogFile.fromFullPath(path or "twistd.log", rotateLength=MAX_FILE_BYTES, maxRotatedFiles=MAX_OLD_FILES)
     except OSError as error:
@@ -83,7 +87,7 @@ def _to_log_file(path: str, reactor: Any) -> Output:
 
 
 def _to_file(file: Any) -> Output:
-    def write(_: str, lines: str) -> None:
+    def write(_level: str, lines: str) -> None:
         file.write(lines)
         file.flush()
 

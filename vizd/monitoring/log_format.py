@@ -20,9 +20,11 @@ MAX_MESSAGE_CHARS = 4_000
 MAX_TRACEBACK_CHARS = 20_000
 """Of a longer traceback the end is logged, which contains the cause. Deep recursion makes tracebacks long."""
 MAX_FIELDS = 30
+"""A line of JSON has at most so many fields, so that it stays short whatever a library puts into its events."""
 MAX_FIELD_CHARS = 1_000
+"""The value of a field is cut to this length, for the same reason."""
 MAX_NAME_CHARS = 60
-"""These keep a line of JSON short, whatever a library puts into its events. Names are those of fields and sources."""
+"""The name of a field or of a source is cut to this length."""
 
 _UNPRINTABLE = re.compile("[\0-\x1f\x7f-\x9f\u061c\u200b-\u200f\u2028-\u202e\u2066-\u2069\ufeff\ud800-\udfff]")
 """Control characters, line breaks, surrogates, and characters that are invisible or change the direction of text."""
@@ -72,11 +74,12 @@ def _json(event: LogEvent) -> str:
     traceback = _traceback(event)
     if traceback is not None:
         line["traceback"] = traceback
+    # DEL is the only control character that ``json`` does not escape.
     return json.dumps(line).replace("\x7f", "\\u007f") + "\n"
 
 
 FORMATS: Mapping[str, Callable[[LogEvent], str]] = {"text": _text, "json": _json}
-"""By the value of ``--log-format``."""
+"""The function that formats an event, by the value of ``--log-format``."""
 
 
 def _time(event: LogEvent) -> str:
@@ -109,6 +112,7 @@ def _traceback(event: LogEvent) -> str | None:
 
 
 def _fields(event: LogEvent) -> dict[str, Any]:
+    """Return the values that the caller has passed to the logger. Those that Twisted adds start with ``log_``."""
     names = [name for name in event if not name.startswith("log_") and name not in _LEGACY_FIELDS]
     return {_truncate(name, MAX_NAME_CHARS): _field(event[name]) for name in names[:MAX_FIELDS]}
 
@@ -131,7 +135,8 @@ def _field(value: object) -> Any:
 def _truncate(text: str, max_chars: int) -> str:
     if len(text) <= max_chars:
         return text
-    return f"{text[: max_chars - 3]}..."
+    ellipsis = "..."
+    return text[: max_chars - len(ellipsis)] + ellipsis
 
 
 def _remove_secrets(text: str) -> str:

@@ -23,12 +23,10 @@ from vizd.monitoring.log_rate_limit import LogRateLimiter
 __all__ = ["EventFilter", "TwistedLogHandler", "Writer", "create_observer"]
 
 _OWN_SOURCES = ("vizd", "stdout", "stderr")
-"""These sources are logged from ``--log-level`` on, all others from ``warn`` on. At lower levels Twisted logs its
-sockets, and Autobahn the headers of each request, including tokens."""
-_AUTOBAHN = "autobahn"
+"""``--log-level`` applies to these sources. All others are never logged below ``warn``: there Twisted logs its sockets,
+and Autobahn the headers of each request, including tokens."""
 _EXCEPTION_FIELDS = frozenset(("fail", "log_failure"))
-"""Of Autobahn only exceptions are logged. Its other warnings are about clients that broke the protocol or disappeared,
-and the daemon logs the end of each connection itself."""
+"""An event of Autobahn that reports an exception has one of these fields."""
 
 
 def create_observer(level: str, log_format: str, twistd: Mapping[str, Any], reactor: Any) -> ILogObserver:
@@ -41,6 +39,7 @@ def create_observer(level: str, log_format: str, twistd: Mapping[str, Any], reac
     """
 
     def call_later(seconds: float, function: Callable[[], None]) -> None:
+        # Any thread may log, but only that of the reactor may set a timer.
         reactor.callFromThread(reactor.callLater, seconds, function)
 
     writer = Writer(select_output(twistd, reactor), FORMATS[log_format])
@@ -62,7 +61,9 @@ class EventFilter:
 
     def __call__(self, event: LogEvent) -> None:
         package, _, _ = str(event.get("log_namespace")).partition(".")
-        if package == _AUTOBAHN and _EXCEPTION_FIELDS.isdisjoint(event):
+        # Of Autobahn only exceptions are logged. Its other warnings are about clients that broke the protocol or
+        # disappeared, and the daemon logs the end of each connection itself.
+        if package == "autobahn" and _EXCEPTION_FIELDS.isdisjoint(event):
             return
         lowest_level = self._lowest_level
         if package not in _OWN_SOURCES:
@@ -92,7 +93,7 @@ class TwistedLogHandler(logging.Handler):
     def emit(self, record: logging.LogRecord) -> None:
         log = Logger(namespace=record.name)
         level = _twisted_level(record.levelno)
-        # All records have the same format here, so the rate limiter needs their own to tell them apart.
+        # The rate limiter tells messages apart by their format, which is always "{text}" here, and by ``about``.
         about = str(record.msg)
         error = record.exc_info[1] if record.exc_info else None
         if error is None:

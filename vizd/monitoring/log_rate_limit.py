@@ -25,12 +25,13 @@ class _Key(NamedTuple):
     about: str
 
 
-_OTHER_EVENTS = _Key("", "", "")
+_OTHER_EVENTS = _Key(namespace="", format="", about="")
+"""The key of all events for which there is no room for a group of their own."""
 
 
 @dataclass(slots=True)
 class _EventGroup:
-    """Similar events since the first one, or since the last summary.
+    """The similar events of one interval, which starts with the first of them.
 
     :ivar forwarded: the number of logged ones.
     :ivar suppressed: the number of others.
@@ -49,7 +50,7 @@ class LogRateLimiter:
     Events are similar if they have the same source, format and field ``about``. The field distinguishes events that
     have the same format but different subjects. Can be called from any thread.
 
-    :cvar MAX_GROUPS: the number of groups of similar events; all further events are one group.
+    :cvar MAX_GROUPS: the most groups of similar events at one time. It limits the memory; further events share a group.
     """
 
     BURST = 5

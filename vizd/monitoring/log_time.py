@@ -1,7 +1,7 @@
 """Reports that the time of the log is ahead of the wall clock.
 
-The time of a log can't go back. After a clock that was ahead has been corrected, all times that the daemon shows stay
-wrong until the clock has caught up, also after a restart.
+The time of a log can't go back. If the clock is set back, the log only advances a little slower than it. Until the
+clock has caught up, all times that the daemon shows are wrong, also after a restart.
 """
 
 from collections.abc import Callable
@@ -18,7 +18,9 @@ __all__ = ["LogTimeCheck"]
 _logger = Logger("vizd.clock")
 
 MAX_AHEAD_MS = 60_000
-"""A smaller difference, as after a usual step by NTP, misleads nobody and is gone after eight minutes."""
+"""A smaller difference, as after a usual step by NTP, misleads nobody and is gone within minutes."""
+_RECOVERED_MS = MAX_AHEAD_MS // 2
+"""The problem is logged as over below this. With the same limit, a varying difference would start and end it often."""
 
 
 class LogTimeCheck:
@@ -42,9 +44,11 @@ class LogTimeCheck:
         ahead_ms = self.ahead_ms
         if ahead_ms <= MAX_AHEAD_MS:
             return None
+        # The log loses one millisecond in every ``SLOWDOWN_DIVISOR``.
+        catch_up_ms = ahead_ms * SLOWDOWN_DIVISOR
         return (
             f"the times that the daemon shows are {duration_text(ahead_ms)} ahead of the clock, which has gone back;"
-            f" they agree again in {duration_text(ahead_ms * SLOWDOWN_DIVISOR)}. To correct them now, see"
+            f" they agree again in {duration_text(catch_up_ms)}. To correct them now, see"
             ' docs/howto/operations.md, "After a wrong clock"'
         )
 
@@ -55,7 +59,6 @@ class LogTimeCheck:
             if problem is not None:
                 self._is_logged = True
                 _logger.warn("{text}", text=problem)
-        # The difference varies by some milliseconds, so the problem ends at a lower limit than it starts.
-        elif self.ahead_ms < MAX_AHEAD_MS // 2:
+        elif self.ahead_ms < _RECOVERED_MS:
             self._is_logged = False
             _logger.info("the times that the daemon shows are near those of the clock again")

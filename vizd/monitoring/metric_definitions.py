@@ -1,13 +1,14 @@
 """All metrics of the daemon, with their types, labels and meanings.
 
 The names follow the conventions of Prometheus: the prefix ``norikv_vizd_``, base units, and the suffix ``_total`` for
-counters. ``prometheus_client`` adds the metrics of the process and of Python.
+counters. ``metrics`` and ``cluster_metrics`` read the values. ``prometheus_client`` adds the metrics of the process and
+of Python.
 """
 
 from dataclasses import dataclass
 from enum import StrEnum
 
-__all__ = ["METRICS", "MetricType", "Metric"]
+__all__ = ["METRICS", "Metric", "MetricType"]
 
 
 class MetricType(StrEnum):

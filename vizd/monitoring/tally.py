@@ -1,4 +1,7 @@
-"""The counters for ``/metrics`` that no other package keeps: events, lost events and opened findings."""
+"""The counters for ``/metrics`` that no other package keeps: events, lost events and opened findings.
+
+``escape_controls`` makes the name of a node safe as the value of a label, here and in other metrics.
+"""
 
 import re
 from collections import Counter
@@ -49,7 +52,10 @@ class Tally:
         return self.OTHER
 
     def count_finding(self, finding: Finding, change: str) -> None:
-        """Count a finding when it opens. A listener of ``Insight``."""
+        """Count a finding when it opens. A listener of ``Insight``.
+
+        :param change: ``opened``, ``updated`` or ``closed``.
+        """
         if change == "opened":
             self.opened_findings[finding.rule] += 1
 

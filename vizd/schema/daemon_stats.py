@@ -158,7 +158,7 @@ STATS = (
         "grpc",
         object_with({"interfaces": array(STRING), "port": integer(maximum=65535)}),
         "`interfaces` and `port` of the gRPC server",
-        lambda daemon: {"interfaces": list(daemon.ingest.hosts), "port": daemon.ingest.port},
+        lambda daemon: {"interfaces": list(daemon.grpc_hosts), "port": daemon.grpc_port},
     ),
     Statistic(
         "ingest",
@@ -178,10 +178,8 @@ STATS = (
         "the [archive](archive.md); `null` if there is none",
         lambda daemon: daemon.archive and read_fields(_ARCHIVE_FIELDS, daemon.archive),
     ),
-    Statistic(
-        "tick_late_ms", COUNT, "how late the tick is", lambda daemon: max(0, int(daemon.coalescer.late_s * 1000))
-    ),
-    Statistic("tick_failures", COUNT, "number of failed ticks", lambda daemon: daemon.coalescer.failures),
+    Statistic("tick_late_ms", COUNT, "how late the tick is", lambda daemon: max(0, int(daemon.tick_late_s * 1000))),
+    Statistic("tick_failures", COUNT, "number of failed ticks", lambda daemon: daemon.tick_failures),
     Statistic(
         "closes",
         _COUNTS_BY_NAME,

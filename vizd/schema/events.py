@@ -70,7 +70,7 @@ def _data_schema(event_type: EventType) -> Schema:
     required = _field_schemas(event_type.fields, are_optional=False)
     optional = _field_schemas(event_type.fields, are_optional=True)
     # A type without kinds has a single one without a name.
-    has_kinds = bool(event_type.kinds[0].name)
+    has_kinds = event_type.has_named_kinds
     if event_type.has_enum_kind:
         required["kind"] = string_enum([kind.name for kind in event_type.kinds])
     elif has_kinds:

@@ -107,7 +107,7 @@ def events_with(values: dict[str, Any]) -> Iterator[tuple[VizEvent, str]]:
                 yield with_field(kind, each.proto_name, values[each.value_type])
 
 
-WITH_KINDS = [each for each in TYPES if each.kinds[0].name]
+WITH_KINDS = [each for each in TYPES if each.has_named_kinds]
 
 REJECTED = {
     "nothing set": (VizEvent(ts_ms=5, owner_shard=3), "event"),
