@@ -88,9 +88,10 @@ _logger = Logger("vizd.service")
 DRAIN_TIMEOUT_S = 20.0
 """Maximum duration of the drain. What has not been sent by then is lost, and an error is logged."""
 _FOLD_FAILURE_MS = 60_000
-"""After an error in a fold, the heartbeat is withheld for this time. So one that recurs stops it."""
+"""After an error in a fold, the heartbeat is withheld for this time. An error that keeps recurring thus stops it."""
 _ALL_IPV4 = "0.0.0.0"  # noqa: S104 -- compared, not bound
 _LOOPBACK_OF_WILDCARD = {_ALL_IPV4: "127.0.0.1", "::": "::1"}
+"""Where to connect to a port of this process that is open on all addresses."""
 
 
 class CannotStart(Exception):
@@ -146,8 +147,10 @@ class Vizd(MultiService):
         self._inbox = Inbox()
         self._registry = Registry()
         self._refusals: Counter[str] = Counter()
+        """The requests that both ports have refused, by error code."""
 
-        # The log calls its listeners in the order in which they are created here.
+        # Most parts start to listen to the log when they are created, and the log calls them in this order. A part
+        # that needs a later one is given a function, which is only called when all exist.
         self._storage = self._create_log()
         self._coalescer = self._create_coalescer()
         self._staleness = StalenessMonitor(self._storage.log, self._coalescer, reactor, monotonic, self._wall_ms)
@@ -158,17 +161,22 @@ class Vizd(MultiService):
         self.status = self._create_status()
         parts = self._create_parts()
         opened_files = self._create_archive(parts)
-        self._http = self._create_http(dataclasses.replace(parts, archive=self.status.archive), opened_files)
+        # The archive reads the parts, and then becomes one of them.
+        archive = opened_files.archive if opened_files is not None else None
+        self.status.archive = archive
+        self._http = self._create_http(dataclasses.replace(parts, archive=archive), opened_files)
         self._demo = self._create_demo()
         self._watch = self._create_watch()
         renewal = self._create_renewal()
+        if renewal is not None:
+            self.status.certificate_problem = lambda: renewal.problem
         log = self._storage.log
         clients = self._sessions.clients
 
         services: list[Service | None] = [
             self._storage,
             self._notifier,
-            self.status.archive,
+            archive,
             clients,
             BudgetWaker(log, self._sessions.conflated_streams, clients.schedule_wake, reactor),
             self._coalescer,
@@ -215,6 +223,7 @@ class Vizd(MultiService):
         from vizd.notify.stores import FileStore, Memory, RedisStore
 
         memory = memory or Memory()
+        # What has been sent is remembered where the log is. Only staleness is never shared: each daemon has its own.
         store = memory.incidents
         stale_store = memory.staleness
         if self._shared is not None:
@@ -248,7 +257,7 @@ class Vizd(MultiService):
         return Heartbeat(self._config.heartbeat_url, self._find_problem, self._reactor, self._monotonic)
 
     def _find_problem(self) -> str | None:
-        """Return why this daemon can't store, judge or notify, as a clause; ``None`` if it can."""
+        """Return why this daemon can't store, judge or notify, as a clause; ``None`` if it can. For the heartbeat."""
         log = self._storage.log
         if self._staleness.current is not None:
             return self._staleness.current.reason
@@ -282,6 +291,7 @@ class Vizd(MultiService):
         return sessions
 
     def _show_staleness(self) -> None:
+        """Tell the clients that the daemon has become stale, or that it stores again."""
         staleness = self._staleness.current
         self._sessions.updates.present.stale = None if staleness is None else staleness.fields()
         # While the daemon is stale, no new window wakes the clients.
@@ -402,15 +412,12 @@ class Vizd(MultiService):
 
     def _create_archive(self, parts: DaemonParts) -> OpenedFiles | None:
         try:
-            opened_files = create_archive(self._config, parts, self._reactor)
+            return create_archive(self._config, parts, self._reactor)
         except OSError as error:
             raise CannotStart(
                 f"--incident-dir: {self._config.incident_dir} can't be written: {error.strerror};"
                 " use a directory of the daemon's user"
             ) from None
-        if opened_files is not None:
-            self.status.archive = opened_files.archive
-        return opened_files
 
     def _create_http(self, parts: DaemonParts, opened_files: OpenedFiles | None) -> HttpService:
         config = self._config
@@ -456,10 +463,10 @@ class Vizd(MultiService):
         credentials = self._credentials
         if not (config.tls_cert and config.tls_key and credentials.grpc and credentials.http):
             return None
-        # The nodes of a demo trust only the first certificate.
+        # The nodes of a demo trust only the certificate that the daemon had at its start.
         if self._demo is not None:
             return None
-        renewal = CertificateRenewal(
+        return CertificateRenewal(
             cert=config.tls_cert,
             key=config.tls_key,
             grpc=credentials.grpc,
@@ -467,8 +474,6 @@ class Vizd(MultiService):
             reactor=self._reactor,
             wall_ms=self._wall_ms,
         )
-        self.status.certificate_problem = lambda: renewal.problem
-        return renewal
 
     def _grpc_target(self) -> str:
         """Return the address at which this process reaches its own gRPC port."""
@@ -494,7 +499,7 @@ class Vizd(MultiService):
         :raises CannotStart: a port cannot be opened.
         """
         file_limit_warning = raise_file_limit(
-            dashboards=SPARE_CONNECTIONS + self._config.max_clients, nodes=Limits().connections
+            http_connections=SPARE_CONNECTIONS + self._config.max_clients, grpc_connections=Limits().connections
         )
         if file_limit_warning is not None:
             _logger.warn("{text}", text=file_limit_warning)
@@ -511,7 +516,7 @@ class Vizd(MultiService):
         except OSError as error:
             raise CannotStart(error.strerror or str(error)) from None
         self.status.is_http_listening = True
-        # Before the reactor runs, SIGTERM would end the process without a drain.
+        # Readiness waits for the reactor: until it runs, SIGTERM would end the process without a drain.
         self._reactor.callWhenRunning(self._report_ready)
 
     def _report_ready(self) -> None:
@@ -569,6 +574,7 @@ class Vizd(MultiService):
             _logger.failure("the drain did not finish")
             for service in reversed(remaining):
                 service.stopService()
+        # Not the method of ``MultiService``, which would stop the children again.
         Service.stopService(self)
         _logger.info("stopped")
 
@@ -579,6 +585,7 @@ class Vizd(MultiService):
         self.status.is_draining = True
         nodes = len(self.status.registry.node_streams())
         _logger.info("draining: {clients} dashboards, {nodes} nodes", clients=len(clients), nodes=nodes)
+        # For the supervisor, a process whose daemon is only replaced keeps running.
         if not self.is_replaced:
             self._supervisor.report_stopping()
         clients.is_accepting = False
@@ -588,7 +595,7 @@ class Vizd(MultiService):
             await maybeDeferred(self._watch.stopService)
         await self._ingest.stop_reading()
 
-        # A long drain stores no windows, and is no fault.
+        # From here on the ticks are made by hand. A long time without a window then does not mean "stale".
         self._staleness.stopService()
         self._coalescer.stopService()
         # A tick appends nothing while too many windows are waiting to be stored.
@@ -596,7 +603,7 @@ class Vizd(MultiService):
         self._coalescer.tick()
         await log.flush()
         await self._ingest.end_streams()
-        # Stores that the nodes have disconnected. Otherwise other daemons notice it seconds later.
+        # This tick stores that the nodes have disconnected. Otherwise other daemons would notice it seconds later.
         self._coalescer.tick()
         await log.flush()
         await clients.drain()

@@ -93,7 +93,7 @@ class Options(UsageOptions):
             _report_check_and_exit(self.config)
         twistd = self.parent
         if twistd is not None and twistd.get("nodaemon") and not _has_pid_file_option(sys.argv):
-            # The working directory can be read-only, or have the PID file of another daemon.
+            # In the foreground, write no PID file: the directory can be read-only, or have that of another daemon.
             twistd["pidfile"] = ""
 
 
@@ -113,6 +113,8 @@ def makeService(options: Options, reactor: Any = None) -> IService:
 
     ``twistd`` drops its privileges after this call. So all modules that the daemon uses are imported here, and its
     tokens and certificates are read.
+
+    :param reactor: ``None``: the global one.
     """
     from twisted.internet import reactor as running_reactor
 
@@ -124,7 +126,7 @@ def makeService(options: Options, reactor: Any = None) -> IService:
         reactor = running_reactor
         # By default its timers use the wall clock, and stop for as long as that was set back.
         reactor.seconds = time.monotonic
-    sys.excepthook = partial(_print_error_and_exit, config.log_level == "debug")
+    sys.excepthook = partial(_print_error_and_exit, with_trace=config.log_level == "debug")
     _log_variables()
     credentials = Credentials.read(config)
     daemon: Service
@@ -134,7 +136,7 @@ def makeService(options: Options, reactor: Any = None) -> IService:
         daemon = _create_with_shared_log(config, reactor, credentials)
     root = _WithLogObserver(options, reactor)
     daemon.setServiceParent(root)
-    # The reactor installs its own handlers when it starts.
+    # The reactor installs its own signal handlers when it starts, so ours have to be installed after that.
     reactor.callWhenRunning(stop_on_signals, reactor)
     return root
 
@@ -167,7 +169,10 @@ def _log_variables() -> None:
 
 
 def _has_pid_file_option(arguments: Sequence[str]) -> bool:
-    """Return whether the command line has ``--pidfile``, which can be shortened to ``--pi``."""
+    """Return whether the command line has ``--pidfile``, which can be shortened to ``--pi``.
+
+    The parsed options do not tell, because ``twistd`` has a default for it.
+    """
     return any(argument.startswith("--pi") for argument in arguments)
 
 
@@ -176,7 +181,7 @@ def _create_with_own_log(config: Config, reactor: Any, credentials: "Credentials
     from vizd.service import Vizd
 
     supervisor = SupervisorNotifier(os.environ, reactor)
-    with supervisor.reporting_loading():
+    with supervisor.report_loading_from_thread():
         daemon = Vizd(config, reactor, supervisor=supervisor, credentials=credentials)
     # Until now, a signal has ended the process immediately. Once the ports are open, it has to drain.
     stop_on_signals(reactor)
@@ -213,23 +218,24 @@ class _CreatedAtStart(MultiService):
     By then twistd has dropped its privileges, so the files in ``--data-dir`` belong to the user of the daemon.
     """
 
-    def __init__(self, make: Callable[[], Service]) -> None:
+    def __init__(self, create_service: Callable[[], Service]) -> None:
         super().__init__()
-        self._make = make
+        self._create_service = create_service
 
     def startService(self) -> None:
         super().startService()
-        self._make().setServiceParent(self)
+        # A service that is added to a running parent is started at once.
+        self._create_service().setServiceParent(self)
 
 
 def _exit_with_error(error: BaseException) -> None:
-    """Report an error and exit. The reactor is running, and would continue without a daemon."""
+    """Report an error and exit. If it were only raised, the reactor would continue without a daemon."""
     sys.excepthook(type(error), error, error.__traceback__)
     os._exit(1)
 
 
 class _WithLogObserver(MultiService):
-    """Adds the log observer to the application, where ``twistd`` looks for it before it forks."""
+    """The root of the services. It gives ``twistd`` the log observer before that forks, and later handles SIGHUP."""
 
     def __init__(self, options: Options, reactor: Any) -> None:
         super().__init__()
@@ -252,11 +258,11 @@ class _WithLogObserver(MultiService):
 
 
 def _print_error_and_exit(
-    with_trace: bool, kind: type[BaseException], error: BaseException, trace: TracebackType | None
+    kind: type[BaseException], error: BaseException, trace: TracebackType | None, *, with_trace: bool
 ) -> None:
-    """Print why the daemon cannot run, and exit.
+    """Print why the daemon cannot run, and exit. This is the ``sys.excepthook`` of the process.
 
-    A SystemExit is not possible: the parent of a background process would wait until the daemon is stopped.
+    The services raise no ``SystemExit`` themselves: the parent of a background process would then go on waiting.
 
     :param with_trace: print the traceback of an unexpected error.
     """

@@ -92,10 +92,10 @@ class SupervisorNotifierTests(SynchronousTestCase):
 
     def test_the_timeout_for_the_start_is_extended_while_the_reactor_is_blocked(self) -> None:
         notifier = self.notifier()
-        with self.assertRaises(OSError), notifier.reporting_loading():
+        with self.assertRaises(OSError), notifier.report_loading_from_thread():
             raise OSError
         self.patch(systemd, "LOADING_INTERVAL_S", 0.01)
-        with notifier.reporting_loading():
+        with notifier.report_loading_from_thread():
             messages = [self.sock.recv(4096).decode() for _ in range(2)]
         self.assertEqual(messages, ["EXTEND_TIMEOUT_USEC=30000\nSTATUS=reading the log"] * 2)
         received(self.sock)

@@ -57,8 +57,8 @@ class Credentials:
     :ivar grpc: TLS settings of the gRPC port; ``None``: no TLS.
     :ivar http: TLS settings of the HTTP port; ``None``: no TLS.
     :ivar redis_ca: CA certificates for Redis; ``None``: those that the machine trusts.
-    :ivar warnings: the result of ``Config.warnings``, which also reads these files.
-    :ivar grpc_problem: the same for ``Config.grpc_problem``.
+    :ivar warnings: the result of ``Config.warnings``. It is kept here, because that method reads the files, too.
+    :ivar grpc_problem: the result of ``Config.grpc_problem``, for the same reason.
     :ivar receivers: the receivers of notifications, whose URLs contain secrets.
     """
 
@@ -78,6 +78,7 @@ class Credentials:
         :raises ValueError: a file has become invalid since ``config`` was read; the message names it.
         """
         viewers = _read_tokens(config.token_file)
+        # By default both ports use the same file, which is then watched only once.
         publishers = viewers
         if config.publish_token_file != config.token_file:
             publishers = _read_tokens(config.publish_token_file)

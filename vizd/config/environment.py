@@ -1,8 +1,9 @@
-"""Environment variables with the daemon's prefix ``VIZD_`` that are not its options.
+"""Finds the environment variables that have the daemon's prefix ``VIZD_``, but are not meant as its options.
 
-Kubernetes sets such variables in every pod for a Service named ``vizd``, among them ``VIZD_PORT=tcp://10.0.0.1:9090``.
-All others are probably typing errors. This module only uses the standard library, so that ``vizd.health_check`` starts
-fast.
+For a Service named ``vizd``, Kubernetes sets such variables in every pod. It calls them *service links*, and one
+even has the name of an option: ``VIZD_PORT=tcp://10.0.0.1:9090``. Other unknown variables are probably typing errors.
+
+This module only uses the standard library, so that ``vizd.health_check`` starts fast.
 """
 
 import difflib
@@ -13,10 +14,11 @@ __all__ = ["is_service_link", "service_links", "unknown_variables"]
 
 _PREFIX = "VIZD_"
 _SERVICE_LINK = re.compile(r"(tcp|udp|sctp)://\S+", re.IGNORECASE)
+"""The value of a variable that Kubernetes has set to the address of a Service."""
 _SERVICE_VARIABLE = re.compile(
     r"VIZD_(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)_(PROTO|PORT|ADDR))"
 )
-"""The other variables that Kubernetes sets for a Service named ``vizd`` or ``vizd-something``."""
+"""The names of the other variables that Kubernetes sets for a Service named ``vizd`` or ``vizd-something``."""
 _REPLACEMENTS = {
     "VIZD_LISTEN_ADDR": "use VIZD_INTERFACE for the address and VIZD_PORT for the port",
     "VIZD_ENABLE_CORS": "use VIZD_ALLOWED_ORIGINS for the sites whose pages may connect",

@@ -64,6 +64,7 @@ class Option:
         variable_text = environment.get(self.variable, "").strip()
         if options.get(self.name) is not None:
             return self._parse_from(f"--{self.name}", str(options[self.name]))
+        # Kubernetes sets VIZD_PORT to a URL if there is a Service named "vizd".
         if variable_text and not is_service_link(variable_text):
             return self._parse_from(self.variable, variable_text)
         if self.default is not None:
@@ -269,7 +270,12 @@ OPTIONS = (
 
 @dataclass(frozen=True, slots=True)
 class Config:
-    """The checked values of all options. ``interface`` and ``grpc_interface`` contain all addresses to listen on."""
+    """The checked values of all options, which ``OPTIONS`` describes. ``None``: the option is not given.
+
+    :ivar interface: all addresses to listen on; ``localhost`` stands for up to two. The same for ``grpc_interface``.
+    :ivar data_dir: ``--data-dir``, or ``--default-data-dir`` where that applies.
+    :ivar demo: the flag ``--demo``, which has no variable.
+    """
 
     port: int
     grpc_port: int
@@ -342,15 +348,17 @@ class Config:
         """Return why nodes cannot connect, or ``None``. The daemon can still serve HTTP, such as a shared log."""
         if self.tls_cert is None:
             return None
+        # Modules that only some options need are imported late, here and below, so that the daemon starts sooner.
         from vizd.access.certificates import grpc_key_problem
 
         return grpc_key_problem(self.tls_cert)
 
 
-# Defaults that are no text, or that depend on other options.
+# Defaults that can't be written as a text, or that depend on other options.
 
 
 def _fill_in_defaults(values: dict[str, Any], environment: Mapping[str, str]) -> None:
+    """Complete ``values``, which has the value of each option by its attribute, in place."""
     values["interface"] = _listen_addresses(values["interface"])
     if values["grpc_interface"] is None:
         values["grpc_interface"] = values["interface"]
@@ -389,7 +397,7 @@ def has_ipv6_loopback() -> bool:
     return True
 
 
-# Combinations that can't work. Here and below, modules are imported only if an option needs them.
+# Combinations that can't work.
 
 
 def _check_ports(config: Config) -> None:

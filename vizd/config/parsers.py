@@ -34,13 +34,15 @@ __all__ = [
 ]
 
 _WHOLE_NUMBER = re.compile(r"(?P<digits>\d{1,9})(\.0*)?", re.ASCII)
-"""With a fraction of zero, because templates write numbers in this form."""
+"""It accepts ``9090.0``, too, because tools that generate configurations write numbers in this form."""
 _HOURS = re.compile(r"[0-9]{1,3}(\.[0-9]{1,9})?")
 _MAX_REPEAT_HOURS = 720
 """A month. A longer interval is as good as no reminders."""
+_MAX_NAME_CHARS = 64
 _PUBLIC_URL = re.compile(r"https?://[\w.:\[\]-]{1,260}(/[\w.~%/-]{0,200})?", re.ASCII)
+"""A host with an optional port, and an optional path."""
 _HEARTBEAT_URL = re.compile(r"[!-~]{1,2000}")
-"""Printable ASCII without spaces. Servers and proxies refuse longer URLs."""
+"""Printable ASCII without spaces. Some servers and proxies refuse longer URLs."""
 _MAX_THRESHOLDS_BYTES = 65_536
 """Ten times the size of a file with all thresholds of all rules."""
 
@@ -98,13 +100,13 @@ def interface(text: str) -> str:
 
 def cluster_name(text: str) -> str:
     """Return a name that fits in the title of a notification."""
-    if not (0 < len(text) <= 64 and text.isprintable()):
-        raise ValueError("use 1 to 64 printable characters, such as prod-eu")
+    if not (0 < len(text) <= _MAX_NAME_CHARS and text.isprintable()):
+        raise ValueError(f"use 1 to {_MAX_NAME_CHARS} printable characters, such as prod-eu")
     return text
 
 
 def repeat_hours(text: str) -> float:
-    """Return the interval of reminders."""
+    """Return the hours between two reminders of an incident; 0 for none."""
     if not _HOURS.fullmatch(text) or float(text) > _MAX_REPEAT_HOURS:
         raise ValueError(f"use a number from 0 to {_MAX_REPEAT_HOURS}, such as 4 or 0.5; 0 turns reminders off")
     return float(text)
@@ -127,6 +129,7 @@ def heartbeat_url(text: str) -> str:
 def _is_http_url(text: str) -> bool:
     try:
         parts = urlsplit(text)
+        # Reading ``port`` raises a ValueError if it is no number or out of range.
         return parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0
     except ValueError:
         return False
@@ -197,6 +200,7 @@ def receivers_file(name: str) -> Path:
 
 
 def _checked_path(name: str, check: Callable[[Path], object]) -> Path:
+    """:param check: reads the file, and raises a ``ValueError`` if it is invalid. Its result is not kept."""
     path = Path(name)
     check(path)
     return path.absolute()

@@ -1,4 +1,8 @@
-"""Connects the archive to a daemon: the files are written and served by the code of the HTTP API."""
+"""Connects a daemon to its archive, the directory in which it keeps a file for each incident.
+
+The archive only decides what to save and delete. Its files are written and served by the code of the HTTP API, which
+it is given here.
+"""
 
 import time
 from collections.abc import Awaitable, Callable
@@ -18,7 +22,7 @@ from vizd.web.parts import DaemonParts
 __all__ = ["create_archive", "space_of_log"]
 
 _LONG_READS_BYTES = 64 << 20
-"""The files of the log grow by up to this much during a long read."""
+"""While a long read is running, the files of the log can exceed their limit by this much."""
 
 
 def create_archive(
@@ -32,27 +36,30 @@ def create_archive(
 
     Its attribute ``archive`` is the service that saves them.
 
-    :raises OSError: ``--incident-dir`` can't be used. The default directory never keeps the daemon from starting.
+    :param parts: what the endpoints of the daemon read.
+    :param start_thread: returns the thread for the files; ``None``: a real one is started.
+    :raises OSError: ``--incident-dir`` can't be used.
     """
     directory = _select_directory(config)
     if directory is None:
         return None
+    # Only a directory that the user has named is checked now. The default one never keeps the daemon from starting.
     if config.incident_dir is not None:
         directory.create()
-    next_slice = parts.read_scheduler.schedule_read
+    wait_for_turn = parts.read_scheduler.schedule_read
 
     async def write(file: BytesIO, from_ms: int, to_ms: int | None, flush: Callable[[], Awaitable[None]]) -> None:
-        async def wait() -> None:
+        async def before_each_slice() -> None:
             await flush()
-            await next_slice()
+            await wait_for_turn()
 
-        await write_file(parts, file, from_ms, to_ms, wait=wait, url=config.public_url or "")
+        await write_file(parts, file, from_ms, to_ms, wait=before_each_slice, url=config.public_url or "")
 
     async def open_archived(file: BinaryIO) -> Any:
         # Most daemons never need this module.
         from vizd.daemon.opened_file import open_file
 
-        return await open_file(file, parts.admission, reactor, next_slice)
+        return await open_file(file, parts.admission, reactor, wait=wait_for_turn)
 
     retention = Retention(
         max_age_ms=config.keep_incidents_days * DAY_MS,
@@ -86,7 +93,8 @@ def _select_directory(config: Config) -> Directory | None:
 
 
 def space_of_log() -> int:
-    """Return the bytes that the archive leaves free on the disk of the log, which must not get shorter for it."""
+    """Return the bytes that the archive leaves free on the disk of the log. With less, the log would delete events."""
+    # Only a daemon with --data-dir needs this module.
     from vizd.eventlog.disk.free_space import MIN_FREE_BYTES
 
     return MIN_FREE_BYTES + _LONG_READS_BYTES

@@ -16,11 +16,11 @@ from vizd.web.tls import TlsConnectionCreator
 __all__ = ["CHECK_S", "CertificateRenewal"]
 
 CHECK_S = 10.0
-"""A check reads one small file."""
+"""The time between two checks. It can be short, because a check without a change reads one small file."""
 _WARNING_TIME = timedelta(days=14)
 """How long before its end a certificate gets a warning."""
-_WARNING_SHARE = 5
-"""A short certificate gets its warning in the last fifth of its time. Tools renew it when a third is left."""
+_WARNING_SHARE = 0.2
+"""A short-lived certificate gets it only when this share of its time is left. Tools renew it when a third is left."""
 
 _logger = Logger("vizd.tls")
 
@@ -42,6 +42,12 @@ class CertificateRenewal(TimerService):
         reactor: Any,
         wall_ms: Callable[[], int],
     ) -> None:
+        """
+        :param cert: ``--tls-cert``.
+        :param key: ``--tls-key``.
+        :param grpc: the TLS settings of the gRPC port, which are changed in place, like those in ``http``.
+        :param wall_ms: the wall clock, in milliseconds since the Unix epoch.
+        """
         super().__init__(CHECK_S, self._check)
         self.clock = reactor
         self.problem: str | None = None
@@ -51,6 +57,7 @@ class CertificateRenewal(TimerService):
         self._grpc = grpc
         self._http = http
         self._load_error: str | None = None
+        """The error of the last check, so that it is logged only once."""
 
     def _check(self) -> None:
         try:
@@ -79,6 +86,7 @@ class CertificateRenewal(TimerService):
         problem = grpc_key_problem(self._cert)
         if problem is not None:
             raise ValueError(problem)
+        # All that can fail comes before the change of the gRPC port, so that the next check tries again.
         key = key_pem(self._key)
         self._http.load(self._cert, self._key)
         self._grpc.renew(chain, key)
@@ -88,7 +96,7 @@ class CertificateRenewal(TimerService):
         certificate = x509.load_pem_x509_certificate(self._grpc.cert)
         end = certificate.not_valid_after_utc
         lifetime = end - certificate.not_valid_before_utc
-        warning_time = min(_WARNING_TIME, lifetime / _WARNING_SHARE)
+        warning_time = min(_WARNING_TIME, lifetime * _WARNING_SHARE)
         now = datetime.fromtimestamp(self._wall_ms() / 1_000, UTC)
         if end - now > warning_time:
             return None

@@ -19,10 +19,12 @@ __all__ = ["Demo", "DemoFile"]
 _logger = Logger("vizd.demo")
 _simulation_logger = logging.getLogger("vizd.sim")
 
+# The cluster of ``--demo``. With a fixed seed, each demo shows the same.
 NODES = 5
 SHARDS = 24
 EVENTS_PER_S = 1_000
 SEED = 1
+
 STOP_TIMEOUT_S = 2.0
 """Time to deliver the events of the simulated cluster, before the daemon itself starts to drain."""
 
@@ -53,7 +55,7 @@ class Demo:
         _simulation_logger.addHandler(self._log_handler)
         # Otherwise each line would be logged twice.
         _simulation_logger.propagate = False
-        cluster = SimulatedCluster(NODES, SHARDS, EVENTS_PER_S, SEED, start_ms=wall_ms())
+        cluster = SimulatedCluster(nodes=NODES, shards=SHARDS, rate=EVENTS_PER_S, seed=SEED, start_ms=wall_ms())
         self._runner = SimulationRunner(cluster, target, **self._access.publisher_arguments())
         self._runner.start()
 
@@ -90,6 +92,7 @@ class DemoFile:
         self._replay = Replay(incident, target, **self._access.publisher_arguments())
         self._replay_future = self._replay.start()
 
+        # The thread of the replay calls this at the end of the file.
         def on_done(future: "Future[None]") -> None:
             file.close()
             if not future.cancelled():

@@ -32,6 +32,8 @@ Steps = Generator[None, None, T]
 
 
 class _Header(msgspec.Struct):
+    """The part of a file's header that is needed here."""
+
     log: LogHeader | None = None
 
 
@@ -39,9 +41,9 @@ class FileContent:
     """The chunks of a file, by their use.
 
     :ivar header: ``None``: the file has no folds (the saved results of its daemon), or its header is damaged.
-    :ivar log: the windows that have an index.
+    :ivar log: the complete blocks of windows. A block is an ``index`` chunk with the ``windows`` chunks after it.
     :ivar keyframes: the pieces of the saved folds, by position and part.
-    :ivar chunks: the chunks that all versions write; ``None`` where some are missing.
+    :ivar chunks: the chunks from which a file without folds is loaded; ``None`` where some are missing.
     """
 
     def __init__(self, reader: IncidentReader, max_bytes: int) -> None:
@@ -91,6 +93,7 @@ class FileContent:
                 self._add_chunk(chunk)
                 self._close_block_if_complete()
             except NotAnIncident:
+                # It is a ``ValueError``, too, but ends the loading.
                 raise
             except ValueError as error:
                 self._report_damage(chunk, error)
@@ -108,6 +111,7 @@ class FileContent:
                     self.use_memory(_piece_bytes(piece) + _CHUNK_BYTES)
                     self.keyframes[piece.position][piece.part].append(piece.piece)
             case "index":
+                # An earlier block that is still incomplete is dropped, even if this index is invalid.
                 self._open_block = None
                 indexes = self.items(chunk, Index)
                 if indexes:

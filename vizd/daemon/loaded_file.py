@@ -1,7 +1,7 @@
 """Loads an incident file as a read-only log with its folds, the objects that compute verdicts and incidents from it.
 
-A file has the folds of its daemon, so nothing is judged again: they are restored, and rewound to the end of the file.
-If it has none, because an earlier version wrote it or they are damaged, new folds process its events.
+A file contains the folds of its daemon, so nothing is judged again: they are restored, and rewound to the end of the
+file. If it has none, because an earlier version wrote it or they are damaged, new folds process its events.
 """
 
 import hashlib
@@ -19,7 +19,7 @@ from vizd.eventlog.keyframe import STATE, Keyframe
 from vizd.eventlog.pages import SealedWindow, UnpackedCache
 from vizd.eventlog.window import Position, Window, WindowDraft
 from vizd.folds import Folds, Settings
-from vizd.incident_file.chunks import MAX_FILE_BYTES, NotAnIncident
+from vizd.incident_file.chunks import MAX_FILE_BYTES, NotAnIncident, PackedChunk
 from vizd.incident_file.decoded_size import decoded_bytes
 from vizd.incident_file.inferred import FileCoverage, FileEvent, FileWindow, InferredWindows
 from vizd.incident_file.log import FileLog
@@ -35,8 +35,9 @@ from vizd.web.file_export import STATE_EVERY_EVENTS
 __all__ = ["LoadedFile", "load", "load_path"]
 
 _BLOCK_WINDOWS = 200
+"""The windows of a file without folds are compressed in blocks of at most so many, so that this is a short step."""
 _BLOCK_EVENTS = 2_000
-"""A block of a file without folds is compressed when it reaches one of these sizes, so that this is a short step."""
+"""For the same reason, a block ends as soon as it has so many events."""
 _PIECES_PER_STEP = 8
 """How many pieces of a keyframe are compressed in one step."""
 
@@ -46,7 +47,9 @@ class LoadedFile:
     """An incident file in memory.
 
     :ivar folds: as they were at the end of the log.
-    :ivar stored_folds: the folds before they were rewound; ``None``: they were not.
+    :ivar settings: the options of the daemon that wrote the file; the defaults if it does not have them.
+    :ivar info: its time range and its damage, for clients.
+    :ivar stored_folds: the folds as the file contains them, for another export; ``None`` if it has no usable ones.
     """
 
     log: FileLog
@@ -64,7 +67,7 @@ class LoadedFile:
 def load_path(name: str) -> LoadedFile:
     """Load a file or a pipe; ``-`` is the standard input.
 
-    :raises NotAnIncident: see ``load``.
+    :raises NotAnIncident: it is not an incident file, needs too much memory, or has no readable window.
     :raises OSError: the file cannot be read.
     """
     with open_source(name) as file:
@@ -110,6 +113,7 @@ def _info(log: FileLog, content: FileContent, *, exact: bool) -> FileInfo:
 
 
 def _compress(keyframe: Keyframe) -> Steps[None]:
+    """Compress the pieces of a keyframe, a few in each step."""
     while keyframe.make_pieces(_PIECES_PER_STEP):
         yield
 
@@ -186,14 +190,17 @@ def _is_complete(pieces: list[bytes]) -> bool:
 def _compute_state(log: FileLog, position: Position, projection: Projection) -> Steps[None]:
     """Fill a new projection with the state at ``position``."""
     keyframe = log.keyframe_before(position)
-    if keyframe.position.seq:
+    # At seq 0 the state is empty.
+    if keyframe.position.seq > 0:
         yield from restore_projection(projection, keyframe.pieces())
     for window in log.windows(projection.position, position):
         follows_gap = window.seq > projection.position.seq + 1
         if follows_gap:
-            projection.skip_unreadable(Position(window.seq - 1, 0, projection.position.end_ms))
+            before_window = Position(seq=window.seq - 1, total_events=0, end_ms=projection.position.end_ms)
+            projection.skip_unreadable(before_window)
         projection.fold(window)
         yield
+    # The last windows are missing.
     if projection.position != position:
         projection.skip_unreadable(position)
 
@@ -224,7 +231,7 @@ def _fold_events(content: FileContent) -> Steps[LoadedFile]:
     """
     settings = Settings() if content.header is None else content.header.settings
     folds = _new_folds(settings)
-    drafts = _inferred_windows(content)
+    drafts = _WindowReader(content).drafts()
     state_draft = next(drafts, None)
     if state_draft is None:
         reasons = ["the file has no undamaged window", *content.reader.damage[:3]]
@@ -232,7 +239,7 @@ def _fold_events(content: FileContent) -> Steps[LoadedFile]:
 
     # The folds receive the state at the start as a window, but the log starts after it.
     state_window = Window(seq=1, start_ms=state_draft.opened_ms, origin="", draft=state_draft, events_before=0)
-    folds.fold(state_window, None)
+    folds.fold(state_window, oldest_ms=None)
     log = FileLog(_derive_epoch(content), state_window.position)
     builder = _LogBuilder(log, state_window.position, content)
     for draft in drafts:
@@ -241,7 +248,8 @@ def _fold_events(content: FileContent) -> Steps[LoadedFile]:
         if draft is None:
             builder.add_gap()
         else:
-            folds.fold(builder.add_window(draft), None)
+            window = builder.add_window(draft)
+            folds.fold(window, oldest_ms=None)
         yield
     builder.seal_block()
     _trim(folds, log)
@@ -258,7 +266,10 @@ class _LogBuilder:
     """Fills a ``FileLog`` with windows, which it compresses in blocks, and with keyframes of the state."""
 
     def __init__(self, log: FileLog, start: Position, content: FileContent) -> None:
-        """:param content: counts the memory."""
+        """
+        :param start: the position before the first window.
+        :param content: counts the memory that the log uses.
+        """
         self._log = log
         self._content = content
         self._position = start
@@ -317,41 +328,64 @@ def _sealed_windows(block: Block, unpacked: UnpackedCache) -> Callable[[int], Wi
     return lambda index: SealedWindow(block, index, block.all, unpacked)
 
 
-def _inferred_windows(content: FileContent) -> Iterator[WindowDraft | None]:
-    """Yield a window with the state, and then the windows of the file; ``None`` where some are missing."""
-    inferred = InferredWindows(FileCoverage())
-    state: list[FileEvent] = []
-    has_started = False
-    follows_gap = False
-    for chunk in content.chunks:
-        if chunk is None:
-            follows_gap = has_started
-        elif chunk.head.kind == "coverage" and not has_started:
-            coverages = content.items(chunk, FileCoverage)
-            coverage = coverages[0] if coverages else FileCoverage()
-            inferred = InferredWindows(coverage)
-        elif chunk.head.kind == "state" and len(state) < Projection.MAX_KEYS:
-            events = content.items(chunk, FileEvent)
-            if events:
-                content.use_memory(decoded_bytes(chunk.unpacked_body()))
-                state += events
-        elif chunk.head.kind == "end" and has_started and not follows_gap:
-            yield from inferred.end()
-        elif chunk.head.kind == "windows":
-            windows = content.items(chunk, FileWindow)
-            # An invalid chunk is a gap, and so is a window without a time.
-            if not windows:
-                follows_gap = has_started
-            for window in windows:
-                if not window.window_end:
-                    follows_gap = has_started
-                    continue
-                if not has_started:
-                    yield inferred.start(window.window_start, state)
-                elif follows_gap:
-                    yield None
-                yield from inferred.add(window, follows_gap=follows_gap)
-                has_started = True
-                follows_gap = False
-    if inferred.skipped:
-        content.reader.report(f"events that are invalid, or of a newer version, were skipped: {inferred.skipped:,}")
+class _WindowReader:
+    """Makes windows of the chunks that all versions write. Marks, which these chunks lack, are inferred."""
+
+    def __init__(self, content: FileContent) -> None:
+        self._content = content
+        self._inferred = InferredWindows(FileCoverage())
+        self._state: list[FileEvent] = []
+        self._has_started = False
+        self._follows_gap = False
+
+    def drafts(self) -> Iterator[WindowDraft | None]:
+        """Yield a window with the state, and then the windows of the file; ``None`` where some are missing."""
+        for chunk in self._content.chunks:
+            if chunk is None:
+                self._note_gap()
+            elif chunk.head.kind == "coverage" and not self._has_started:
+                self._read_coverage(chunk)
+            elif chunk.head.kind == "state":
+                self._read_state(chunk)
+            elif chunk.head.kind == "windows":
+                yield from self._read_windows(chunk)
+            elif chunk.head.kind == "end" and self._has_started and not self._follows_gap:
+                yield from self._inferred.end()
+        skipped = self._inferred.skipped
+        if skipped:
+            self._content.reader.report(f"events that are invalid, or of a newer version, were skipped: {skipped:,}")
+
+    def _note_gap(self) -> None:
+        # What is missing before the first window is no gap: the log starts later.
+        self._follows_gap = self._has_started
+
+    def _read_coverage(self, chunk: PackedChunk) -> None:
+        coverages = self._content.items(chunk, FileCoverage)
+        coverage = coverages[0] if coverages else FileCoverage()
+        self._inferred = InferredWindows(coverage)
+
+    def _read_state(self, chunk: PackedChunk) -> None:
+        # The state has no room for more events.
+        if len(self._state) >= Projection.MAX_KEYS:
+            return
+        events = self._content.items(chunk, FileEvent)
+        if events:
+            self._content.use_memory(decoded_bytes(chunk.unpacked_body()))
+            self._state += events
+
+    def _read_windows(self, chunk: PackedChunk) -> Iterator[WindowDraft | None]:
+        windows = self._content.items(chunk, FileWindow)
+        # An invalid chunk is a gap, and so is a window without a time.
+        if not windows:
+            self._note_gap()
+        for window in windows:
+            if not window.window_end:
+                self._note_gap()
+                continue
+            if not self._has_started:
+                yield self._inferred.start(window.window_start, self._state)
+            elif self._follows_gap:
+                yield None
+            yield from self._inferred.add(window, follows_gap=self._follows_gap)
+            self._has_started = True
+            self._follows_gap = False

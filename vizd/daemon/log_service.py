@@ -38,14 +38,15 @@ def create_folds(config: Config) -> Folds:
 def open_log(
     config: Config, folds: Folds, registry: Registry, reactor: Any, monotonic: Callable[[], float] = time.monotonic
 ) -> ILog:
-    """Return the log that ``config`` selects, with its content in ``folds`` and ``registry``.
+    """Return a new log in memory, or with ``--data-dir`` the log on disk.
 
-    Neither may have been used before.
-
+    :param folds: new folds. They are given what the log on disk contains.
+    :param registry: a new registry. It is given the publishers of that log, so that their nodes can continue.
     :param reactor: provides IReactorFromThreads and IReactorTime.
     :param monotonic: a monotonic clock, in seconds.
     :raises UnusableDirectory: the directory can't be used.
     """
+    # Each window names the run of a daemon that has appended it.
     origin = secrets.token_hex(4)
     max_age_ms = config.buffer_minutes * 60_000
     max_bytes = config.buffer_mb << 20
@@ -78,13 +79,14 @@ def open_log(
 
 def _restore_folds(folds: Folds, log: "DiskLog", max_age_ms: int) -> None:
     with log.open_restored_history() as history:
-        if history.position.seq:
+        has_keyframe = history.position.seq > 0
+        if has_keyframe:
             folds.restore(history.position, history.newest_pieces, history.pieces_by_keyframe)
-        # When these windows were appended, the log still had older ones than now. If the folds were trimmed earlier
-        # than they were then, a finding could close and open again as a new one.
-        trimmed_ms = (log.oldest.end_ms or 0) + max_age_ms
+        # The folds are trimmed only from the window on at which the log itself was trimmed to its present start. If
+        # they forgot the past earlier than they did then, a finding could close and open again as a new one.
+        trimmed_at_ms = (log.oldest.end_ms or 0) + max_age_ms
         for window in history.windows():
-            oldest_ms = log.oldest_start_ms if window.end_ms > trimmed_ms else None
+            oldest_ms = log.oldest_start_ms if window.end_ms > trimmed_at_ms else None
             folds.fold(window, oldest_ms)
     if log.oldest_start_ms is not None:
         folds.trim(log.oldest_start_ms)
@@ -108,7 +110,12 @@ def stored_publishers(folds: Folds, node: int | None = None) -> Iterator[KnownPu
 
 
 def disconnect_mark(publisher: PublisherId, stored: StoredPublisher) -> PublisherMark:
-    """Return the record for the log that a publisher has disconnected, for a daemon that did not have its stream."""
+    """Return a mark, a record in a window, which says that a publisher has disconnected.
+
+    It is for a publisher whose daemon has died, and so could not record this itself.
+
+    :param stored: what the log contains about the publisher.
+    """
     # Its range of seqs is empty, because it comes without events.
     return PublisherMark(
         publisher,
@@ -129,7 +136,7 @@ class LogService(Service):
     name = "log"
 
     def __init__(self, log: ILog, folds: Folds, is_shared: bool) -> None:
-        """:param is_shared: other daemons also write to the log. It has been started, in order to read it."""
+        """:param is_shared: other daemons also write to the log."""
         self.log = log
         self.folds = folds
         self._is_shared = is_shared
@@ -137,6 +144,7 @@ class LogService(Service):
     def startService(self) -> None:
         """Start the log, and mark publishers as disconnected that were connected when an earlier daemon stopped."""
         super().startService()
+        # A shared log was started in order to read it, and its publishers may be connected to other daemons.
         if self._is_shared:
             return
         marks = [disconnect_mark(publisher, stored) for publisher, stored in self.folds.positions if stored.connected]

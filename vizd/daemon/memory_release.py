@@ -1,9 +1,10 @@
 """Returns the memory of a burst of events to the system.
 
-A burst leaves many windows in memory that are not compressed. While events arrive, each append compresses some of them.
-After a burst there are few appends, so a timer continues.
+A burst leaves many windows in memory that are not compressed. While events arrive, each append *seals* a block of them:
+it compresses them together. After a burst there are few appends, so a timer continues this work.
 
-The C library keeps freed memory for later. After a burst this would be more than the daemon otherwise uses.
+The C library keeps freed memory for later, and after a burst that would be more than the daemon otherwise uses. So it
+is asked with ``malloc_trim`` to return it.
 """
 
 from collections.abc import Callable
@@ -22,7 +23,7 @@ SEAL_INTERVAL_S = 0.02
 TRIMMED_BYTES = 16 << 20
 """Memory is returned in pieces of about this size. One takes about 3 ms, in which no event is sent."""
 LAST_TRIMMED_BYTES = 1 << 20
-"""The same when nothing is left to compress."""
+"""When nothing is left to compress, the rest is returned if it is at least this much."""
 
 
 def free_memory_trimmer() -> Callable[[int], object] | None:
@@ -50,6 +51,7 @@ class MemoryRelease(Service):
         self._reactor = reactor
         self._trim = trim
         self._highest_bytes = 0
+        """The largest size of the uncompressed windows since memory was last returned."""
         self._scheduled: IDelayedCall | None = None
         log.listen(self._on_append)
 
@@ -74,6 +76,7 @@ class MemoryRelease(Service):
         freed_bytes = self._highest_bytes - size_bytes
         if self._trim is not None and freed_bytes >= at_least_bytes:
             self._highest_bytes = size_bytes
+            # The argument is the number of free bytes that the library may keep.
             self._trim(0)
 
     def stopService(self) -> None:

@@ -31,7 +31,7 @@ from vizd.eventlog.redis.reconnecting import RETRY_S
 from vizd.eventlog.redis.startup import StartingPoint, find_starting_point
 from vizd.folds import Folds
 
-__all__ = ["SharedLogDaemon", "SharedLog", "open_shared_log"]
+__all__ = ["SharedLog", "SharedLogDaemon", "open_shared_log"]
 
 _logger = Logger("vizd.shared")
 
@@ -59,9 +59,10 @@ async def open_shared_log(
 
     If Redis is not available, return an empty log. Its ``replaced`` fires as soon as Redis is available.
 
-    :param connector: by default, a new one that trusts the certificates that the machine trusts.
+    :param monotonic: a monotonic clock, in seconds.
+    :param connector: makes the connections to Redis; ``None``: one that trusts the authorities of the machine.
     """
-    assert config.redis_url is not None  # noqa: S101
+    assert config.redis_url is not None  # noqa: S101 -- only such a daemon has a shared log
     connector = connector or Connector(config.redis_url, None, reactor)
     while True:
         try:
@@ -82,6 +83,7 @@ async def open_shared_log(
             await shared.log.close()
             await deferLater(reactor, RETRY_S)
         except BaseException:
+            # This includes the cancellation when the daemon is stopped.
             await shared.log.close()
             raise
         else:
@@ -118,8 +120,14 @@ def _create_shared_log(
     config: Config, connector: Connector, starting_point: StartingPoint, reactor: Any, monotonic: Callable[[], float]
 ) -> SharedLog:
     folds = create_folds(config)
-    if starting_point.position.seq:
-        folds.restore(starting_point.position, starting_point.pieces, lambda part: [starting_point.pieces(part)])
+
+    def pieces_by_keyframe(part: str) -> list[Iterable[bytes]]:
+        # A log on disk also has older keyframes. Here there is only this one.
+        return [starting_point.pieces(part)]
+
+    has_keyframe = starting_point.position.seq > 0
+    if has_keyframe:
+        folds.restore(starting_point.position, starting_point.pieces, pieces_by_keyframe)
 
     def keyframe_parts(whole: bool) -> Iterable[tuple[str, bytes]]:
         # Only a keyframe from which other daemons may start needs more than the state.
@@ -159,7 +167,7 @@ class SharedLogDaemon(MultiService):
         on_failure: Callable[[BaseException], object],
     ) -> None:
         """
-        :param create_daemon: creates a ``Vizd``.
+        :param create_daemon: creates a ``Vizd`` for a log.
         :param environment: the variables for ``SupervisorNotifier``.
         :param on_failure: called with the error if the daemon cannot start.
         """
@@ -167,8 +175,8 @@ class SharedLogDaemon(MultiService):
         self._config = config
         self._reactor = reactor
         self._credentials = credentials
-        assert config.redis_url is not None  # noqa: S101
-        # One for all logs, because it remembers the nodes of a Redis Cluster.
+        assert config.redis_url is not None  # noqa: S101 -- only such a daemon has a shared log
+        # All logs share one connector, because it remembers the servers of a Redis Cluster.
         self._connector = Connector(config.redis_url, credentials.redis_ca, reactor)
         self._create_daemon = create_daemon
         self._supervisor = SupervisorNotifier(environment, reactor)
@@ -197,6 +205,7 @@ class SharedLogDaemon(MultiService):
             reason = await shared.replaced
             _logger.warn("{why}: restarting with the current log", why=reason)
             daemon.is_replaced = True
+            # This drains and stops it.
             await maybeDeferred(daemon.disownServiceParent)
 
     async def _open_log(self, config: Config) -> SharedLog:
@@ -207,5 +216,6 @@ class SharedLogDaemon(MultiService):
             stop_reporting()
 
     def _report_failure(self, failure: Failure) -> None:
+        # ``stopService`` ends the loop with a cancellation.
         if not failure.check(CancelledError):
             self._on_failure(failure.value or Exception(str(failure)))

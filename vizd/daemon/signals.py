@@ -15,7 +15,7 @@ __all__ = ["end_at_once_on", "handle_hangup", "stop_on_signals"]
 def stop_on_signals(reactor: Any) -> None:
     """Drain and exit with status 0 on SIGTERM and SIGINT, where ``twistd`` would exit with the signal.
 
-    A second signal ends the process immediately.
+    If the same signal arrives again, it ends the process immediately.
     """
 
     def stop(number: int, _frame: object) -> None:
@@ -41,10 +41,10 @@ def _exit(number: int, _frame: object) -> None:
 
 
 def handle_hangup(stop: Callable[[], object]) -> None:
-    """Call ``stop`` if the terminal of this process is closed. Otherwise SIGHUP no longer ends the process.
+    """Handle SIGHUP, which by default would end the process without a drain.
 
-    A handler that is already installed is still called, such as the one that reopens the log file. A process that was
-    started with ``nohup`` continues without its terminal.
+    If the signal comes because the terminal was closed, call ``stop``, unless the process was started with ``nohup``.
+    In all other cases call the handler that is already installed, if any, such as the one that reopens the log file.
 
     :param stop: called from the signal handler.
     """

@@ -19,11 +19,11 @@ __all__ = ["SupervisorNotifier"]
 _logger = Logger("vizd.readiness")
 
 MESSAGES_PER_WATCHDOG = 3
-"""Messages within the watchdog's timeout. One or two may be late or missing before the supervisor ends the daemon."""
+"""So many messages are sent within a timeout of the supervisor, so that a late or missing one does no harm."""
 LOADING_INTERVAL_S = 10.0
 """Interval of the messages while the log is loading."""
 MAX_LOADING_MESSAGES = 1_000
-"""Messages during blocking work: almost three hours, enough to copy the readable rows of a log of the maximum size."""
+"""The most messages while loading blocks the reactor: almost three hours, enough to repair the largest log."""
 
 
 class SupervisorNotifier:
@@ -57,10 +57,10 @@ class SupervisorNotifier:
     def report_loading(self, every_s: float) -> Callable[[], None]:
         """Report that the daemon reads its log, which can take longer than the supervisor's timeout for the start.
 
-        :param every_s: interval of the messages, in seconds. Each message extends the timeout to three times the
-            interval.
+        :param every_s: interval of the messages. Each extends the timeout to ``MESSAGES_PER_WATCHDOG`` intervals.
         :returns: a function that ends the messages.
         """
+        # If a daemon is being replaced, the watchdog must not go on asking the old one, which has stopped.
         self._is_healthy = lambda: True
         timer = LoopingCall(self._send, _loading_message(every_s))
         timer.clock = self._reactor
@@ -68,8 +68,8 @@ class SupervisorNotifier:
         return timer.stop
 
     @contextmanager
-    def reporting_loading(self) -> Iterator[None]:
-        """The same as ``report_loading`` during the body of a ``with`` statement that blocks the reactor.
+    def report_loading_from_thread(self) -> Iterator[None]:
+        """Send the messages of ``report_loading`` during a ``with`` block that keeps the reactor from running.
 
         There is no message if the body needs less time than ``LOADING_INTERVAL_S``. After ``MAX_LOADING_MESSAGES``, the
         supervisor can end the process.
@@ -129,7 +129,8 @@ def _address(text: str) -> str:
 
 
 def _watchdog_s(environment: Mapping[str, str]) -> float | None:
-    """Return the watchdog's timeout. ``None`` if it is for another process, because the variables are inherited."""
+    """Return the watchdog's timeout; ``None`` if this process has no watchdog."""
+    # The variables may have been inherited from a process for which they were meant.
     if environment.get("WATCHDOG_PID") not in (None, "", str(os.getpid())):
         return None
     text = environment.get("WATCHDOG_USEC", "")

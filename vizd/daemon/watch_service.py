@@ -1,4 +1,4 @@
-"""Runs the watcher of ``--watch``, which publishes to this daemon through its gRPC port."""
+"""Runs the watcher of ``--watch``. It asks nodes that do not publish, and publishes for them to this daemon."""
 
 import logging
 from collections.abc import Callable, Sequence
@@ -34,6 +34,7 @@ class WatchService(Service):
         self._watcher: Watcher | None = None
 
     def startService(self) -> None:
+        """Start the watcher, in a thread of its own."""
         super().startService()
         logging.getLogger("vizd.watch").setLevel(logging.INFO)
         # The watcher's trouble with a node becomes a finding, which the daemon logs anyway.
@@ -43,6 +44,7 @@ class WatchService(Service):
         self._watcher.start()
 
     def stopService(self) -> Deferred[None]:
+        """Stop the watcher. Waiting for its thread would block the reactor, so the thread pool does that."""
         super().stopService()
         watcher = self._watcher
         # The drain stops this service early, so it is stopped twice.
