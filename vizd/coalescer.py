@@ -26,7 +26,7 @@ FAILURE_REPORTED_S = 60.0
 TICKS_BEFORE_SLEEP = 4
 """Ticks without messages before the loop sleeps. To wake it costs more than a few ticks."""
 ROUNDING_S = 1e-9
-"""A tick can be early by this much, because of the rounding of times."""
+"""Rounding errors can make a tick early by this much. It must not count as the end of the previous window."""
 
 
 class Coalescer(Service):
@@ -37,8 +37,8 @@ class Coalescer(Service):
     While no messages arrive, the loop sleeps: it is stopped until the log needs an empty window, or until a message
     arrives.
 
-    :ivar is_overloaded: nodes had to wait for the last tick.
-    :ivar loop: calls ``tick`` every ``coalesce_ms``.
+    :ivar is_overloaded: nodes had used up their allowance before the last tick, and had to wait.
+    :ivar loop: calls ``tick`` every ``coalesce_ms``, except while it sleeps.
     :ivar failures: the number of ticks that raised an exception. Their events are lost, and the cause is logged.
     :ivar lateness: how long after its time each tick started.
     :ivar durations: how long each tick took.
@@ -59,9 +59,10 @@ class Coalescer(Service):
         cpu_times: Callable[[], CpuTimes] = CpuTimes,
     ) -> None:
         """
+        :param builder: makes windows of the messages, and appends them to the log.
         :param monotonic: a monotonic clock, in seconds.
         :param wall_ms: a wall clock, in milliseconds since the Unix epoch.
-        :param can_append: see ``ILog``. While it is false, received events stay in the inbox, and nodes have to wait.
+        :param can_append: returns whether the log accepts windows. While it does not, events stay in the inbox.
         :param call_from_thread: calls a function in the reactor's thread, from any thread; ``None``: the loop never
             sleeps.
         :param cpu_times: measures what the daemon has used, for the allowance.
@@ -81,6 +82,7 @@ class Coalescer(Service):
         self._grid_s = monotonic()
         """A time at which a tick was due. All others are due whole windows later."""
         self._due_s = self._grid_s + self._coalesce_s
+        """When the next tick is due."""
         self.loop = LoopingCall(self._run)
         self.loop.clock = reactor
         self._loop_start: IDelayedCall | None = None
@@ -107,12 +109,13 @@ class Coalescer(Service):
         """Stop the loop. ``tick`` can still be called."""
         super().stopService()
         self._inbox.on_appended = None
-        self.is_overloaded = False  # In the drain, dashboards get all the time.
+        # No node is read any more, so the dashboards need not give way during the shutdown.
+        self.is_overloaded = False
         self._stop_loop()
 
     @property
     def seconds_to_next_tick(self) -> float:
-        """How long the current window still lasts, in seconds; from any thread. The loop may sleep then."""
+        """How long the current window still lasts, in seconds, also while the loop sleeps. Any thread may read it."""
         passed_s = (self._monotonic() - self._grid_s + ROUNDING_S) % self._coalesce_s
         return self._coalesce_s - passed_s
 
@@ -128,14 +131,17 @@ class Coalescer(Service):
         self._loop_start = self._reactor.callLater(after_s, self.loop.start, self._coalesce_s)
 
     def _run(self) -> None:
+        """One iteration of the loop."""
         self.tick()
         self._renew_allowance()
+        # If the service was stopped during the tick, ``_sleep`` must not start the loop again.
         if not self.running:
             return
         after_s = self.seconds_to_next_tick
         self._due_s = self._monotonic() + after_s
-        # The loop counts its intervals from this time. If it has been started late, all its ticks would be late.
-        self.loop.starttime = self._reactor.seconds() - (self._coalesce_s - after_s)
+        # A LoopingCall counts its intervals from ``starttime``. After a late start, all its ticks would be late.
+        window_age_s = self._coalesce_s - after_s
+        self.loop.starttime = self._reactor.seconds() - window_age_s
         if self._empty_ticks >= TICKS_BEFORE_SLEEP:
             self._sleep(next_tick_s=after_s)
 
@@ -156,7 +162,7 @@ class Coalescer(Service):
         self._start_loop_after(next_tick_s + skipped_ticks * self._coalesce_s)
 
     def _renew_allowance(self) -> None:
-        # A full inbox waits for the log, not for the CPU.
+        # If the inbox is full, the nodes wait for the log, and not because the daemon lacks CPU time.
         self.is_overloaded = self._inbox.is_awaited and not self._inbox.is_full
         self._allowance.adjust(self._cpu_times(), was_used_up=self.is_overloaded)
         self._inbox.renew_allowance(self._allowance.events)
@@ -166,7 +172,7 @@ class Coalescer(Service):
         if self.running and not self.loop.running:
             self._empty_ticks = 0
             self._start_loop_after(self.seconds_to_next_tick)
-            # Without this empty tick, the window would start when the loop fell asleep.
+            # A window starts at the builder's previous tick. Without this empty one, it would include the whole sleep.
             self._build_window(())
 
     def _build_window(self, messages: Sequence[ReceivedMessage]) -> None:
@@ -184,7 +190,7 @@ class Coalescer(Service):
 
     @property
     def recent_failure(self) -> str | None:
-        """The error of a tick that failed within the last minute, or ``None``."""
+        """The error of a tick that failed within ``FAILURE_REPORTED_S``, or ``None``."""
         ago_s = self._monotonic() - self._failed_s
         if ago_s >= FAILURE_REPORTED_S:
             return None
@@ -193,7 +199,7 @@ class Coalescer(Service):
     def tick(self) -> None:
         """Append the received events to the log.
 
-        Never raises: an exception would end the loop, so that nothing is stored any more, or interrupt the drain.
+        Never raises: an exception would end the loop, so that nothing is stored any more, or interrupt a shutdown.
         """
         started_s = self._monotonic()
         self.lateness.observe(max(0.0, started_s - self._due_s))
@@ -206,6 +212,7 @@ class Coalescer(Service):
             self._failure = f"{type(why).__name__}: {why}"
             _logger.failure("a tick failed")
         ended_s = self._monotonic()
+        # No tick is overdue now, even if this one was called from outside of the loop.
         self._due_s = max(self._due_s, ended_s)
         self.durations.observe(ended_s - started_s)
 

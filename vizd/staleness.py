@@ -1,8 +1,8 @@
 """Detects that the log stores nothing, so that what the daemon knows about the cluster is old.
 
-That knowledge is computed by the folds, which see only the log's stored windows. Without new ones their time stands
-still, and they can't notice that. This module therefore uses a timer and the monotonic clock. It does not look for
-particular causes: a working daemon stores at least one window a second, and whatever prevents that makes it stale.
+That knowledge is computed only from the windows that the log has stored. Without new ones its time stands still, and
+the code that computes it can't notice that. This module therefore uses a timer and the monotonic clock. A working
+daemon stores a window each second, even an empty one, and whatever prevents that makes it *stale*.
 """
 
 from collections.abc import Callable
@@ -25,14 +25,14 @@ _logger = Logger("vizd.staleness")
 CHECK_INTERVAL_S = 1.0
 """A daemon stores a window this often even if no node sends events."""
 STALE_AFTER_CHECKS = 5
-"""Checks in a row without progress. A slow commit or a new connection to Redis takes less time. Checks are counted
-instead of seconds, because a daemon that was paused stores again as soon as it runs."""
+"""The daemon is stale after this many checks in a row without progress. A slow commit or a new connection to Redis
+takes less time. Checks are counted instead of seconds, so that a process that was paused is not stale at once."""
 _STALE_AFTER_MS = int(STALE_AFTER_CHECKS * CHECK_INTERVAL_S * 1_000)
 
 
 @dataclass(frozen=True, slots=True)
 class Staleness:
-    """The log stores no new events.
+    """Since when, and why, the log has stored no new events.
 
     :ivar since_ms: when this started, in milliseconds since the Unix epoch. It does not change while this lasts.
     :ivar duration_ms: for how long it has lasted.
@@ -54,15 +54,15 @@ class Staleness:
 
 
 class StalenessMonitor(Service):
-    """Checks once a second whether the windows that this daemon appends are stored.
+    """Checks regularly whether the windows that this daemon appends are stored.
 
-    The daemon becomes stale when a window has not been stored after ``STALE_AFTER_CHECKS`` checks. It is current again
-    when all windows that waited at the previous check are stored. So a log that is always seconds behind does not
-    alternate between the two.
+    The daemon becomes stale after ``STALE_AFTER_CHECKS`` checks in a row that find a window still not stored, or a tick
+    failed. It recovers only when all windows that waited at the previous check are stored. So a log that is always
+    seconds behind stays stale, and does not alternate.
 
     Windows of other daemons do not count: they lack the events of the nodes that are connected to this one.
 
-    :ivar current: the result of the last check; ``None``: the log stores.
+    :ivar current: the staleness as of the last check; ``None``: the daemon is not stale.
     """
 
     name = "staleness"
@@ -94,10 +94,10 @@ class StalenessMonitor(Service):
         self._failed_checks = 0
         self._progress_s = monotonic()
         """When a check last saw progress."""
-        self._stalling.listen_stalled(self._check_first_write)
+        self._stalling.listen_stalled(self._check_stall_at_start)
 
     def listen(self, listener: Callable[[], object]) -> None:
-        """Call ``listener`` when the daemon becomes stale, then once a second, and when it is current again."""
+        """Call ``listener`` when the daemon becomes stale, then after each check, and when it has recovered."""
         self._listeners.append(listener)
 
     def startService(self) -> None:
@@ -123,10 +123,10 @@ class StalenessMonitor(Service):
             self._failed_checks = 0
             self._progress_s = self._monotonic()
             self._await_waiting_windows()
-            self._report_current()
+            self._report_recovery()
             return
         self._failed_checks += 1
-        # The daemon can be stale after fewer checks, from ``_check_first_write``.
+        # The daemon can be stale after fewer checks, from ``_check_stall_at_start``.
         if self.current is not None or self._failed_checks >= STALE_AFTER_CHECKS:
             self._await_waiting_windows()
             self._report_stale()
@@ -135,8 +135,8 @@ class StalenessMonitor(Service):
         """Let the next checks wait for the windows that are not stored yet, or for the next one if there are none."""
         self._awaited_count = max(self._coalescer.appended_count, self._stored_count + 1)
 
-    def _check_first_write(self) -> None:
-        """Report a stall at once if the log has only what an earlier daemon has stored. That can be hours old."""
+    def _check_stall_at_start(self) -> None:
+        """Become stale at once if the log stalls before this daemon has stored anything, and its content is old."""
         newest_ms = self._log.head.end_ms
         if self.current is not None or self._stored_count > 0 or newest_ms is None:
             return
@@ -146,26 +146,30 @@ class StalenessMonitor(Service):
             self._report_stale()
 
     def _report_stale(self) -> None:
-        before = self.current
         duration_ms = round((self._monotonic() - self._progress_s) * 1_000)
-        since_ms = self._wall_ms() - duration_ms if before is None else before.since_ms
-        self.current = Staleness(since_ms, duration_ms, self._find_reason())
-        if before is None:
-            _logger.warn("the state of the cluster is not known: {why}", why=self.current.reason)
+        reason = self._find_reason()
+        if self.current is None:
+            since_ms = self._wall_ms() - duration_ms
+            _logger.warn("the state of the cluster is not known: {why}", why=reason)
+        else:
+            since_ms = self.current.since_ms
+        self.current = Staleness(since_ms, duration_ms, reason)
         self._call_listeners()
 
-    def _report_current(self) -> None:
+    def _report_recovery(self) -> None:
         if self.current is not None:
             _logger.info("events are stored again after {duration}", duration=duration_text(self.current.duration_ms))
             self.current = None
             self._call_listeners()
 
     def _find_reason(self) -> str:
+        """Return why nothing is stored, as a clause without a full stop."""
         stall = self._stalling.stall
         if stall is not None:
             return stall.reason.removesuffix(".")
-        if self._coalescer.recent_failure is not None:
-            return self._coalescer.recent_failure.removesuffix(".")
+        tick_failure = self._coalescer.recent_failure
+        if tick_failure is not None:
+            return tick_failure.removesuffix(".")
         if self._stalling.waiting_count:
             return "the log stores more slowly than events arrive"
         return "the tick, which stores events, does not run"

@@ -10,7 +10,7 @@ from vizd.eventlog.redis.ownership import Claim, Claims, NodeOwners
 from vizd.eventlog.window import FORGOTTEN, PublisherId, PublisherMark, Window, WindowDraft
 from vizd.folds import Folds
 from vizd.ingest import operator_marks
-from vizd.ingest.errors import StreamError
+from vizd.ingest.errors import CallError
 from vizd.ingest.forget import ForgetCalls
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.members import ClusterMember, find_member
@@ -48,7 +48,7 @@ class FindMemberTests(SynchronousTestCase):
             ("x" * 10_000, "NOT_FOUND", "not sending: db#5 (number 5), node 5 (number 7)"),
             ("", "INVALID_ARGUMENT", "empty"),
         ):
-            error = self.assertRaises(StreamError, find_member, MEMBERS, text)
+            error = self.assertRaises(CallError, find_member, MEMBERS, text)
             self.assertEqual(error.code, code)
             self.assertIn(part, error.details)
             self.assertLess(len(error.details), 300)
@@ -73,7 +73,7 @@ class NotStoredTests(SynchronousTestCase):
         self.calls = ForgetCalls(self.marks, list_members, lambda context, name: None)
 
     def refusal(self) -> str:
-        error = self.assertRaises(StreamError, asyncio.run, self.calls._forget("5", None))
+        error = self.assertRaises(CallError, asyncio.run, self.calls._forget("5", None))
         self.assertEqual(error.code, "UNAVAILABLE")
         return error.details
 

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.ingest.publish``."""
+"""Tests of ``vizd.ingest.refused_publishers``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 

@@ -10,7 +10,7 @@ from twisted.trial.unittest import TestCase
 from tests.support.search import examples, given
 from vizd.eventlog.window import PublisherId, PublisherMark
 from vizd.ingest import registry as registry_module
-from vizd.ingest.errors import StreamError
+from vizd.ingest.errors import CallError
 from vizd.ingest.registry import MAX_NAME_BYTES, MAX_SEQ, KnownPublisher, MessageAccount, Registry, Stream
 
 ONE = PublisherId(1, "one", 0xA)
@@ -18,7 +18,7 @@ U64_MAX = 2**64 - 1
 NUMBERS = st.integers(0, 40) | st.integers(MAX_SEQ - 9, MAX_SEQ + 1) | st.integers(U64_MAX - 9, U64_MAX)
 
 
-class Faults(list[StreamError]):
+class Faults(list[CallError]):
     """Collects the errors with which a stream was ended."""
 
     @property
@@ -49,7 +49,7 @@ class RegistryTests(TestCase):
         return self.registry.record_stored_marks([PublisherMark(known.publisher, 1, known.received_through)])
 
     def assertFault(self, code: str, words: str, call: Callable[..., object], *arguments: object) -> None:
-        with self.assertRaises(StreamError) as raised:
+        with self.assertRaises(CallError) as raised:
             call(*arguments)
         self.assertEqual(raised.exception.code, code)
         self.assertIn(words, raised.exception.details)
@@ -236,7 +236,7 @@ class Order(RegistryTests):
         self.take(stream, 1, 10, dropped=3)
         before = repr((stream.known, stream.next_seq, self.registry.totals))
         for first_seq, count in ((0, 1), (5, 1), (U64_MAX, 9)):
-            with self.assertRaises(StreamError):
+            with self.assertRaises(CallError):
                 self.take(stream, first_seq, count, dropped=9)
         self.assertEqual(repr((stream.known, stream.next_seq, self.registry.totals)), before)
 
@@ -615,7 +615,7 @@ class AnyNode(TestCase):
             if verb == "take":
                 try:
                     intake = registry.account_message(stream, first, second, 0)
-                except StreamError:
+                except CallError:
                     continue
                 self.assertLessEqual(0, intake.duplicates)
                 self.assertLessEqual(intake.duplicates, second)
@@ -624,7 +624,7 @@ class AnyNode(TestCase):
             elif verb == "connect":
                 try:
                     stream, _marks = registry.connect(ONE, first, second, lambda _fault: None)
-                except StreamError:
+                except CallError:
                     continue
             elif verb == "disconnect":
                 registry.disconnect(stream)

@@ -13,7 +13,7 @@ from tests.support.certificates import Authority, key_pem
 from tests.support.grpc.server import PATIENCE_S, Node, ServerTests
 from vizd.client.credentials import tls_credentials
 from vizd.ingest.access import AccessRules
-from vizd.ingest.errors import StreamError
+from vizd.ingest.errors import CallError
 from vizd.ingest.limits import Limits
 from vizd.ingest.tls import ServerTls, check_certificate_name
 
@@ -193,7 +193,7 @@ class Mutual(TlsTests):
 
 class Names(TestCase):
     def denied(self, node_name: str, *names: str) -> str:
-        with self.assertRaises(StreamError) as raised:
+        with self.assertRaises(CallError) as raised:
             check_certificate_name({"peer_dns": [name.encode() for name in names]}, node_name)
         self.assertEqual(raised.exception.code, "PERMISSION_DENIED")
         return raised.exception.details
@@ -208,7 +208,7 @@ class Names(TestCase):
 
     def test_the_common_name_is_ignored_if_there_is_a_dns_name(self) -> None:
         names = {"peer_dns": [b"one"], "x509_common_name": [b"two"]}
-        with self.assertRaises(StreamError):
+        with self.assertRaises(CallError):
             check_certificate_name(names, "two")
 
     def test_the_error_is_short_for_long_and_many_names(self) -> None:

@@ -9,7 +9,7 @@ from tests.support.folds.windows import Windows
 from tests.support.search import examples, given
 from vizd.eventlog.window import PublisherId, PublisherMark
 from vizd.ingest import registry as registry_module
-from vizd.ingest.errors import StreamError
+from vizd.ingest.errors import CallError
 from vizd.ingest.registry import KnownPublisher, Registry
 from vizd.state.stored_publishers import StoredPublishers
 
@@ -47,7 +47,7 @@ class Daemon:
         """Call the method with this name. Return its marks, or the text of its error."""
         try:
             marks = list(getattr(self, method)(*arguments))
-        except StreamError as why:
+        except CallError as why:
             return f"{why.code}: {why.details}"
         self.registry.record_stored_marks(marks)
         self.positions.fold(self._windows.make(0, marks=marks))

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from vizd.eventlog.interfaces import Stall
 from vizd.eventlog.window import PublisherId
 from vizd.folds import Folds
-from vizd.ingest.errors import StreamError
+from vizd.ingest.errors import CallError
 from vizd.ingest.members import ClusterMember
 from vizd.ingest.registry import Registry
 from vizd.state.silences import Silence
@@ -35,7 +35,7 @@ class ClusterQueries:
     def list_silences(self) -> tuple[Silence, ...]:
         """Return the silences that have not ended.
 
-        :raises StreamError: during a stall.
+        :raises CallError: during a stall.
         """
         self._check_storing()
         return self.folds.silences.current
@@ -43,7 +43,7 @@ class ClusterQueries:
     def list_members(self) -> list[ClusterMember]:
         """Return the members of the cluster.
 
-        :raises StreamError: during a stall.
+        :raises CallError: during a stall.
         """
         self._check_storing()
         return self._stored_members()
@@ -69,7 +69,7 @@ class ClusterQueries:
     def _check_storing(self) -> None:
         stall = self.current_stall()
         if stall is not None:
-            raise StreamError("UNAVAILABLE", f"the log stores nothing at the moment: {stall.reason}")
+            raise CallError("UNAVAILABLE", f"the log stores nothing at the moment: {stall.reason}")
 
     def _stored_members(self) -> list[ClusterMember]:
         cluster = self.folds.cluster

@@ -19,7 +19,7 @@ from vizd.eventlog.redis.connection import RedisError
 from vizd.eventlog.redis.log import RedisLog
 from vizd.eventlog.window import PublisherId, WindowDraft
 from vizd.folds import Folds
-from vizd.ingest.errors import StreamError
+from vizd.ingest.errors import CallError
 from vizd.ingest.registry import KnownPublisher, check_number_is_free
 
 __all__ = ["NodeAdoption", "NodeHandover"]
@@ -56,7 +56,7 @@ class NodeHandover:
     def claim_node(self, publisher: PublisherId) -> Deferred[Iterable[KnownPublisher]]:
         """Claim the node of ``publisher``, and return what the log contains about the publishers of this node.
 
-        Fails with a ``StreamError`` if another node has its number, or if Redis does not answer in time.
+        Fails with a ``CallError`` if another node has its number, or if Redis does not answer in time.
         """
         claimed = ensureDeferred(self._claim(publisher))
         claimed.addTimeout(CLAIM_TIMEOUT_S, self._reactor)
@@ -79,7 +79,7 @@ class NodeHandover:
     @staticmethod
     def _raise_timeout(failure: Any) -> Any:
         failure.trap(DeferredTimeout, CancelledError)
-        raise StreamError("UNAVAILABLE", f"received no answer about this node from Redis within {CLAIM_TIMEOUT_S:g} s")
+        raise CallError("UNAVAILABLE", f"received no answer about this node from Redis within {CLAIM_TIMEOUT_S:g} s")
 
 
 class NodeAdoption(Service):

@@ -1,6 +1,10 @@
 """The gRPC port, on which nodes publish their events and operators send their requests.
 
-``service`` is the Twisted service, and ``server`` the thread that it starts. ``publish`` handles the streams of the
-nodes by the rules of ``registry``, and appends their events to the ``inbox``. ``allowance`` and ``turns`` decide how
-much each node may deliver in a tick.
+``service`` is the Twisted service. It starts ``server`` in a thread, where ``access`` checks each call.
+
+``publish`` handles the streams of the nodes by the rules of ``registry``, and appends their events to the ``inbox``.
+Each tick of a timer moves them from there to the log. ``allowance`` and ``turns`` decide how much each node may deliver
+in a tick.
+
+``forget``, ``silence`` and ``node_queries`` handle the other calls.
 """

@@ -1,7 +1,9 @@
 """Access control of the gRPC port: tokens, rate limits, and limits for concurrent calls.
 
-``AccessControl`` wraps every method and refuses a call before a message is read. The limits for connections are in
-``limits``. The answers to refused calls are in ``docs/reference/security.md``, "Authentication".
+``AccessControl`` wraps every method, so a call is refused before its handler runs. The numbers are in ``limits``. The
+answers to refused calls are in ``docs/reference/security.md``, "Authentication".
+
+All calls but ``Publish`` are *auxiliary*. They have limits of their own, so that they can't lock out the nodes.
 """
 
 import contextlib
@@ -16,7 +18,7 @@ import grpc
 from vizd.access.forwarded import Network, find_client
 from vizd.access.rate_limits import RateLimits, client_network
 from vizd.access.tokens import TokenFile
-from vizd.ingest.errors import StreamError
+from vizd.ingest.errors import CallError
 from vizd.ingest.limits import Limits
 from vizd.ingest.tls import ServerTls, check_certificate_name
 
@@ -26,7 +28,7 @@ MethodHandler = Callable[[Any, Any], Awaitable[Any]]
 """The handler of a gRPC method: it takes the request, or the stream of requests, and the context of the call."""
 
 # The reasons for a refusal, as the metrics and the log name them.
-INVALID_TOKEN = "grpc_token"  # noqa: S105 -- a reason
+INVALID_TOKEN = "grpc_token"  # noqa: S105 -- not a password
 RATE_EXCEEDED = "grpc_rate"
 TOO_MANY_CALLS = "grpc_calls"
 METADATA_TOO_LONG = "grpc_headers"
@@ -39,6 +41,7 @@ class AccessRules:
 
     :ivar tokens: a call must send one of these tokens; ``None``: no token is needed.
     :ivar tls: the TLS settings of the port; ``None``: no TLS.
+    :ivar limits: how many calls, and how much metadata, clients may send.
     :ivar trusted_proxies: the addresses of proxies that report the addresses of their clients in the metadata.
     """
 
@@ -60,8 +63,7 @@ class AccessControl:
         self, access: AccessRules, on_refused: Callable[[str, str], object], monotonic: Callable[[], float]
     ) -> None:
         """
-        :param on_refused: called with the reason, one of the five constants of this module, and the address of the
-            client.
+        :param on_refused: called with the reason, such as ``INVALID_TOKEN``, and the address of the client.
         :param monotonic: a monotonic clock, in seconds.
         """
         limits = access.limits
@@ -73,6 +75,7 @@ class AccessControl:
         self._stream_rates = RateLimits(limits.streams_per_s, limits.streams_burst, monotonic)
         self._auxiliary_rates = RateLimits(limits.auxiliary_calls_per_s, limits.auxiliary_calls_burst, monotonic)
         self._auxiliary_calls: Counter[str] = Counter()
+        """The open ones by ``client_network``: an IPv4 address, or an IPv6 network."""
 
     def guard_publish(self, method: MethodHandler) -> MethodHandler:
         """Return ``method`` with the checks for nodes: size of the metadata, token, rate."""
@@ -86,7 +89,7 @@ class AccessControl:
         return guarded
 
     def guard_auxiliary(self, method: MethodHandler, *, needs_token: bool) -> MethodHandler:
-        """Return ``method`` with the checks for all calls but ``Publish``. They must not use up the calls of nodes."""
+        """Return ``method`` with the checks for auxiliary calls: as for nodes, and the number of open calls."""
 
         async def guarded(request: Any, context: Any) -> Any:
             await self._check_metadata_size(context)
@@ -101,21 +104,21 @@ class AccessControl:
     def check_node_name(self, context: Any, node_name: str) -> None:
         """Check the name of a node against its certificate, if the port requires one.
 
-        :raises StreamError: the certificate is not for ``node_name``.
+        :raises CallError: the certificate is not for ``node_name``.
         """
         if not self._requires_certificate:
             return
         try:
             check_certificate_name(context.auth_context(), node_name)
-        except StreamError:
+        except CallError:
             self._on_refused(WRONG_NAME, self._client_address(context))
             raise
 
     def _client_address(self, context: Any) -> str:
-        """Return the address of the client, in front of all trusted proxies."""
+        """Return the address of the client. If the peer is a trusted proxy, it is taken from the metadata."""
         metadata = context.invocation_metadata()
         peer = peer_address(context.peer())
-        return find_client(self._trusted_proxies, peer, lambda name: _texts(metadata, name)).address
+        return find_client(self._trusted_proxies, peer, lambda name: _text_values(metadata, name)).address
 
     async def _check_metadata_size(self, context: Any) -> None:
         # gRPC applies this limit only after the peer has acknowledged the HTTP/2 settings. Before that it is 16 MiB.
@@ -174,24 +177,27 @@ class AccessControl:
                 del calls[network]
 
     async def _refuse(self, context: Any, reason: str, status: grpc.StatusCode, details: str) -> None:
+        """Report a refusal and end the call. This does not return: ``abort`` raises."""
         self._on_refused(reason, self._client_address(context))
-        await context.abort(status, details)  # Raises.
+        await context.abort(status, details)
 
 
 def peer_address(peer: str) -> str:
-    """Return the host in gRPC's name for a peer, such as ``ipv4:192.0.2.1:4711``."""
-    _, _, rest = peer.partition(":")
-    host, _, _ = unquote(rest).rpartition(":")
+    """Return the host in gRPC's name for a peer, such as ``ipv4:192.0.2.1:4711``; all of it if it has no host."""
+    _, _, quoted_address = peer.partition(":")
+    # An IPv6 host is in brackets, which gRPC writes as %5B and %5D.
+    host, _, _ = unquote(quoted_address).rpartition(":")
     return host.strip("[]") or peer
 
 
 def _authorization(metadata: Iterable[tuple[str, str | bytes]]) -> str | None:
     """Return the value of ``authorization``; ``None`` if it is missing or repeated."""
-    values = _texts(metadata, "authorization")
+    values = _text_values(metadata, "authorization")
     if len(values) != 1:
         return None
     return values[0]
 
 
-def _texts(metadata: Iterable[tuple[str, str | bytes]], name: str) -> list[str]:
+def _text_values(metadata: Iterable[tuple[str, str | bytes]], name: str) -> list[str]:
+    """Return the values of the key ``name``, without binary ones."""
     return [value for key, value in metadata if key == name and isinstance(value, str)]

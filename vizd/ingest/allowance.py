@@ -52,7 +52,10 @@ class CpuTimes(NamedTuple):
 
 
 class Allowance:
-    """:ivar events: the number of events for the next tick."""
+    """Raises or lowers the number of events after each tick, by how much of the window the tick has filled.
+
+    :ivar events: the number of events for the next tick.
+    """
 
     def __init__(self, window_ms: int) -> None:
         self.events = FIRST_EVENTS_PER_MS * window_ms

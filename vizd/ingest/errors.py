@@ -1,33 +1,51 @@
-"""The error with which the daemon ends a gRPC call. It needs no ``grpc``, so any thread and package can raise it."""
+"""The error with which the daemon ends a gRPC call, and a parser of requests that raises it.
 
-from typing import TypeVar
+The error names its status, so code that does not import ``grpc``, such as the registry, can raise it in any thread.
+"""
+
+from typing import Literal, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-__all__ = ["StreamError", "parse_request"]
+__all__ = ["CallError", "StatusName", "parse_request"]
+
+StatusName = Literal[
+    "ABORTED",
+    "ALREADY_EXISTS",
+    "FAILED_PRECONDITION",
+    "INVALID_ARGUMENT",
+    "NOT_FOUND",
+    "PERMISSION_DENIED",
+    "RESOURCE_EXHAUSTED",
+    "UNAVAILABLE",
+]
+"""The names in ``grpc.StatusCode`` that a ``CallError`` can have. ``docs/reference/grpc.md`` lists their causes."""
 
 _Request = TypeVar("_Request", bound=Message)
 
 
-class StreamError(Exception):
-    """An error that ends the stream of a node, or another call.
+class CallError(Exception):
+    """Ends a call with a status other than OK.
 
-    :ivar code: the name of a gRPC status code.
-    :ivar details: the status message: what is invalid, and what would be valid.
+    :ivar code: the name of the status code.
+    :ivar details: the status message: what is wrong and, if the caller can correct it, how.
     """
 
-    def __init__(self, code: str, details: str) -> None:
+    def __init__(self, code: StatusName, details: str) -> None:
         super().__init__(code, details)
         self.code = code
         self.details = details
 
+    def __str__(self) -> str:
+        return f"{self.code} {self.details}"
+
 
 def parse_request(message_type: type[_Request], raw: bytes) -> _Request:
-    """Parse a request. Handlers do this themselves, because gRPC would not tell the caller what is wrong.
+    """Parse a request. gRPC could do this itself, but it would not tell the caller what is wrong.
 
-    :raises StreamError: INVALID_ARGUMENT.
+    :raises CallError: INVALID_ARGUMENT, if ``raw`` is not a message of this type.
     """
     try:
         return message_type.FromString(raw)
     except DecodeError as why:
-        raise StreamError("INVALID_ARGUMENT", f"{len(raw)} bytes are not a {message_type.__name__}: {why}") from None
+        raise CallError("INVALID_ARGUMENT", f"{len(raw)} bytes are not a {message_type.__name__}: {why}") from None

@@ -1,16 +1,16 @@
 """Handles ``ForgetNode`` calls, in the gRPC thread. See ``docs/reference/grpc.md``, "Forgetting a node".
 
-The call only stores the request in the log, as a mark. Each daemon removes the node when it reads this mark.
+An operator uses it for a node that will not come back, so that it no longer counts as a member of the cluster. The call
+only stores the request in the log, as a mark. Each daemon removes the node when it reads this mark.
 """
 
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
-import grpc
 from twisted.logger import Logger
 
 from vizd.eventlog.window import FORGOTTEN, PublisherMark
-from vizd.ingest.errors import StreamError, parse_request
+from vizd.ingest.errors import CallError, parse_request
 from vizd.ingest.members import ClusterMember, find_member
 from vizd.ingest.operator_marks import OperatorMarks
 from vizd.wire.vizd_pb2 import ForgetNodeRequest, ForgetNodeResponse
@@ -30,21 +30,24 @@ class ForgetCalls:
         check_name: Callable[[Any, str], None],
     ) -> None:
         """
-        :param list_members: returns the members as of the newest stored window. It raises ``StreamError`` while the
+        :param marks: stores the request.
+        :param list_members: returns the members as of the newest stored window. It raises ``CallError`` while the
             log stores nothing.
-        :param check_name: see ``PublishCalls``.
+        :param check_name: called with the context of the call and the name of the node. It raises ``CallError`` if the
+            caller's certificate is not for this node.
         """
         self._marks = marks
         self._list_members = list_members
         self._check_name = check_name
 
     async def forget_node(self, request: bytes, context: Any) -> ForgetNodeResponse:
-        """The handler of ``VizIngestService.ForgetNode``."""
-        try:
-            node_text = parse_request(ForgetNodeRequest, request).node
-            member = await self._forget(node_text, context)
-        except StreamError as why:
-            await context.abort(grpc.StatusCode[why.code], why.details)
+        """Forget the node that the request names, and answer when this is stored.
+
+        :raises CallError: the request names no single member, the caller may not forget it, it is still sending, or the
+            log can't store the request.
+        """
+        node_text = parse_request(ForgetNodeRequest, request).node
+        member = await self._forget(node_text, context)
         node = member.publisher.node
         _logger.info(
             "{label} (node {node}) is forgotten at the request of {peer}",
@@ -57,13 +60,15 @@ class ForgetCalls:
     async def _forget(self, text: str, context: Any) -> ClusterMember:
         """Forget the member that has ``text`` as its number, name or label, and return it."""
         member = find_member(await self._list_members(), text)
+        # Without a known name, there is nothing to compare with the certificate.
         if member.publisher.name:
             self._check_name(context, member.publisher.name)
         if member.is_talking:
             raise _still_sending(member)
 
-        request = PublisherMark(member.publisher, first_seq=1, last_seq=0, connected=False, end=FORGOTTEN)
-        await self._marks.store(request)
+        # The range of seqs is empty, because the mark has no events.
+        mark = PublisherMark(member.publisher, first_seq=1, last_seq=0, connected=False, end=FORGOTTEN)
+        await self._marks.store(mark)
         # The node may have connected in the meantime, also to another daemon. Then the mark has had no effect.
         remaining_nodes = {remaining.publisher.node for remaining in await self._list_members()}
         if member.publisher.node in remaining_nodes:
@@ -71,5 +76,5 @@ class ForgetCalls:
         return member
 
 
-def _still_sending(member: ClusterMember) -> StreamError:
-    return StreamError("FAILED_PRECONDITION", f"{member} is sending: stop its process before you forget it")
+def _still_sending(member: ClusterMember) -> CallError:
+    return CallError("FAILED_PRECONDITION", f"{member} is sending: stop its process before you forget it")

@@ -1,6 +1,7 @@
 """The bounded queue between the gRPC thread and the reactor.
 
-The gRPC thread appends all received events, and each tick removes them in the reactor's thread.
+The gRPC thread appends all received events. In the reactor's thread, each tick of the coalescer moves them to the log.
+There is no lock: a ``deque`` is thread-safe, and each counter is written by one thread only.
 """
 
 from collections import deque
@@ -22,12 +23,14 @@ class Inbox:
 
     :ivar allowance: how many events the streams may append until the next tick, see ``Turns``; ``None``: no limit.
     :ivar tick_count: how often the allowance was renewed.
-    :ivar reading_s: the CPU time of the gRPC thread when it last had events.
-    :ivar on_drained: called after a drain or a renewal if a caller has set ``is_awaited``.
-    :ivar is_awaited: whether a caller waits for one of these. It is set before ``is_full`` or ``tick_count`` is read.
+    :ivar reading_s: the CPU seconds that the gRPC thread has used. That thread updates it after a message with events.
+    :ivar on_drained: called in the reactor's thread when the streams may continue, but only if ``is_awaited`` is set.
+        That is after the renewal of the allowance or, if there is none, after a drain.
+    :ivar is_awaited: a stream waits for ``on_drained``. It has to set this first, and then check ``is_full`` or
+        ``tick_count`` again. Otherwise it could miss a tick in between.
     :ivar on_appended: called once, in the gRPC thread, after the next message; ``None``: no callback is set.
-    :cvar MAX_EVENTS: twenty ticks at 100,000 events/s.
-    :cvar MAX_BYTES: of the JSON of all events. It is reached first only if they are several times as long as usual.
+    :cvar MAX_EVENTS: the queue is full with this many events: about what the daemon can take in a second.
+    :cvar MAX_BYTES: it is also full with this much JSON. Only unusually long events reach this limit first.
     """
 
     MAX_EVENTS = 100_000
@@ -35,7 +38,7 @@ class Inbox:
 
     def __init__(self) -> None:
         self._messages: deque[ReceivedMessage] = deque()
-        # Each counter is written by one thread only. The differences are the size of the queue.
+        # The size of the queue is what was appended minus what was drained.
         self._appended_events = 0
         self._appended_bytes = 0
         self._drained_events = 0
@@ -49,7 +52,7 @@ class Inbox:
 
     @property
     def event_count(self) -> int:
-        """The number of events in the queue. A message without events counts as one."""
+        """The number of events in the queue, plus the number of messages without events."""
         return self._appended_events - self._drained_events
 
     @property
@@ -60,7 +63,7 @@ class Inbox:
 
     def append_message(self, message: ReceivedMessage) -> None:
         """Append a message. Called in the gRPC thread."""
-        self._appended_events += max(1, len(message.fragments))
+        self._appended_events += _counted_events(message)
         self._appended_bytes += message.size_bytes
         self._messages.append(message)
         notify = self.on_appended
@@ -69,7 +72,7 @@ class Inbox:
             notify()
 
     def append_mark(self, mark: PublisherMark) -> None:
-        """Append a message without events. Called in the gRPC thread."""
+        """Append a message without events, such as the note that a node has connected. Called in the gRPC thread."""
         self.append_message(ReceivedMessage(mark, facets=[], fragments=[], size_bytes=0))
 
     def drain_messages(self) -> list[ReceivedMessage]:
@@ -77,7 +80,7 @@ class Inbox:
         # The other thread may append meanwhile. Those messages stay for the next tick.
         drained = [self._messages.popleft() for _ in range(len(self._messages))]
         if drained:
-            self._drained_events += sum(max(1, len(message.fragments)) for message in drained)
+            self._drained_events += sum(_counted_events(message) for message in drained)
             self._drained_bytes += sum(message.size_bytes for message in drained)
             # With an allowance, the streams continue after the tick, so that they do not compete with it.
             if self.allowance is None:
@@ -94,3 +97,8 @@ class Inbox:
         if self.is_awaited:
             self.is_awaited = False
             self.on_drained()
+
+
+def _counted_events(message: ReceivedMessage) -> int:
+    # A message without events counts as one, so that the limit also holds for a flood of these.
+    return max(1, len(message.fragments))

@@ -13,14 +13,16 @@ __all__ = ["Limits"]
 
 _OPEN_FILES_DIVISOR = 2
 """gRPC may use half of the files that the process can open. The rest is for HTTP: dashboards and health checks."""
+_MIN_CLIENT_PING_INTERVAL_MS = 5_000
+"""Nodes may send pings as well, at most this often. gRPC's default of five minutes would close their connections."""
 
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """Limits with their reasons. Tests use smaller ones.
+    """What clients may use of the gRPC port. No option changes these; tests pass smaller ones.
 
     :ivar connections: concurrent connections on all addresses together, fewer if the process can open too few files.
-        gRPC closes further ones immediately. Enough for one call on each, and some more for health and reflection.
+        gRPC closes further ones immediately. There are more than ``calls``, so that each call can have its own.
     :ivar calls: concurrent calls of all methods; a further call ends with RESOURCE_EXHAUSTED.
     :ivar calls_per_connection: concurrent calls on one connection: the minimum that HTTP/2 recommends. Clients delay
         further calls.
@@ -54,20 +56,18 @@ class Limits:
     pong_s: float = 10.0
     metadata_bytes: int = 8_192
 
-    def channel_options(self, addresses: int) -> list[tuple[str, int]]:
+    def channel_options(self, address_count: int) -> list[tuple[str, int]]:
         """Return the options for ``grpc.aio.server``.
 
-        :param addresses: the number of addresses to listen on. gRPC counts the connections of each address separately.
+        :param address_count: the number of addresses to listen on.
         """
-        files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-        connections = self.connections
-        if files != resource.RLIM_INFINITY:
-            connections = min(connections, files // _OPEN_FILES_DIVISOR)
+        # gRPC applies its limit to each listening address separately.
+        connections_per_listener = max(1, self._possible_connections() // address_count)
         pong_ms = _ms(self.pong_s)
         return [
             # With SO_REUSEPORT a second daemon could bind the same port, and would receive half of the nodes.
             ("grpc.so_reuseport", 0),
-            ("grpc.max_allowed_incoming_connections", max(1, connections // addresses)),
+            ("grpc.max_allowed_incoming_connections", connections_per_listener),
             ("grpc.max_concurrent_streams", self.calls_per_connection),
             ("grpc.max_receive_message_length", MAX_MESSAGE_BYTES),
             ("grpc.max_metadata_size", self.metadata_bytes),
@@ -75,15 +75,21 @@ class Limits:
             ("grpc.absolute_max_metadata_size", self.metadata_bytes),
             ("grpc.server_handshake_timeout_ms", _ms(self.handshake_s)),
             ("grpc.max_connection_idle_ms", _ms(self.idle_s)),
-            # Finds peers that disappeared without closing the connection. The second timeout applies to every ping,
-            # including these, and the longer one counts.
+            # Pings find peers that have disappeared without closing the connection.
             ("grpc.keepalive_time_ms", _ms(self.ping_s)),
+            # gRPC has two timeouts for the answer, and uses the longer one.
             ("grpc.keepalive_timeout_ms", pong_ms),
             ("grpc.http2.ping_timeout_ms", pong_ms),
-            # Nodes may send pings as well, at most every 5 s.
-            ("grpc.http2.min_ping_interval_without_data_ms", 5_000),
+            ("grpc.http2.min_ping_interval_without_data_ms", _MIN_CLIENT_PING_INTERVAL_MS),
             ("grpc.keepalive_permit_without_calls", 1),
         ]
+
+    def _possible_connections(self) -> int:
+        """Return ``connections``, or fewer if the process can't open enough files."""
+        max_files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+        if max_files == resource.RLIM_INFINITY:
+            return self.connections
+        return min(self.connections, max_files // _OPEN_FILES_DIVISOR)
 
 
 def _ms(seconds: float) -> int:

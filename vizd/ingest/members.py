@@ -1,17 +1,17 @@
-"""Finds the member of the cluster that an operator names in a call."""
+"""What the gRPC calls know about a member of the cluster, and the search for the one that an operator names."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 from vizd.eventlog.window import PublisherId
-from vizd.ingest.errors import StreamError
+from vizd.ingest.errors import CallError
 
 __all__ = ["ClusterMember", "find_member"]
 
-MAX_LISTED = 5
-"""Members that an error message names. gRPC limits the size of a status."""
-_MAX_SHOWN = 80
-"""The characters of the request that an error message repeats."""
+_MAX_LISTED_MEMBERS = 5
+"""An error message names at most this many, because gRPC limits the size of a status."""
+_MAX_QUOTED_CHARACTERS = 80
+"""It repeats at most this much of the request, for the same reason."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,7 +19,7 @@ class ClusterMember:
     """A member of the cluster.
 
     :ivar publisher: its newest process. The name is empty if it is not known.
-    :ivar label: its short name in sentences.
+    :ivar label: its short name in sentences, such as ``node 2``.
     :ivar is_talking: the daemon receives messages from it.
     :ivar heard_ms_ago: the time since the log last recorded it; ``None`` if it has never published.
     """
@@ -43,21 +43,21 @@ def find_member(members: Sequence[ClusterMember], text: str) -> ClusterMember:
 
     If there is none, a label also matches as sentences write it: ``Node 2``, or ``2`` as in "nodes 2 and 3".
 
-    :raises StreamError: there is no such member, or there are several.
+    :raises CallError: ``text`` is empty, or matches no member or several.
     """
     if not text:
-        raise StreamError("INVALID_ARGUMENT", "the node is empty: give its number, name or label")
+        raise CallError("INVALID_ARGUMENT", "the node is empty: give its number, name or label")
     matches = [member for member in members if text in member.names]
     if not matches:
-        labels = (text.lower(), f"node {text}")
-        matches = [member for member in members if member.label.lower() in labels]
+        spellings = (text.lower(), f"node {text}")
+        matches = [member for member in members if member.label.lower() in spellings]
 
-    quoted = repr(text[:_MAX_SHOWN])
+    quoted = repr(text[:_MAX_QUOTED_CHARACTERS])
     if not matches:
-        raise StreamError("NOT_FOUND", f"{quoted} is not a member of the cluster; {_members_hint(members)}")
+        raise CallError("NOT_FOUND", f"{quoted} is not a member of the cluster; {_members_hint(members)}")
     if len(matches) > 1:
         listed = _list_members(matches)
-        raise StreamError("INVALID_ARGUMENT", f"{quoted} matches {listed}: give a number or label of only one")
+        raise CallError("INVALID_ARGUMENT", f"{quoted} matches {listed}: give a number or label of only one")
     return matches[0]
 
 
@@ -73,7 +73,8 @@ def _members_hint(members: Sequence[ClusterMember]) -> str:
 
 def _list_members(members: Sequence[ClusterMember]) -> str:
     by_number = sorted(members, key=lambda member: member.publisher.node)
-    text = ", ".join(str(member) for member in by_number[:MAX_LISTED])
-    if len(members) > MAX_LISTED:
-        text += f" and {len(members) - MAX_LISTED} more"
+    text = ", ".join(str(member) for member in by_number[:_MAX_LISTED_MEMBERS])
+    unlisted_count = len(members) - _MAX_LISTED_MEMBERS
+    if unlisted_count > 0:
+        text += f" and {unlisted_count} more"
     return text

@@ -7,11 +7,8 @@ node before it publishes for it. See ``docs/reference/grpc.md``.
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import Any
 
-import grpc
-
 from vizd.eventlog.window import PublisherId
 from vizd.events.watchers import is_watcher
-from vizd.ingest.errors import StreamError
 from vizd.ingest.members import ClusterMember
 from vizd.ingest.registry import Registry
 from vizd.wire.vizd_pb2 import DescribeNodeRequest, DescribeNodeResponse, ListConnectedNodesResponse
@@ -29,30 +26,35 @@ class NodeQueries:
         describe_members: Callable[[], Awaitable[Sequence[ClusterMember]]],
     ) -> None:
         """
-        :param connected_to_log: returns the publishers that are connected to any daemon of a shared log.
-        :param describe_members: returns the members as of the newest stored window. It may raise ``StreamError``.
+        :param registry: the streams of this daemon.
+        :param connected_to_log: returns the publishers that are connected to any daemon of a shared log; none if the
+            log is not shared.
+        :param describe_members: returns the members as of the newest stored window. It may raise ``CallError``.
         """
         self._registry = registry
         self._connected_to_log = connected_to_log
         self._describe_members = describe_members
 
     async def list_connected_nodes(self, _request: bytes, _context: Any) -> ListConnectedNodesResponse:
-        """The handler of ``VizIngestService.ListConnectedNodes``."""
+        """Return the nodes that are sending to any daemon of the log, in the order of their numbers."""
         publishers = list(await self._connected_to_log())
-        # The log does not yet have the streams that were opened in this window.
+        # The streams of this daemon count at once, before the log has stored that they are open.
         publishers += [stream.known.publisher for stream in self._registry.streams.values() if not stream.silent]
+        # A watcher's own stream is not a node.
         names = {publisher.node: publisher.name for publisher in publishers if not is_watcher(publisher.incarnation)}
         response = ListConnectedNodesResponse()
         for node, name in sorted(names.items()):
             response.nodes.add(node=node, node_name=name)
         return response
 
-    async def describe_node(self, request: DescribeNodeRequest, context: Any) -> DescribeNodeResponse:
-        """The handler of ``VizIngestService.DescribeNode``. A match of the number is preferred to one of the name."""
-        try:
-            members = await self._describe_members()
-        except StreamError as why:
-            await context.abort(grpc.StatusCode[why.code], why.details)
+    async def describe_node(self, request: DescribeNodeRequest, _context: Any) -> DescribeNodeResponse:
+        """Return the newest process of the node with the requested number or, if there is none, with the name.
+
+        For a node that has never published, the answer only repeats the number.
+
+        :raises CallError: from ``describe_members``.
+        """
+        members = await self._describe_members()
         heard_members = [member for member in members if member.heard_ms_ago is not None]
         by_number = [member for member in heard_members if member.publisher.node == request.node]
         by_name = [member for member in heard_members if member.publisher.name == request.node_name]

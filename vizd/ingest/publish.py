@@ -1,7 +1,7 @@
 """Handles a ``Publish`` call from its Hello to its end, in the gRPC thread.
 
-Received events go to the inbox. Each message gets a mark there: a record of who has sent which seqs. When the log has
-stored a mark, ``PublishCalls.acknowledge_marks`` sends the ack. The messages are described in
+Received events go to the inbox, together with a mark: a record of who has sent which seqs. When the log has stored
+the mark, ``PublishCalls.acknowledge_marks`` sends the ack. The messages are described in
 ``docs/reference/grpc.md``.
 """
 
@@ -9,7 +9,6 @@ import asyncio
 import contextlib
 import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
-from dataclasses import replace
 from typing import Any, NamedTuple
 
 import grpc
@@ -21,11 +20,12 @@ from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
 from vizd.events.fsync_templates import FsyncTemplates
 from vizd.events.watchers import is_watcher
-from vizd.ingest.errors import StreamError, parse_request
+from vizd.ingest.errors import CallError, parse_request
 from vizd.ingest.inbox import Inbox
+from vizd.ingest.ownership import node_moved_error
 from vizd.ingest.publish_call import PublishCall, WindowTimes
 from vizd.ingest.refused_publishers import RefusedPublishers
-from vizd.ingest.registry import NODE_MOVED, IdentityTaken, KnownPublisher, Registry, Stream
+from vizd.ingest.registry import IdentityTaken, KnownPublisher, Registry, Stream
 from vizd.ingest.turns import PIECE_EVENTS, Turns
 from vizd.util.listening_time import ListeningTime
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest
@@ -34,17 +34,18 @@ __all__ = ["PublishCalls"]
 
 _logger = Logger("vizd.publish")
 
-
 MAX_MESSAGE_EVENTS = 10_000
 """An empty event has two bytes, so the size of a message alone would not limit the work for it."""
 HELLO_TIMEOUT_S = 10.0
 """A node sends its Hello at once. Without a limit, calls that send nothing could use up those of the nodes."""
-MAX_VERSION = 64
-"""The characters of ``Hello.node_version`` that are stored: enough for a version and the hash of a commit."""
+MAX_VERSION_CHARACTERS = 64
+"""This much of ``Hello.node_version`` is stored: enough for a version and the hash of a commit."""
 SILENT_AFTER_S = 5.0
 """A node sends a message each second, so it is silent after it has missed several."""
+SILENCE_CHECKS = 10
+"""The checks for silent nodes within ``SILENT_AFTER_S``. More would notice a silence sooner, and cost more wake-ups."""
 MAX_LISTENING_STEP_S = 1.0
-"""Maximum time that counts between two checks for silent nodes: twice their interval. After a pause, the daemon first
+"""At most this much of the time between two checks counts as silence. If it is longer, the daemon was paused, and first
 has to read what its nodes have sent in the meantime."""
 LAST_ACK_TIMEOUT_S = 2.0
 """After a protocol error: time for the earlier events of the stream to be stored and acked before it ends."""
@@ -58,7 +59,7 @@ _UNKNOWN_WINDOWS = WindowTimes()
 class _Ending(NamedTuple):
     """How a stream has ended.
 
-    :ivar end: for its mark, see ``PublisherMark``.
+    :ivar end: ``CLOSED`` or ``INTERRUPTED``, for its mark. Only the first suggests that the node's process has ended.
     :ivar why: for the daemon's log line.
     """
 
@@ -66,8 +67,8 @@ class _Ending(NamedTuple):
     why: str
 
     @classmethod
-    def by_daemon(cls, error: StreamError) -> "_Ending":
-        return cls(INTERRUPTED, f"{error.code} {error.details}")
+    def by_daemon(cls, error: CallError) -> "_Ending":
+        return cls(INTERRUPTED, str(error))
 
 
 _CLOSED_BY_NODE = _Ending(CLOSED, "the node closed the stream")
@@ -91,9 +92,9 @@ class PublishCalls:
     ) -> None:
         """
         :param now_ms: the daemon's wall clock, in milliseconds since the Unix epoch.
-        :param check_name: called with the context of a call and the name of the node; raises ``StreamError`` to refuse
+        :param check_name: called with the context of a call and the name of the node; raises ``CallError`` to refuse
             it.
-        :param windows: reported to the nodes.
+        :param windows: when the windows of the log end; the answers tell this to the nodes.
         :param owns_node: returns whether a node belongs to this daemon.
         :param claim_node: claims a node for this daemon, and returns what the log contains about it; ``None``: all
             nodes belong to this daemon.
@@ -117,21 +118,22 @@ class PublishCalls:
         self._has_streams = asyncio.Event()
         self._listening_time = ListeningTime(asyncio.get_running_loop().time(), MAX_LISTENING_STEP_S)
         self._inbox_drained = asyncio.Event()
-        self._draining = False
+        self._is_draining = False
         self._all_stored = asyncio.Event()
 
     async def publish(self, _requests: object, context: Any) -> None:
         """The handler of ``VizIngestService.Publish``."""
-        if self._draining:
+        if self._is_draining:
             await context.abort(grpc.StatusCode.UNAVAILABLE, "the daemon is shutting down")
         call = PublishCall(context, self._windows, self._turns)
         self._calls.add(call)
         self._all_ended.clear()
+        # In a task of its own, which ``PublishCall.end`` can cancel. This one then still sends the status.
         call.task = asyncio.create_task(self._handle_stream(call))
         ending = _CLOSED_BY_NODE
         try:
             await call.task
-        except StreamError as error:
+        except CallError as error:
             ending = _Ending.by_daemon(error)
             await self._abort(call, error)
         except asyncio.CancelledError:
@@ -171,23 +173,7 @@ class PublishCalls:
     async def _handle_stream(self, call: PublishCall) -> None:
         hello = await self._read_hello(call)
         self._check_name(call.context, hello.node_name)
-        publisher = PublisherId(hello.node, hello.node_name, hello.incarnation)
-        try:
-            is_claimed = hello.node in self._claimed_nodes and self._owns_node(hello.node)
-            if self._claim_node is not None and not is_claimed:
-                await self._register_node(publisher, self._claim_node)
-            stream, marks = self._registry.connect(publisher, hello.next_seq, hello.acked_through, call.end)
-        except IdentityTaken as why:
-            self._append_marks(self._refused_publishers.select_marks(why.mark, self._now_ms()))
-            raise
-        call.stream = stream
-        self._by_stream[stream] = call
-        self._turns.stream_count = len(self._by_stream)
-        self._has_streams.set()
-        # The last mark is that of the new stream. One before it would be that of the stream that it replaces.
-        marks[-1] = replace(marks[-1], version=hello.node_version[:MAX_VERSION])
-        self._append_marks(marks)
-
+        stream = await self._add_stream(call, hello)
         await call.send_welcome(stream.known)
         acknowledging = asyncio.create_task(call.send_acks(stream.known))
         try:
@@ -195,22 +181,45 @@ class PublishCalls:
             await self._read_messages(call, stream, decoder)
         finally:
             acknowledging.cancel()
+            # The errors of gRPC come from an ack to a node that is gone.
             with contextlib.suppress(asyncio.CancelledError, grpc.aio.UsageError, grpc.aio.InternalError):
                 await acknowledging
         await call.send_final_ack(stream.known)
 
-    async def _register_node(
-        self, publisher: PublisherId, claim_node: Callable[[PublisherId], Awaitable[Iterable[KnownPublisher]]]
-    ) -> None:
-        """Claim the node for this daemon, and register what the log contains about it."""
+    async def _add_stream(self, call: PublishCall, hello: Hello) -> Stream:
+        """Make the call the stream of its node.
+
+        :raises CallError: the node is refused.
+        """
+        publisher = PublisherId(hello.node, hello.node_name, hello.incarnation)
+        version = hello.node_version[:MAX_VERSION_CHARACTERS]
+        try:
+            await self._claim_if_needed(publisher)
+            stream, marks = self._registry.connect(publisher, hello.next_seq, hello.acked_through, call.end, version)
+        except IdentityTaken as why:
+            self._append_marks(self._refused_publishers.select_marks(why.mark, self._now_ms()))
+            raise
+        call.stream = stream
+        self._by_stream[stream] = call
+        self._turns.stream_count = len(self._by_stream)
+        self._has_streams.set()
+        self._append_marks(marks)
+        return stream
+
+    async def _claim_if_needed(self, publisher: PublisherId) -> None:
+        """With a shared log, claim the node for this daemon, and register what the log contains about it."""
+        is_claimed = publisher.node in self._claimed_nodes and self._owns_node(publisher.node)
+        if self._claim_node is None or is_claimed:
+            return
+        # Another daemon may have had the node, so what this one knows about it is outdated.
         self.release_node(publisher.node)
-        stored_publishers = await claim_node(publisher)
+        stored_publishers = await self._claim_node(publisher)
         # Another stream of the node may have been registered during the wait.
         self.release_node(publisher.node)
         for known in stored_publishers:
             self._registry.add_stored_publisher(known)
         if not self._owns_node(publisher.node):
-            raise NODE_MOVED
+            raise node_moved_error()
         self._claimed_nodes.add(publisher.node)
 
     def release_node(self, node: int) -> None:
@@ -218,25 +227,25 @@ class PublishCalls:
         self._claimed_nodes.discard(node)
         stream = self._registry.remove_node(node)
         if stream is not None:
-            stream.end(NODE_MOVED)
+            stream.end(node_moved_error())
 
     async def _read_hello(self, call: PublishCall) -> Hello:
         try:
             raw = await asyncio.wait_for(call.context.read(), HELLO_TIMEOUT_S)
         except TimeoutError:
-            raise StreamError("INVALID_ARGUMENT", f"received no Hello within {HELLO_TIMEOUT_S:g} s") from None
+            raise CallError("INVALID_ARGUMENT", f"received no Hello within {HELLO_TIMEOUT_S:g} s") from None
         if raw is not grpc.aio.EOF:
             request = parse_request(PublishRequest, raw)
             if request.WhichOneof("message") == "hello":
                 return request.hello
-        raise StreamError("INVALID_ARGUMENT", "the first message of a stream must be a Hello")
+        raise CallError("INVALID_ARGUMENT", "the first message of a stream must be a Hello")
 
     async def _read_messages(self, call: PublishCall, stream: Stream, decoder: Decoder) -> None:
-        """Process messages until the node closes the stream."""
+        """Process messages until the node closes the stream, or its watcher reports that it has ended."""
         while True:
             if self._inbox.is_full:
                 await self._wait_for_inbox(call)
-            if not call.last_message_s:
+            if call.last_message_s is None:
                 # The daemon has not been reading this stream, so a silence counts only from now.
                 call.last_message_s = self._listening_time.seconds
             raw = await call.context.read()
@@ -248,11 +257,12 @@ class PublishCalls:
                 stream.has_node_ended = True
                 return
             self._append_marks(self._registry.mark_active(stream))
+            # Any other message is from a newer version of the protocol, and is ignored.
             match request.WhichOneof("message"):
                 case "events":
                     await self._take_message(call, stream, request.events, decoder)
                 case "hello":
-                    raise StreamError("INVALID_ARGUMENT", "a second Hello: a new incarnation needs a new stream")
+                    raise CallError("INVALID_ARGUMENT", "a second Hello: a new incarnation needs a new stream")
 
     async def _wait_for_inbox(self, call: PublishCall) -> None:
         first_tick = self._inbox.tick_count
@@ -260,7 +270,8 @@ class PublishCalls:
         while self._inbox.is_full:
             self._inbox_drained.clear()
             self._inbox.is_awaited = True
-            if self._inbox.is_full:  # It may have been drained just before the clear.
+            # A tick before ``is_awaited`` was set has woken nobody.
+            if self._inbox.is_full:
                 await self._inbox_drained.wait()
         self._turns.record_wait(call.usage, first_tick)
 
@@ -268,7 +279,8 @@ class PublishCalls:
         """Process a message piece by piece, each in its turn."""
         count = len(message.events)
         if count > MAX_MESSAGE_EVENTS:
-            raise StreamError("RESOURCE_EXHAUSTED", f"{count} events in a message: at most {MAX_MESSAGE_EVENTS}")
+            raise CallError("RESOURCE_EXHAUSTED", f"{count} events in a message: at most {MAX_MESSAGE_EVENTS}")
+        # An invalid message is refused as a whole, before any piece of it is taken.
         self._registry.check_message(stream, message.first_seq, count, message.dropped)
         skew_ms = None
         if message.sent_ms:
@@ -279,7 +291,7 @@ class PublishCalls:
                 await asyncio.sleep(0)
             await self._take_turn(call, stream, piece)
             self._process_events(call, stream, piece, decoder, skew_ms)
-            call.keep_sending(stream.known)
+            call.request_early_ack(stream.known)
         if count:
             self._inbox.reading_s = time.thread_time()
 
@@ -287,7 +299,7 @@ class PublishCalls:
         """Return when the allowance of a tick has room for this piece."""
         count = len(piece.events)
         last_seq = piece.first_seq + count - 1
-        # Duplicates are not decoded. They would not reach the inbox either, so no tick might follow.
+        # A heartbeat or a duplicate needs no turn. It is not decoded, and would not wake the ticks that it waits for.
         is_new = count > 0 and last_seq > stream.known.received_through
         if not is_new or self._turns.take_now(call.usage, count):
             return
@@ -302,6 +314,8 @@ class PublishCalls:
         self, call: PublishCall, stream: Stream, message: Events, decoder: Decoder, skew_ms: int | None
     ) -> None:
         """Decode the new events of a message, and append them to the inbox with their mark.
+
+        A message without new events gets a mark only if it shows a loss, or a change of the clock or of the wait.
 
         :param skew_ms: the node's clock minus the daemon's; ``None``: the message has no time.
         """
@@ -355,7 +369,10 @@ class PublishCalls:
         self._inbox.append_message(ReceivedMessage(mark, decoded.facets, decoded.fragments, size_bytes))
 
     def _decoder_for_watcher(self, message: Events, known: KnownPublisher) -> Decoder:
-        """Return a decoder that names the measured node as the publisher, because clients take that for a node."""
+        """Return a decoder for a message on a watcher's own stream.
+
+        Clients take the publisher of an event for a node. So the decoder writes the node that was measured instead.
+        """
         measured_nodes = (event.requests.node for event in message.events if event.HasField("requests"))
         node = next(measured_nodes, known.publisher.node)
         return Decoder(node, self._facets)
@@ -364,7 +381,7 @@ class PublishCalls:
         for mark in marks:
             self._inbox.append_mark(mark)
 
-    async def _abort(self, call: PublishCall, error: StreamError) -> None:
+    async def _abort(self, call: PublishCall, error: CallError) -> None:
         """End the call with a status. Acks have to be sent before, since the status discards them."""
         if call.stream is not None:
             known = call.stream.known
@@ -372,7 +389,7 @@ class PublishCalls:
                 # The daemon is shutting down, and first stores all that it has received.
                 await self._all_stored.wait()
             elif error.code != "ABORTED":
-                # An aborted stream does not wait, because the one that replaces it waits for its end.
+                # An aborted stream would wait in vain: it no longer owns its node, so it learns of no stored events.
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(call.send_final_ack(known), LAST_ACK_TIMEOUT_S)
             await call.send_ack(known)
@@ -391,13 +408,13 @@ class PublishCalls:
         self._inbox_drained.set()
 
     async def mark_silent_nodes(self) -> None:
-        """Mark nodes as disconnected that have sent nothing for ``SILENT_AFTER_S``, until the task is cancelled."""
+        """Mark each node as disconnected that has sent nothing for ``SILENT_AFTER_S``. Runs until it is cancelled."""
         clock = asyncio.get_running_loop().time
         while True:
             if not self._by_stream:
                 self._has_streams.clear()
                 await self._has_streams.wait()
-            await asyncio.sleep(SILENT_AFTER_S / 10)
+            await asyncio.sleep(SILENT_AFTER_S / SILENCE_CHECKS)
             self._listening_time.count_until(clock())
             for stream, call in list(self._by_stream.items()):
                 # A node that the daemon makes wait is not silent.
@@ -409,9 +426,9 @@ class PublishCalls:
 
     def stop_reading(self) -> None:
         """Refuse new calls, and read nothing more from open ones. They stay open for their last acks."""
-        self._draining = True
+        self._is_draining = True
         for call in self._calls:
-            call.end(StreamError("UNAVAILABLE", "the daemon is shutting down"))
+            call.end(CallError("UNAVAILABLE", "the daemon is shutting down"))
 
     async def end_calls(self, timeout_s: float) -> None:
         """Send the last acks and end all calls. Called when all received events are stored.

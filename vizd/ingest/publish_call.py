@@ -1,4 +1,8 @@
-"""One open ``Publish`` call: the answers to the node, and how other parts of the daemon end the call."""
+"""One open ``Publish`` call: the answers to the node, and how other parts of the daemon end the call.
+
+The answers are one ``Welcome``, and then an ``Ack`` whenever there is news. ``docs/reference/grpc.md`` has their
+fields. ``publish`` reads the messages of the node. All of this runs in the gRPC thread.
+"""
 
 import asyncio
 from collections.abc import Callable
@@ -6,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from vizd import __version__
-from vizd.ingest.errors import StreamError
+from vizd.ingest.errors import CallError
 from vizd.ingest.registry import KnownPublisher, Stream
 from vizd.ingest.turns import StreamUsage, Turns
 from vizd.wire.vizd_pb2 import Ack, PublishResponse, Rejected, Welcome
@@ -18,15 +22,16 @@ MAX_MESSAGE_BYTES = 1 << 20
 MAX_IN_FLIGHT = 50_000
 """Events that a node may send beyond ``Ack.received_through``: half the inbox, so that one node cannot fill it."""
 MAX_REJECTED_LISTED = 16
-"""In one ack. A few examples show the author of a publisher what is wrong; the others are only counted."""
+"""The rejected events that an ack describes. A few examples show what is wrong; the others are only counted."""
 _MAX_UINT32 = 2**32 - 1
+"""The highest value of ``Ack.rejected_count``."""
 
 
 @dataclass(frozen=True, slots=True)
 class WindowTimes:
     """The windows of the log, for nodes that send their events shortly before a window ends.
 
-    :ivar length_ms: 0: unknown.
+    :ivar length_ms: how long each window lasts; 0: unknown.
     :ivar seconds_left: returns how long the current window still lasts.
     """
 
@@ -35,7 +40,7 @@ class WindowTimes:
 
     @property
     def left_ms(self) -> int:
-        """How long the current window still lasts, for a message."""
+        """How long the current window still lasts, in the unit of the protocol."""
         return int(self.seconds_left() * 1000)
 
 
@@ -49,52 +54,59 @@ class _Progress(NamedTuple):
 class PublishCall:
     """An open call, and the answers that the daemon still has to send.
 
+    :ivar context: gRPC's object for the call.
+    :ivar stream: its entry in the registry; ``None`` until its Hello is accepted.
     :ivar task: handles the messages; cancelled to end the call from outside.
     :ivar end_error: why the call was ended from outside.
     :ivar last_message_s: when the last message arrived, in ``ListeningTime``; ``None`` while the daemon does not read
         the stream.
-    :ivar ack_needed: set when events were stored or rejected, and when the node sent a heartbeat.
-    :ivar usage: its part of the allowance.
-    :ivar is_marked_waiting: ``is_waiting`` of its last mark.
+    :ivar ack_needed: set when events were stored, after a heartbeat, and by ``request_early_ack``.
+    :ivar usage: how many events it has delivered in the last ticks, and when it had to wait.
+    :ivar is_marked_waiting: the daemon has last recorded in the log that it makes the node wait.
     """
 
     def __init__(self, context: Any, windows: WindowTimes, turns: Turns) -> None:
         self.context = context
-        self.usage = StreamUsage()
-        self.is_marked_waiting = False
-        self._turns = turns
-        self._advised_in_flight = 0
-        self._windows = windows
         self.stream: Stream | None = None
         self.task: asyncio.Task[None] | None = None
-        self.end_error: StreamError | None = None
+        self.end_error: CallError | None = None
         self.last_message_s: float | None = None
         self.ack_needed = asyncio.Event()
-        self._last_acked = _Progress(0, 0)
+        self.usage = StreamUsage()
+        self.is_marked_waiting = False
+        self._windows = windows
+        self._turns = turns
+        self._advised_in_flight = 0
+        """How many events the last answer has advised the node to send beyond the acked ones; 0: no advice."""
+        self._last_acked = _Progress(stored_through=0, received_through=0)
         self._rejected: list[Rejected] = []
         self._rejected_count = 0
 
-    def end(self, error: StreamError) -> None:
+    def end(self, error: CallError) -> None:
         """End the call from outside. Only the first ``error`` counts."""
         if self.end_error is None and self.task is not None and not self.task.done():
             self.end_error = error
             self.task.cancel()
 
     def add_rejection(self, seq: int, path: str, reason: str) -> None:
-        """Report an event as rejected in the next ack."""
+        """Report an event as rejected in the next ack.
+
+        :param path: names its invalid field.
+        """
         self._rejected_count += 1
         if len(self._rejected) < MAX_REJECTED_LISTED:
             self._rejected.append(Rejected(seq=seq, field=path, reason=reason))
 
-    def keep_sending(self, known: KnownPublisher) -> None:
-        """Send an ack before the node has used up what it was advised, also if the log is slow to store its events."""
+    def request_early_ack(self, known: KnownPublisher) -> None:
+        """Request an ack if the node has sent half of what it was advised, so that a slow log does not stop it."""
         if not self._advised_in_flight:
             return
         unconfirmed_events = known.received_through - self._last_acked.received_through
         if unconfirmed_events >= self._advised_in_flight / 2:
             self.ack_needed.set()
 
-    def _advise_in_flight(self) -> int:
+    def _renew_advice(self) -> int:
+        """Return ``advised_in_flight`` for the next answer, and remember it for ``request_early_ack``."""
         self._advised_in_flight = min(self._turns.advised_in_flight(self.usage), MAX_IN_FLIGHT)
         return self._advised_in_flight
 
@@ -109,7 +121,7 @@ class PublishCall:
             restate=known.restate,
             window_ms=self._windows.length_ms,
             window_left_ms=self._windows.left_ms,
-            advised_in_flight=self._advise_in_flight(),
+            advised_in_flight=self._renew_advice(),
         )
         await self.context.write(PublishResponse(welcome=welcome))
 
@@ -124,8 +136,8 @@ class PublishCall:
             rejected=self._rejected,
             rejected_count=min(self._rejected_count, _MAX_UINT32),
             window_left_ms=self._windows.left_ms,
-            advised_in_flight=self._advise_in_flight(),
-            # The gauges of a watcher are evidence that belongs to its transitions, so they keep their order.
+            advised_in_flight=self._renew_advice(),
+            # This lets a node send its gauges last. A watcher must not: they are the evidence for its other events.
             backed_up=self._turns.is_backed_up(self.usage) and not known.publisher.is_of_watcher,
         )
         self._last_acked = progress

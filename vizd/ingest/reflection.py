@@ -19,16 +19,21 @@ REFLECTION_SERVICES = (f"{_V1}.ServerReflection", f"{_V1ALPHA}.ServerReflection"
 
 
 class Reflection:
-    """Answers calls of both versions."""
+    """Answers calls of both versions.
+
+    :cvar request_from_bytes: parses a request of either version.
+    """
 
     request_from_bytes: Callable[[bytes], Any] = reflection_pb2.ServerReflectionRequest.FromString
 
-    def __init__(self, names: tuple[str, ...]) -> None:
-        """:param names: the full names of the other services to list."""
+    def __init__(self, services: tuple[str, ...]) -> None:
+        """
+        :param services: the full names of the services to list, beside ``REFLECTION_SERVICES``.
+        """
         pool = descriptor_pool.Default()
-        # A tool also asks for the description of each listed service, and so for that of ``v1``.
+        # A tool asks for the description of each listed service, so the pool of the process needs that of ``v1``.
         pool.Add(_v1_proto())
-        self._servicer = reflection.aio.ReflectionServicer((*names, *REFLECTION_SERVICES), pool)
+        self._servicer = reflection.aio.ReflectionServicer((*services, *REFLECTION_SERVICES), pool)
 
     async def handle_call(self, requests: AsyncIterator[Any], context: Any) -> None:
         """Handle a call of ``ServerReflectionInfo``."""
@@ -37,13 +42,14 @@ class Reflection:
 
 
 def _v1_proto() -> FileDescriptorProto:
-    """Return the proto file of ``v1``, which differs from that of ``v1alpha`` only in its package name."""
+    """Return the proto file of ``v1``, which is that of ``v1alpha`` with another file name and package."""
     proto = FileDescriptorProto()
     reflection_pb2.DESCRIPTOR.CopyToProto(proto)
     proto.name = "grpc/reflection/v1/reflection.proto"
     proto.package = _V1
     for message in proto.message_type:
         for field in message.field:
+            # A scalar field has no type name.
             if field.type_name:
                 field.type_name = _v1_type_name(field.type_name)
     for service in proto.service:

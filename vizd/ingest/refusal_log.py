@@ -1,6 +1,7 @@
 """Counts refused gRPC calls by reason, and logs them.
 
-The gRPC thread counts them, and passes the counts to the reactor's thread at most once a second.
+``RefusalCounter`` counts them in the gRPC thread. It passes the counts in batches to ``RefusalLog`` in the reactor's
+thread, which adds them to the daemon's statistics and writes the log line.
 """
 
 from collections import Counter
@@ -15,8 +16,7 @@ _logger = Logger("vizd.turned_away")
 REPORT_INTERVAL_S = 1.0
 """A flood of refused calls wakes the reactor only this often."""
 LOG_INTERVAL_S = 60.0
-"""Interval of the log lines. A node with an invalid token tries again every few seconds, until its token is
-corrected."""
+"""Minimum time between two log lines. A node with an invalid token tries again every few seconds."""
 
 
 class RefusalCounter:
@@ -35,9 +35,10 @@ class RefusalCounter:
     def count_refusal(self, reason: str, peer: str) -> None:
         """Count a refused call.
 
-        :param reason: one of a few constants.
+        :param reason: one of the constants of ``access``, such as ``INVALID_TOKEN``.
         :param peer: the address of the peer, for the log.
         """
+        # The first refusal after a report schedules the next report.
         if not self._counts:
             self._call_later(REPORT_INTERVAL_S, self.report_counts)
         self._counts[reason] += 1
@@ -66,10 +67,10 @@ class RefusalLog:
         self._unlogged: Counter[str] = Counter()
         self._logged_s = float("-inf")
 
-    def add_counts(self, counts: Counter[str], last: str) -> None:
-        """Add counts, and log them if the last log line is old enough.
+    def add_counts(self, counts: Counter[str], last_peer: str) -> None:
+        """Add counts, and log them if the last log line is old enough. Otherwise a later call logs them with its own.
 
-        :param last: the address of the last refused call.
+        :param last_peer: the address of the last refused call.
         """
         self._refusals.update(counts)
         self._unlogged.update(counts)
@@ -81,6 +82,6 @@ class RefusalLog:
             "refused gRPC calls since the last report: {count} ({reasons}), the last one from {last}",
             count=self._unlogged.total(),
             reasons=reasons,
-            last=last,
+            last=last_peer,
         )
         self._unlogged.clear()

@@ -6,33 +6,37 @@ and again, and an attacker as often as the network allows.
 """
 
 from vizd.eventlog.window import PublisherMark
+from vizd.ingest.registry import MAX_KNOWN
 
 __all__ = ["RefusedPublishers"]
 
 
 class RefusedPublishers:
-    """Allows one mark for each node in ``EVERY_MS``. Only node numbers in use can be refused, so there are few.
+    """Remembers when each node last had such a mark.
 
-    :cvar EVERY_MS: minimum time between two marks of a node. The rule that looks for them waits longer than this.
-    :cvar MAX_NODES: as many as the registry knows. Beyond it the node with the oldest mark is removed.
+    :cvar MARK_INTERVAL_MS: minimum time between two marks of a node. It is below every ``quiet_s`` of the rule, so that
+        its finding stays open between them.
+    :cvar MAX_NODES: the number of nodes that are remembered; beyond it, the one with the oldest mark is removed. Only a
+        node number that is in use can be refused, so the registry's limit is enough.
     """
 
-    EVERY_MS = 30_000
-    MAX_NODES = 10_000
+    MARK_INTERVAL_MS = 30_000
+    MAX_NODES = MAX_KNOWN
 
     def __init__(self) -> None:
         self._marked_ms: dict[int, int] = {}
         """The time of each node's last mark, the oldest first."""
 
     def select_marks(self, mark: PublisherMark, now_ms: int) -> list[PublisherMark]:
-        """Return ``mark`` in a list, or an empty list if its node was marked within the last ``EVERY_MS``.
+        """Return the marks to append to the log: ``mark``, or none if its node was marked recently.
 
         :param mark: of a publisher that was refused just now.
         :param now_ms: a wall clock, in milliseconds; it may jump.
         """
         node = mark.publisher.node
         marked_ms = self._marked_ms.get(node)
-        if marked_ms is not None and 0 <= now_ms - marked_ms < self.EVERY_MS:
+        # A negative difference means that the clock was set back. That must not suppress marks until it has caught up.
+        if marked_ms is not None and 0 <= now_ms - marked_ms < self.MARK_INTERVAL_MS:
             return []
         # Without the removal, the node would keep its old place in the order.
         self._marked_ms.pop(node, None)

@@ -1,31 +1,30 @@
 """The registry of publishers: who owns each node number, which seqs were received, and which of them are stored.
 
-It uses no gRPC, threads or clock. The rules are in ``docs/reference/grpc.md``, "Order" and "One publisher per node". A
-violation raises ``StreamError``. Methods that change the state of a stream return marks, which record this in the log.
+A publisher is an *incarnation*: one process of a node. It numbers its events with consecutive *seqs*. The rules are in
+``docs/reference/grpc.md``, "Order" and "One publisher per node", and a violation raises ``CallError``.
+
+The registry uses no gRPC, threads or clock. Methods that change the state of a stream return *marks*: records of the
+change, which the caller appends to the log.
 """
 
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
-from typing import Protocol
-
-from twisted.internet.defer import Deferred
 
 from vizd.eventlog.window import CLOSED, INTERRUPTED, SILENT, PublisherId, PublisherMark
 from vizd.events.watchers import is_watcher
-from vizd.ingest.errors import StreamError
+from vizd.ingest.errors import CallError, StatusName
 
 __all__ = [
     "MAX_KNOWN",
     "MAX_NAME_BYTES",
-    "MessageAccount",
-    "KnownPublisher",
+    "MAX_SEQ",
     "IdentityTaken",
+    "KnownPublisher",
+    "MessageAccount",
     "Registry",
     "Stream",
-    "MAX_SEQ",
-    "NODE_MOVED",
-    "INodeOwnership",
+    "Totals",
     "check_number_is_free",
 ]
 
@@ -37,20 +36,21 @@ MAX_KNOWN = 10_000
 """Incarnations in the registry. Beyond it, the one that connected longest ago is removed. It is then treated like one
 from before the start of the daemon: its ``Hello.acked_through`` is trusted."""
 MAX_NAME_BYTES = 256
-"""Maximum length of ``Hello.node_name``, as of all strings."""
+"""Maximum length of ``Hello.node_name``. The strings in events have the same limit."""
 MAX_LOST = 2**60
 """Maximum sum of the losses that all marks of one daemon process report. Folds over the log add these numbers and store
 the sums in 64 bits. Beyond it each loss counts as one event."""
 
 
-class IdentityTaken(StreamError):
+class IdentityTaken(CallError):
     """Another process uses the node number or the identity of this one.
 
     :ivar mark: records the refusal in the log.
     """
 
-    def __init__(self, code: str, details: str, publisher: PublisherId) -> None:
+    def __init__(self, code: StatusName, details: str, publisher: PublisherId) -> None:
         super().__init__(code, details)
+        # The range of seqs is empty, because the mark has no events.
         self.mark = PublisherMark(publisher, first_seq=1, last_seq=0, refused=True)
 
 
@@ -60,12 +60,11 @@ def check_number_is_free(publisher: PublisherId, connected: PublisherId) -> None
     A node replaces its earlier process, and a watcher that has published for it. A watcher replaces only its own
     earlier stream.
 
-    :raises StreamError: it may not.
+    :raises IdentityTaken: the number is connected under another name.
+    :raises CallError: the publisher is a watcher, and has to wait.
     """
     if publisher.is_of_watcher and publisher != connected:
-        raise StreamError(
-            "ALREADY_EXISTS", f"{connected.name!r} is connected: a watcher has to wait until it has ended"
-        )
+        raise CallError("ALREADY_EXISTS", f"{connected.name!r} is connected: a watcher has to wait until it has ended")
     if publisher.name != connected.name and not connected.is_of_watcher:
         raise IdentityTaken(
             "ALREADY_EXISTS",
@@ -75,30 +74,38 @@ def check_number_is_free(publisher: PublisherId, connected: PublisherId) -> None
         )
 
 
-def check_number(field: str, value: int, expected: str) -> None:
+def _check_name(name: str) -> None:
+    if not name:
+        raise CallError("INVALID_ARGUMENT", "Hello.node_name is empty: send the name for dashboards")
+    if len(name.encode()) > MAX_NAME_BYTES:
+        raise CallError("INVALID_ARGUMENT", f"Hello.node_name is over {MAX_NAME_BYTES} bytes long")
+
+
+def _check_range(name: str, value: int, expected: str) -> None:
     """Check a seq or a count that a node has sent.
 
-    :param field: its name in the protocol.
+    :param name: its name in the protocol.
     :param expected: what the field has to contain, for the error message.
-    :raises StreamError: it is above ``MAX_SEQ``.
+    :raises CallError: it is above ``MAX_SEQ``.
     """
     if value > MAX_SEQ:
-        raise StreamError("INVALID_ARGUMENT", f"{field} is {value}, but at most {MAX_SEQ} is possible: send {expected}")
+        raise CallError("INVALID_ARGUMENT", f"{name} is {value}, but at most {MAX_SEQ} is possible: send {expected}")
 
 
 @dataclass(slots=True)
 class KnownPublisher:
-    """One incarnation, which is one process of a node, whether it is connected or not.
+    """One incarnation, whether it is connected or not.
 
-    The last five fields count its events, as ``Totals`` does for all.
+    The fields from ``received`` on count its events; ``Totals`` describes them.
 
     :ivar stored_through: the log contains all events up to this seq, except lost ones.
     :ivar received_through: the highest received seq.
     :ivar accounted_through: all seqs up to this one were received or are counted as lost.
     :ivar given_up: the highest ``Events.dropped`` that it has sent.
-    :ivar fenced: a newer process has replaced this one.
-    :ivar skew_ms: its clock minus the daemon's, as last marked since it connected.
-    :ivar restate: the log lacks events that were acked. ``Welcome.restate`` requests the state until a message follows.
+    :ivar fenced: a newer process has replaced this one, so it may not connect again.
+    :ivar skew_ms: its clock minus the daemon's, as last marked; ``None``: the next measurement has to be marked.
+    :ivar restate: the log lacks events that were acked. Each ``Welcome`` asks the node to send its state again, until
+        it has sent an ``Events`` message.
     """
 
     publisher: PublisherId
@@ -127,7 +134,7 @@ class Stream:
     """
 
     known: KnownPublisher
-    end: Callable[[StreamError], None]
+    end: Callable[[CallError], None]
     next_seq: int = 1
     silent: bool = False
     has_node_ended: bool = False
@@ -147,7 +154,14 @@ class MessageAccount:
 
 @dataclass(slots=True)
 class Totals:
-    """Events of all publishers since the start of the daemon."""
+    """The events of all publishers since the start of the daemon.
+
+    :ivar received: new and valid ones.
+    :ivar duplicates: those that were received before.
+    :ivar invalid: rejected ones.
+    :ivar unknown: those of a kind that this version does not know.
+    :ivar lost: those that never arrived.
+    """
 
     received: int = 0
     duplicates: int = 0
@@ -166,10 +180,12 @@ class Registry:
     streams: dict[int, Stream] = field(default_factory=dict)
     totals: Totals = field(default_factory=Totals)
     _known: OrderedDict[PublisherId, KnownPublisher] = field(default_factory=OrderedDict)
+    """In the order in which they last connected."""
     _latest_by_identity: dict[tuple[int, str], KnownPublisher] = field(default_factory=dict)
+    """The newest incarnation, by the number and the name of its node."""
 
     def node_streams(self) -> list[Stream]:
-        """Return the open streams, without the own ones of watchers. Can be called in any thread."""
+        """Return the open streams, except those on which watchers speak for themselves. Can be called in any thread."""
         # The gRPC thread may change the dictionary meanwhile. The copy is atomic.
         streams = list(self.streams.values())
         return [stream for stream in streams if not is_watcher(stream.known.publisher.incarnation)]
@@ -192,25 +208,49 @@ class Registry:
         return self.streams.pop(node, None)
 
     def connect(
-        self, publisher: PublisherId, next_seq: int, acked_through: int, end: Callable[[StreamError], None]
+        self,
+        publisher: PublisherId,
+        next_seq: int,
+        acked_through: int,
+        end: Callable[[CallError], None],
+        version: str | None = None,
     ) -> tuple[Stream, list[PublisherMark]]:
         """Make a publisher the owner of its node number, and end the previous stream of that number.
 
         :param next_seq: ``Hello.next_seq``.
         :param acked_through: ``Hello.acked_through``.
         :param end: ends the new stream when another one replaces it.
+        :param version: ``Hello.node_version``, for the mark of the new stream.
         :returns: the new stream, and marks for what has changed.
         :raises IdentityTaken: the number belongs to another publisher, or a newer process has replaced this
             incarnation.
-        :raises StreamError: the name is empty or too long, or a seq is too high.
+        :raises CallError: the name is empty or too long, a seq is too high, or a watcher has to wait.
         """
-        self._check_name(publisher.name)
-        check_number("Hello.next_seq", next_seq, "the seq of the next event; the first of an incarnation is 1")
-        check_number("Hello.acked_through", acked_through, "the highest seq that was acked; 0 if none was")
+        _check_name(publisher.name)
+        _check_range("Hello.next_seq", next_seq, "the seq of the next event; the first of an incarnation is 1")
+        _check_range("Hello.acked_through", acked_through, "the highest seq that was acked; 0 if none was")
         previous = self.streams.get(publisher.node)
         if previous and not previous.silent:
             check_number_is_free(publisher, previous.known.publisher)
+        self._check_not_fenced(publisher)
+
+        marks = self._replace_stream(publisher, previous)
+        known = self._find_or_add_publisher(publisher, acked_through)
+        self._known.move_to_end(publisher)
+        # Findings about its clock end with the connection, so the difference is marked again.
+        known.skew_ms = None
+
+        skipped_seqs = max(0, next_seq - 1 - known.accounted_through)
+        lost = self._count_lost(known, skipped_seqs)
+        known.accounted_through += skipped_seqs
+        stream = Stream(known, end)
+        self.streams[publisher.node] = stream
+        marks.append(self._mark(known, lost=lost, version=version))
+        return stream, marks
+
+    def _check_not_fenced(self, publisher: PublisherId) -> None:
         known = self._known.get(publisher)
+        # A watcher may publish for a node again after the node has replaced it.
         if known and known.fenced and not publisher.is_of_watcher:
             raise IdentityTaken(
                 "FAILED_PRECONDITION",
@@ -218,8 +258,10 @@ class Registry:
                 " two processes have the same number and name, or Hello.incarnation was not chosen anew at the start",
                 publisher,
             )
-        marks = self._replace_stream(publisher, previous)
 
+    def _find_or_add_publisher(self, publisher: PublisherId, acked_through: int) -> KnownPublisher:
+        """Return what is known about an incarnation, and note whether it has to send its state again."""
+        known = self._known.get(publisher)
         if known is None:
             # The log does not contain it, so its ``acked_through`` is trusted.
             known = KnownPublisher(
@@ -233,26 +275,10 @@ class Registry:
         elif acked_through > known.accounted_through:
             # The log lacks events that were acked, for example because it was restored from a copy.
             known.restate = True
-        self._known.move_to_end(publisher)
-        # Findings about its clock end with the connection, so the difference is marked again.
-        known.skew_ms = None
-
-        skipped_seqs = max(0, next_seq - 1 - known.accounted_through)
-        lost = self._count_lost(known, skipped_seqs)
-        known.accounted_through += skipped_seqs
-        stream = Stream(known, end)
-        self.streams[publisher.node] = stream
-        marks.append(self._mark(known, lost=lost))
-        return stream, marks
-
-    def _check_name(self, name: str) -> None:
-        if not name:
-            raise StreamError("INVALID_ARGUMENT", "Hello.node_name is empty: send the name for dashboards")
-        if len(name.encode()) > MAX_NAME_BYTES:
-            raise StreamError("INVALID_ARGUMENT", f"Hello.node_name is over {MAX_NAME_BYTES} bytes long")
+        return known
 
     def _replace_stream(self, publisher: PublisherId, previous: Stream | None) -> list[PublisherMark]:
-        """End the stream ``previous``, and fence the previous incarnation of this identity."""
+        """Fence the last incarnation with this number and name, end ``previous``, and return the marks for its end."""
         latest = self._latest_by_identity.get((publisher.node, publisher.name))
         if latest and publisher.fences(latest.publisher):
             latest.fenced = True
@@ -260,7 +286,7 @@ class Registry:
             return []
 
         details = f"replaced by a newer stream of {publisher.name!r} for node {publisher.node}"
-        previous.end(StreamError("ABORTED", details))
+        previous.end(CallError("ABORTED", details))
         # A process that reconnects has not ended, and the end of a silent stream is already marked.
         if previous.known.publisher == publisher or previous.silent:
             return []
@@ -292,21 +318,23 @@ class Registry:
     def disconnect(self, stream: Stream, end: str = CLOSED) -> list[PublisherMark]:
         """Remove a stream that has ended, and return the marks for this.
 
-        A silent stream gets no mark: a timeout of either side may have ended it, so the end shows nothing new.
-
-        :param end: see ``PublisherMark``.
+        :param end: ``CLOSED`` if the node has ended it, else ``INTERRUPTED``.
         """
-        node = stream.known.publisher.node
-        if self.streams.get(node) is not stream:
+        if not self._is_current(stream):
             return []
-        del self.streams[node]
+        del self.streams[stream.known.publisher.node]
+        # A timeout of either side may have ended a silent stream, so its end shows nothing new.
         if stream.silent and not stream.has_node_ended:
             return []
         return [self._mark(stream.known, end=end)]
 
+    def _is_current(self, stream: Stream) -> bool:
+        """Return whether a stream still owns its node number: it was not replaced, and its node was not removed."""
+        return self.streams.get(stream.known.publisher.node) is stream
+
     def mark_silent(self, stream: Stream) -> list[PublisherMark]:
         """Mark the node as disconnected, since nothing was received for a while. The stream stays open."""
-        if stream.silent or self.streams.get(stream.known.publisher.node) is not stream:
+        if stream.silent or not self._is_current(stream):
             return []
         stream.silent = True
         return [self._mark(stream.known, end=SILENT)]
@@ -316,6 +344,7 @@ class Registry:
         if not stream.silent:
             return []
         stream.silent = False
+        # As after a connect, the difference of the clocks has to be marked again.
         stream.known.skew_ms = None
         return [self._mark(stream.known)]
 
@@ -328,21 +357,21 @@ class Registry:
 
         :param first_seq: ``Events.first_seq``.
         :param dropped: ``Events.dropped``.
-        :raises StreamError: its seqs or ``dropped`` are invalid.
+        :raises CallError: its seqs or ``dropped`` are invalid.
         """
         last_seq = first_seq + count - 1
         if first_seq == 0:
-            raise StreamError("INVALID_ARGUMENT", "Events.first_seq is 0: the first seq of an incarnation is 1")
+            raise CallError("INVALID_ARGUMENT", "Events.first_seq is 0: the first seq of an incarnation is 1")
         if first_seq < stream.next_seq:
-            raise StreamError(
+            raise CallError(
                 "INVALID_ARGUMENT",
                 f"Events.first_seq is {first_seq}: on this stream it has to be at least {stream.next_seq}",
             )
-        check_number("the last seq of Events", last_seq, "seqs that begin at 1 and increase by 1 with each event")
-        check_number("Events.dropped", dropped, "the number of events that this incarnation dropped")
+        _check_range("the last seq of Events", last_seq, "seqs that begin at 1 and increase by 1 with each event")
+        _check_range("Events.dropped", dropped, "the number of events that this incarnation dropped")
 
     def account_message(self, stream: Stream, first_seq: int, count: int, dropped: int) -> MessageAccount:
-        """Check a message as ``check_message`` does, and account for it."""
+        """Check a message as ``check_message`` does, advance the seqs, and count duplicates and losses."""
         self.check_message(stream, first_seq, count, dropped)
         last_seq = first_seq + count - 1
         stream.next_seq = last_seq + 1
@@ -357,6 +386,7 @@ class Registry:
         lost = self._count_lost(known, skipped_seqs + newly_dropped)
         known.given_up = max(known.given_up, dropped)
         known.accounted_through = max(known.accounted_through, last_seq)
+        # A heartbeat can show that seqs were skipped, but delivers none.
         if count:
             known.received_through = max(known.received_through, last_seq)
         known.duplicates += duplicates
@@ -394,7 +424,9 @@ class Registry:
         return list(streams.values())
 
     @staticmethod
-    def _mark(known: KnownPublisher, *, end: str = "", lost: int = 0, is_waiting: bool = False) -> PublisherMark:
+    def _mark(
+        known: KnownPublisher, *, end: str = "", lost: int = 0, version: str | None = None, is_waiting: bool = False
+    ) -> PublisherMark:
         """Return a mark without events.
 
         :param end: why the stream has ended; empty: it is open.
@@ -407,28 +439,6 @@ class Registry:
             connected=not end,
             given_up=known.given_up,
             end=end,
+            version=version,
             is_waiting=is_waiting,
         )
-
-
-NODE_MOVED = StreamError(
-    "ABORTED", "the node has connected to another daemon, or this daemon has to claim it again: reconnect"
-)
-"""Ends the stream of a node that this daemon no longer owns."""
-
-
-class INodeOwnership(Protocol):
-    """Knows which nodes belong to this daemon, and claims others."""
-
-    def owns_node(self, node: int) -> bool:
-        """Return whether the node belongs to this daemon. Can be called in any thread."""
-
-    def connected_publishers(self) -> list[PublisherId]:
-        """Return the publishers that are connected to any daemon of the log. Called in the reactor's thread."""
-
-    def claim_node(self, publisher: PublisherId) -> "Deferred[Iterable[KnownPublisher]]":
-        """Claim the node of ``publisher`` for this daemon. Called in the reactor's thread.
-
-        :returns: the incarnations of the node in the log, in the order in which they connected. Fails with
-            ``StreamError`` if the node cannot be claimed.
-        """

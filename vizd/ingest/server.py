@@ -19,6 +19,7 @@ from grpc_health.v1 import health, health_pb2
 from vizd.access.forwarded import join_address
 from vizd.eventlog.window import PublisherId, PublisherMark
 from vizd.ingest.access import AccessControl, AccessRules, MethodHandler
+from vizd.ingest.errors import CallError
 from vizd.ingest.forget import ForgetCalls
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.members import ClusterMember
@@ -37,21 +38,31 @@ from vizd.wire import vizd_pb2
 __all__ = ["LOCAL_HOST", "SERVICE", "GrpcServer"]
 
 LOCAL_HOST = "127.0.0.1"
+"""The address of ``GrpcServer.local_port``."""
 START_TIMEOUT_S = 10.0
 """Opening the port takes milliseconds. The limit keeps a start from hanging without a message."""
 LINGER_S = 0.2
 """Time to send the last messages after every stream has ended. Calls of health and reflection, which can stay open
 without limit, are cut then."""
+LAST_TASKS_TIMEOUT_S = 1.0
+"""Time for gRPC's own tasks to end before the event loop is closed, for example those of calls that were cut."""
 
 SERVICE = vizd_pb2.DESCRIPTOR.services_by_name["VizIngestService"].full_name
 
 
 async def _list_nothing() -> tuple[()]:
+    """The default of the callbacks that ask the rest of the daemon."""
     return ()
 
 
 class GrpcServer:
-    """A server that is used once: ``start``, then ``stop_reading``, then ``stop``."""
+    """A server that is used once: ``start``, then ``stop_reading``, then ``stop``.
+
+    Its public methods are called in the reactor's thread.
+
+    :ivar local_port: a further port on ``LOCAL_HOST``, without TLS, for a publisher in this process; ``None`` if it is
+        not open.
+    """
 
     def __init__(
         self,
@@ -73,15 +84,15 @@ class GrpcServer:
 
         :param now_ms: a wall clock, in milliseconds since the Unix epoch.
         :param access: the conditions for calls; ``None``: every client that can reach the port may call.
-        :param on_refused: called at most once a second, with the number of refused calls by reason, and the address of
-            the last one.
-        :param windows: see ``PublishCalls``; ``None``: unknown.
-        :param owns_node: see ``PublishCalls``.
-        :param claim_node: see ``PublishCalls``.
-        :param connected_to_log: see ``NodeQueries``.
-        :param list_members: see ``ForgetCalls``.
-        :param list_silences: see ``SilenceCalls``.
-        :param describe_members: see ``NodeQueries``.
+        :param on_refused: called from time to time with the number of refused calls by reason, and the address of the
+            last one.
+        :param windows: when the windows of the log end, for the nodes; ``None``: unknown.
+        :param owns_node: returns whether a node belongs to this daemon.
+        :param claim_node: claims a node, and returns what the log knows about it; ``None``: the log is not shared.
+        :param connected_to_log: returns the publishers that are connected to any daemon of a shared log.
+        :param list_members: returns the members of the cluster, for the requests of operators.
+        :param list_silences: returns the silences that have not ended.
+        :param describe_members: returns the members for ``DescribeNode``. It may answer even if the log stores nothing.
         """
         self._windows = windows or WindowTimes()
         self._registry = registry
@@ -103,15 +114,15 @@ class GrpcServer:
         self._silence_calls = SilenceCalls(self._operator_marks, list_members, list_silences, check_name)
         self._server: Any = None
         self.local_port: int | None = None
-        """A further port on ``LOCAL_HOST``, without TLS, for a publisher in this process."""
         self._marking_silent_nodes: asyncio.Task[None] | None = None
 
     def start(self, hosts: Sequence[str], port: int, *, with_local_port: bool = False) -> int:
         """Listen, and return the port. Blocks until the port is open or an error is known.
 
         :param port: 0: any free port.
-        :param with_local_port: also open ``local_port``.
+        :param with_local_port: also open ``local_port``, unless clients need a certificate.
         :raises OSError: the port cannot be opened; the message names it.
+        :raises TimeoutError: it is not open after ``START_TIMEOUT_S``.
         """
         logging.getLogger("grpc._cython.cygrpc").addFilter(_should_log)
         self._thread.start()
@@ -125,10 +136,9 @@ class GrpcServer:
     def _run(self) -> None:
         asyncio.set_event_loop(self._loop)
         self._loop.run_forever()
-        # These belong to gRPC, for example to calls that were cut. They end soon, or are not needed any more.
         remaining_tasks = asyncio.all_tasks(self._loop)
         if remaining_tasks:
-            self._loop.run_until_complete(asyncio.wait(remaining_tasks, timeout=1.0))
+            self._loop.run_until_complete(asyncio.wait(remaining_tasks, timeout=LAST_TASKS_TIMEOUT_S))
         self._loop.close()
 
     async def _start(self, hosts: Sequence[str], port: int, *, with_local_port: bool) -> int:
@@ -147,7 +157,7 @@ class GrpcServer:
         self._server.add_generic_rpc_handlers(self._handlers(calls))
 
         for host in hosts:
-            # If any free port is wanted, further addresses use the one that the first has got.
+            # With port 0, the first address gets a free port, and the others then use the same.
             port = _bind(self._server, host, port, self._access.tls)
         # The local port has no TLS, so it would bypass client certificates.
         if with_local_port and not self._access.requires_certificate:
@@ -174,7 +184,8 @@ class GrpcServer:
 
     def _ingest_methods(self, calls: PublishCalls) -> dict[str, grpc.RpcMethodHandler]:
         def unary(method: MethodHandler, parse: Callable[[bytes], Any] | None = None) -> grpc.RpcMethodHandler:
-            guarded = self._access_control.guard_auxiliary(method, needs_token=True)
+            """Return a method with one request and one answer. Without ``parse``, it gets the request as bytes."""
+            guarded = self._access_control.guard_auxiliary(_with_error_status(method), needs_token=True)
             return grpc.unary_unary_rpc_method_handler(guarded, parse, _serialize)
 
         publish = self._access_control.guard_publish(calls.publish)
@@ -204,7 +215,7 @@ class GrpcServer:
         return {"ServerReflectionInfo": handler}
 
     def acknowledge_marks(self, marks: Sequence[PublisherMark]) -> None:
-        """Acknowledge events that the log has stored. Called in the reactor's thread."""
+        """Send the acks and the answers that wait for these marks, which the log has stored."""
         if marks and self._calls is not None:
             self._call_soon(self._acknowledge_marks, self._calls, marks)
 
@@ -213,11 +224,12 @@ class GrpcServer:
         self._operator_marks.acknowledge_marks(marks)
 
     def release_node(self, node: int) -> None:
-        """See ``PublishCalls.release_node``. Called in the reactor's thread."""
+        """End the stream of a node that belongs to another daemon now."""
         if self._calls is not None:
             self._call_soon(self._calls.release_node, node)
 
     def _call_soon(self, function: Callable[..., object], *arguments: object) -> None:
+        """Call a function in the gRPC thread. After the stop, the loop is closed and nothing is called."""
         if self._thread.is_alive():
             self._loop.call_soon_threadsafe(function, *arguments)
 
@@ -245,7 +257,20 @@ class GrpcServer:
         if self._marking_silent_nodes is not None:
             self._marking_silent_nodes.cancel()
         self._refusal_counter.report_counts()
+        # One iteration later, because the loop still has to complete the future that ``stop`` has returned.
         self._loop.call_soon(self._loop.stop)
+
+
+def _with_error_status(method: MethodHandler) -> MethodHandler:
+    """Return a handler that ends the call with the status of a ``CallError`` if ``method`` raises one."""
+
+    async def handle(request: Any, context: Any) -> Any:
+        try:
+            return await method(request, context)
+        except CallError as error:
+            await context.abort(grpc.StatusCode[error.code], error.details)
+
+    return handle
 
 
 def _serialize(response: Message) -> bytes:
@@ -257,6 +282,7 @@ def _should_log(record: logging.LogRecord) -> bool:
     if not record.exc_info:
         return True
     _, error, _ = record.exc_info
+    # The class is private to gRPC, so it is not imported.
     return type(error).__name__ != "ExecuteBatchError"
 
 

@@ -19,9 +19,10 @@ from vizd.eventlog.window import PublisherId, PublisherMark, Window
 from vizd.ingest.access import AccessRules
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.members import ClusterMember
+from vizd.ingest.ownership import INodeOwnership
 from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
-from vizd.ingest.registry import INodeOwnership, KnownPublisher, Registry
+from vizd.ingest.registry import KnownPublisher, Registry
 from vizd.ingest.server import LOCAL_HOST, GrpcServer
 from vizd.state.silences import Silence
 
@@ -32,8 +33,7 @@ STOP_TIMEOUT_S = 5.0
 ACK_INTERVAL_S = 0.25
 """Time between acks while nodes send few events. An ack costs as much as a message with events."""
 MAX_UNACKED_EVENTS = 250
-"""Of all nodes together. With more stored events than this, the next ack does not wait, so that no buffer of a node
-fills up."""
+"""When this many events of all nodes together are stored, they are acked at once, so that no node's buffer fills up."""
 
 _T = TypeVar("_T")
 
@@ -57,6 +57,7 @@ class IngestService(Service):
         port: int,
         reactor: Any,
         wall_ms: Callable[[], int],
+        *,
         access: AccessRules | None = None,
         refusal_log: RefusalLog | None = None,
         node_ownership: INodeOwnership | None = None,
@@ -66,19 +67,23 @@ class IngestService(Service):
         describe_members: Callable[[], Sequence[ClusterMember]] = tuple,
         has_local_port: bool = False,
     ) -> None:
-        """
+        """The callbacks about members and silences are called in the reactor's thread. By default they list nothing.
+
         :param reactor: provides IReactorFromThreads and IReactorTime.
+        :param wall_ms: a wall clock, in milliseconds since the Unix epoch.
         :param access: the conditions for calls; ``None``: every client that can reach the port may call.
         :param refusal_log: counts and logs refused calls.
         :param node_ownership: claims nodes; ``None``: no other daemon shares the log.
-        :param windows: see ``PublishCalls``.
-        :param list_members: see ``ForgetCalls``; called in the reactor's thread.
-        :param list_silences: see ``SilenceCalls``; called in the reactor's thread.
-        :param describe_members: see ``NodeQueries``; called in the reactor's thread.
-        :param has_local_port: also listen on ``local_target``.
+        :param windows: when the windows of the log end, for the nodes; ``None``: unknown.
+        :param list_members: returns the members of the cluster, for the requests of operators.
+        :param list_silences: returns the silences that have not ended.
+        :param describe_members: returns the members for ``DescribeNode``. It may answer even if the log stores nothing.
+        :param has_local_port: also listen on ``local_target``, unless clients need a certificate.
         """
         self.hosts = hosts
+        self.port = port
         self.local_target: str | None = None
+        self.is_listening = False
         self._has_local_port = has_local_port
         self._registry = registry
         self._inbox = inbox
@@ -88,7 +93,6 @@ class IngestService(Service):
         self._node_ownership = node_ownership
         self._server: GrpcServer | None = None
         self._reactor = reactor
-        self.port = port
         self._windows = windows
         self._list_members = list_members
         self._list_silences = list_silences
@@ -97,10 +101,9 @@ class IngestService(Service):
         self._unacked_events = 0
         self._acked_s = float("-inf")
         self._next_ack: IDelayedCall | None = None
-        self.is_listening = False
 
     def startService(self) -> None:
-        """Open the port. gRPC is not used before this, because twistd may fork until here.
+        """Open the port. gRPC is not used before this, because its threads would not survive twistd's fork.
 
         :raises OSError: the port cannot be opened.
         """
@@ -138,9 +141,10 @@ class IngestService(Service):
         }
 
     def acknowledge_window(self, window: Window) -> None:
-        """Acknowledge the events of a stored window, after it has been sent to dashboards.
+        """Schedule the acks for the events of a stored window.
 
-        The thread that sends acks would otherwise take the interpreter lock from the reactor while it sends the window.
+        Even urgent acks wait for the next iteration of the reactor, so that the dashboards get the window first. The
+        gRPC thread would otherwise compete with that for the interpreter lock.
         """
         if not window.marks:
             return
@@ -169,9 +173,10 @@ class IngestService(Service):
         if self._server is not None:
             self._server.acknowledge_marks(stored_marks)
 
-    def _report_refusals(self, counts: Counter[str], last: str) -> None:
+    def _report_refusals(self, counts: Counter[str], last_peer: str) -> None:
+        """Pass refused calls to the reactor's thread. Called in the gRPC thread."""
         if self._refusal_log is not None:
-            self._reactor.callFromThread(self._refusal_log.add_counts, counts, last)
+            self._reactor.callFromThread(self._refusal_log.add_counts, counts, last_peer)
 
     def release_node(self, node: int) -> None:
         """End the stream of a node that belongs to another daemon now."""

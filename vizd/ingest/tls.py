@@ -6,19 +6,20 @@ from pathlib import Path
 import grpc
 
 from vizd.access.certificates import certificates_pem, key_pem
-from vizd.ingest.errors import StreamError
+from vizd.ingest.errors import CallError
 
 __all__ = ["ServerTls", "check_certificate_name"]
 
-# An error message repeats only this much, because gRPC limits the size of a status.
 _MAX_LISTED_NAMES = 4
+"""An error message lists at most this many names of a certificate, because gRPC limits the size of a status."""
 _MAX_NAME_CHARACTERS = 80
+"""It repeats at most this much of each name, for the same reason."""
 
 
 class ServerTls:
-    """Certificates and key in PEM.
+    """The certificates and the private key of the port, all in PEM. They can be renewed while the port is open.
 
-    :ivar cert: the certificates in use, the daemon's own one first.
+    :ivar cert: the chain of certificates in use, which starts with the daemon's own.
     :ivar client_ca: nodes must send a certificate that one of these CAs has signed; ``None``: they need no certificate.
     """
 
@@ -29,13 +30,14 @@ class ServerTls:
     def renew(self, cert: bytes, key: bytes) -> None:
         """Use another certificate for all later connections."""
         self.cert = cert
-        self._key_and_cert = (key, cert)  # One value, because threads of gRPC read it.
+        # One value, so that a thread of gRPC never reads the new key with the old certificate.
+        self._key_and_cert = (key, cert)
 
     @classmethod
     def read(cls, cert: Path, key: Path, client_ca: Path | None) -> "ServerTls":
-        """Read the files.
+        """Return the settings in these PEM files.
 
-        :raises ValueError: one of them cannot be read.
+        :raises ValueError: one of them cannot be read, or has the wrong content.
         """
         tls = cls(certificates_pem(cert), key_pem(key))
         if client_ca:
@@ -47,7 +49,7 @@ class ServerTls:
         return grpc.ssl_channel_credentials(self.cert)
 
     def server_credentials(self) -> grpc.ServerCredentials:
-        """Return credentials for one address; they can't be shared. gRPC accepts TLS 1.2 and 1.3 only."""
+        """Return credentials for one listening address. Each needs its own, to be told of a renewal."""
         served = self._key_and_cert
 
         def fetch_renewed() -> grpc.ServerCertificateConfiguration | None:
@@ -58,9 +60,9 @@ class ServerTls:
             served = self._key_and_cert
             return grpc.ssl_server_certificate_configuration([served], self.client_ca)
 
-        first = grpc.ssl_server_certificate_configuration([served], self.client_ca)
+        initial = grpc.ssl_server_certificate_configuration([served], self.client_ca)
         return grpc.dynamic_ssl_server_credentials(
-            first, fetch_renewed, require_client_authentication=self.client_ca is not None
+            initial, fetch_renewed, require_client_authentication=self.client_ca is not None
         )
 
 
@@ -70,14 +72,14 @@ def check_certificate_name(auth_context: Mapping[str, Sequence[bytes]], node_nam
     The names must be equal. Wildcards are not expanded.
 
     :param auth_context: the authentication context of the call.
-    :raises StreamError: PERMISSION_DENIED, with the names of both.
+    :raises CallError: PERMISSION_DENIED, if no name of the certificate is ``node_name``.
     """
     names = auth_context.get("peer_dns") or auth_context.get("x509_common_name") or []
     if node_name.encode() in names:
         return
     quoted_names = [_quote(name.decode(errors="replace")) for name in names[:_MAX_LISTED_NAMES]]
     listed = ", ".join(quoted_names) or "no name"
-    raise StreamError(
+    raise CallError(
         "PERMISSION_DENIED",
         f"node_name is {_quote(node_name)}, but the certificate contains {listed}: they must match",
     )

@@ -1,8 +1,9 @@
 """Shares the allowance of a tick among the streams, so that a quiet node never waits behind a loud one.
 
-A stream takes a turn for each piece of a message. It gets the turn at once while the allowance lasts, or if it stays
-within an equal share of it. Otherwise it waits for a later tick. Waiting streams are served by fair queuing: each gets
-the same number of events, whatever the size of its messages.
+The *allowance* is the number of events that all nodes together may deliver until the next tick, which moves them to the
+log. A stream takes a *turn* for each piece of a message. It gets the turn at once if the allowance is not used up and
+no other stream waits, or if it stays within an equal share. Otherwise it waits for a later tick. Waiting streams are
+served by fair queuing: each gets the same number of events, whatever the size of its messages.
 
 All of this runs in the gRPC thread.
 """
@@ -19,21 +20,23 @@ from vizd.ingest.inbox import Inbox
 __all__ = ["PIECE_EVENTS", "StreamUsage", "Turns"]
 
 PIECE_EVENTS = 500
-"""A larger message is divided. The largest has 10,000 events, which can be the work of several ticks."""
+"""A larger message is divided into pieces of this size, because it can be the work of several ticks."""
 BEHIND_TICKS = 2
 """After a wait, the messages of a stream may be old for this many ticks. With a longer backlog it would wait again."""
 BACKED_UP_TICKS = 10
 """A node that has waited for this many ticks has more than a burst to deliver."""
 IN_FLIGHT_TICKS = 8
-"""A node should have in flight what the daemon takes from it in this many ticks. That covers the time until an ack, and
-an election that follows these events is not late."""
+"""A node is advised to send ahead what the daemon takes from it in this many ticks. With fewer, it would wait for acks.
+With more, an urgent event such as an election would wait longer behind the others."""
 MIN_IN_FLIGHT = 250
-"""Smaller messages would cost more for each event."""
+"""The lowest advice. A lower one would lead to smaller messages, which cost more for each event."""
 MAX_UNUSED_IN_FLIGHT = 5_000
-"""For a node that has sent little. If all nodes become loud at once, each has this many events on their way."""
+"""The highest advice for a node that has sent less. It limits what is on its way if all nodes become loud at once."""
 
 
 class _Taken(NamedTuple):
+    """The number of events that a stream has delivered in one tick."""
+
     tick: int
     events: int
 
@@ -42,10 +45,11 @@ class _Taken(NamedTuple):
 class StreamUsage:
     """What one stream has taken, and when it has waited. Times are numbers of ticks.
 
-    :ivar taken: the tick and the number of events, for its last ticks with events.
-    :ivar finish: its place in the fair queue: the virtual finish time of its last piece, counted in events.
-    :ivar waited_tick: when it last waited; ``None``: never.
-    :ivar waiting_since_tick: the start of the waits that followed each other closely until then.
+    :ivar taken: its last ticks with events, the oldest first.
+    :ivar finish: its place in the fair queue. It grows by the events of each piece that waits, and the lowest goes
+        first. The literature calls this the virtual finish time.
+    :ivar waited_tick: when its last wait ended; ``None``: it has never waited.
+    :ivar waiting_since_tick: when its last series of waits started. More than ``BEHIND_TICKS`` without one end it.
     """
 
     taken: deque[_Taken] = field(default_factory=lambda: deque(maxlen=IN_FLIGHT_TICKS))
@@ -54,11 +58,11 @@ class StreamUsage:
     waiting_since_tick: int = 0
 
     def taken_since(self, first_tick: int) -> int:
-        """Return the number of events that it has taken in this tick and later ones."""
+        """Return the number of events that it has taken in ``first_tick`` and later."""
         return sum(events for tick, events in self.taken if tick >= first_tick)
 
     def add_taken(self, tick: int, events: int) -> None:
-        """Record a turn."""
+        """Record a turn. The turns of one tick share an entry."""
         if self.taken and self.taken[-1].tick == tick:
             events += self.taken.pop().events
         self.taken.append(_Taken(tick, events))
@@ -86,15 +90,18 @@ class Turns:
         self._inbox = inbox
         self._tick = inbox.tick_count
         self._taken_events = 0
+        """What all streams have taken in ``_tick``."""
         self._waiters: list[_Waiter] = []
+        """The queue, as a heap."""
         self._arrivals = count()
         self._served_finish = 0
+        """The ``finish`` of the waiter that was served last."""
 
     def take_now(self, usage: StreamUsage, events: int) -> bool:
         """Take a turn for this many events if that is possible without waiting. Return whether it was."""
         self._notice_tick()
-        has_room = self._has_room and not self._waiters
-        if not has_room:
+        is_contended = bool(self._waiters) or not self._has_room
+        if is_contended:
             wanted_events = usage.taken_since(self._tick) + events
             if wanted_events > self._equal_share:
                 return False
@@ -103,7 +110,7 @@ class Turns:
 
     async def wait_for_turn(self, usage: StreamUsage, events: int) -> None:
         """Wait for a turn that ``take_now`` has refused, and take it."""
-        # A stream that has not waited lately starts where the queue is. It has saved no right to go first for long.
+        # A stream that has not waited lately has a low ``finish``. It catches up here, or it would go first for long.
         usage.finish = max(usage.finish, self._served_finish) + events
         turn = asyncio.get_running_loop().create_future()
         heappush(self._waiters, _Waiter(usage.finish, next(self._arrivals), events, usage, turn))
@@ -114,18 +121,20 @@ class Turns:
 
     def serve_waiters(self) -> None:
         """Give turns to waiting streams while the allowance lasts. Call it after a tick."""
+        # Before the tick is read, so that a tick in between is not missed.
         if self._waiters:
-            self._inbox.is_awaited = True  # Before the tick is read, so that the next one is not missed.
+            self._inbox.is_awaited = True
         self._notice_tick()
         while self._waiters and self._has_room:
             waiter = heappop(self._waiters)
+            # The turn is cancelled if the stream has ended during its wait.
             if not waiter.turn.cancelled():
                 self._served_finish = waiter.finish
                 self._charge(waiter.usage, waiter.events)
                 waiter.turn.set_result(None)
 
     def record_wait(self, usage: StreamUsage, first_tick: int) -> None:
-        """Record that a stream has waited from this tick until now."""
+        """Record that a stream has waited from ``first_tick`` until now."""
         if usage.waited_tick is None or first_tick - usage.waited_tick > BEHIND_TICKS:
             usage.waiting_since_tick = first_tick
         usage.waited_tick = self._inbox.tick_count
@@ -139,7 +148,7 @@ class Turns:
         return self.is_behind(usage) and self._inbox.tick_count - usage.waiting_since_tick >= BACKED_UP_TICKS
 
     def advised_in_flight(self, usage: StreamUsage) -> int:
-        """Return ``Ack.advised_in_flight`` for a stream; 0 if ticks have no allowance."""
+        """Return how many events a stream should send beyond the acked ones; 0, no advice, if there is no allowance."""
         if self._inbox.allowance is None:
             return 0
         recently_taken = usage.taken_since(self._inbox.tick_count - IN_FLIGHT_TICKS)
@@ -157,6 +166,7 @@ class Turns:
         return max(1, allowance // streams)
 
     def _notice_tick(self) -> None:
+        """Start to count from zero if the reactor's thread has renewed the allowance."""
         tick = self._inbox.tick_count
         if tick != self._tick:
             self._tick = tick

@@ -35,7 +35,7 @@ class TwoProcessesTests(RuleTests):
 
     def test_it_stays_open_while_the_log_contains_new_refusals(self) -> None:
         for _ in range(10):
-            self.happen([], refused(), after_ms=RefusedPublishers.EVERY_MS)
+            self.happen([], refused(), after_ms=RefusedPublishers.MARK_INTERVAL_MS)
         self.assertEqual(self.folded.words(self.rule), ["opened"])
 
     def test_a_refusal_because_of_another_name_updates_it(self) -> None:
