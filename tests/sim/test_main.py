@@ -16,10 +16,10 @@ from tests.support.processes.signals import signal_other_thread
 from tests.support.processes.simulator import run_simulator
 from tests.support.tcp_proxy import Proxy
 from vizd.sim.cluster import SimulatedCluster
-from vizd.sim.model.real_nodes import node_number
+from vizd.sim.model.real_nodes.reporting import node_number
 from vizd.sim.options import parse_options
 from vizd.sim.scenarios import SCENARIOS, possible_scenarios
-from vizd.sim.scenarios.real_nodes import TODAYS_SCENARIOS
+from vizd.sim.scenarios.real_nodes import REAL_NODE_SCENARIOS
 
 COMMAND = [sys.executable, "-m", "vizd.sim"]
 # The process has to find this package, also when trial runs in its own directory.
@@ -65,7 +65,7 @@ class CommandTests(PeerTestCase):
         ended = run_simulator("--help")
         self.assertEqual(ended.returncode, 0)
         help_text = " ".join(ended.stdout.split())
-        for name, scenario in (*SCENARIOS.items(), *TODAYS_SCENARIOS.items()):
+        for name, scenario in (*SCENARIOS.items(), *REAL_NODE_SCENARIOS.items()):
             self.assertIn(f"{name} {scenario.description}", help_text)
 
     def end_with(self, signal_number: int, send: Callable[[int, int], None] = os.kill) -> None:

@@ -27,13 +27,13 @@ __all__ = ["main"]
 STOP_TIMEOUT_S = 5.0
 """How long the nodes may take at the end to deliver their last events."""
 STOP_DISCONNECTED_TIMEOUT_S = 0.5
-"""The same after a signal or an error if no node is connected, so that nobody waits for a daemon that is not there."""
+"""The shorter time if no node is connected after a signal or an error: nobody should wait for a missing daemon."""
 RETRY_S = 0.5
 """The time between two attempts to reach a daemon that is not running yet."""
 _SIGNAL_POLL_S = 0.1
 """A signal does not end a wait if it arrives just before it, or in another thread. So no wait is longer than this."""
 _GC_THRESHOLDS = (100_000, 20, 20)
-"""Events are in no reference cycles. With Python's default thresholds, garbage collection took a third of the time."""
+"""Events are in no reference cycles. With Python's default thresholds, garbage collection takes a third of the time."""
 
 _log = logging.getLogger("vizd.sim")
 
@@ -84,8 +84,8 @@ def main(
     :param arguments: command-line arguments; ``None`` uses those of the process.
     :param name: command name for usage and error messages.
     :param ask_elsewhere: another way to learn the connected nodes, for a daemon whose gRPC port does not list them.
-    :param refuses_connected: publish nothing if one of the nodes is connected. Otherwise there is only a warning,
-        because released versions of ``python -m vizd.sim`` have published in this case.
+    :param refuses_connected: publish nothing if a node with a simulated node's number is already connected. Otherwise
+        there is only a warning, because released versions of ``python -m vizd.sim`` have published in this case.
     """
     options = parse_options(arguments, name)
     gc.set_threshold(*_GC_THRESHOLDS)
@@ -109,9 +109,11 @@ def main(
         _log.warning("warning: %s", conflict)
 
     runner = SimulationRunner(cluster, options.grpc, token=options.token, credentials=options.credentials)
+    # Without a daemon the runner is not started, and gives the report with counts of 0.
     if not connect_errors:
         runner.start()
         deadline.sleep()
+    # After a very short run, the first attempts to connect may have had no result yet.
     is_still_connecting = not (connect_errors or deadline.is_interrupted or runner.accounting.last_errors)
     if runner.connected_count or is_still_connecting:
         accounting = runner.stop(STOP_TIMEOUT_S)
@@ -169,6 +171,7 @@ def _list_connected_nodes(options: argparse.Namespace, ask_elsewhere: ListNodes,
     :raises DaemonError: it has not answered.
     """
 
+    # A request that is under way may outlast ``--seconds``, so that a very short run still finds its daemon.
     def should_give_up() -> bool:
         return deadline.is_interrupted or time.monotonic() > deadline.end_s + STOP_TIMEOUT_S
 

@@ -12,9 +12,13 @@ __all__ = ["Accounting", "NodeAccount"]
 class NodeAccount:
     """The events of one node, over all of its incarnations: emitted = acked + undelivered + dropped.
 
-    :ivar lives: the number of incarnations.
-    :ivar sent: events that were given a seq, and therefore sent at least once.
+    ``--json`` prints these fields under their names.
+
+    :ivar lives: the number of incarnations, that is, of runs of the node's process.
+    :ivar emitted: events that the simulation gave to the node's publisher.
+    :ivar sent: events that were sent at least once.
     :ivar acked: events that the daemon reported as stored.
+    :ivar dropped: events that the publisher gave up, for example because its buffer was full.
     :ivar undelivered: events that were still in the publisher's buffer at the end, and are lost.
     :ivar rejected: events that the daemon rejected as invalid. They also count as acked.
     :ivar streams: the highest number of streams that one incarnation opened; 1 unless a stream broke.

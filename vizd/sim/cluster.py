@@ -15,15 +15,15 @@ from vizd.sim.model.engine import StorageEngine
 from vizd.sim.model.membership import Membership
 from vizd.sim.model.raft import ElectionSchedule, RaftGroup
 from vizd.sim.model.readings import Readings, ReadingSource
-from vizd.sim.model.real_nodes import (
-    ShardOpener,
-    TodaysEngine,
-    TodaysRaftGroup,
-    is_reported_today,
+from vizd.sim.model.real_nodes.engine import RealNodeEngine
+from vizd.sim.model.real_nodes.raft import RealNodeRaftGroup
+from vizd.sim.model.real_nodes.reporting import (
+    is_reported_by_real_nodes,
     node_number,
+    pace_of_real_nodes,
     raft_server_number,
-    todays_pace,
 )
+from vizd.sim.model.real_nodes.shard_opener import ShardOpener
 from vizd.sim.model.replica import Disk
 from vizd.sim.model.shard_moves import ShardMoves
 from vizd.sim.model.uplink import Uplink
@@ -73,14 +73,14 @@ class SimulatedCluster:
     ) -> None:
         """
         :param nodes: number of nodes, 1 to ``MAX_NODES``.
-        :param shards: number of shards, 1 to ``MAX_SHARDS``. Each has three replicas, or one on each node if there are
-            fewer nodes.
+        :param shards: number of shards, 1 to ``MAX_SHARDS``. Each has ``REPLICAS`` replicas, or one on each node if
+            there are fewer nodes.
         :param rate: events per second of the whole cluster, ``MIN_RATE`` to ``MAX_RATE``.
         :param seed: seed of the random number generator.
         :param start_ms: the current time, in milliseconds since the Unix epoch.
         :param scenario: a key of ``possible_scenarios``.
-        :param as_of_today: simulate the behaviour and the events of today's real nodes; see ``model.real_nodes``.
-        :raises ValueError: if a number is out of its range or the scenario does not exist.
+        :param as_of_today: simulate the behaviour and the events of real nodes; see ``model.real_nodes``.
+        :raises ValueError: a number is out of its range, or the scenario does not exist or needs more nodes.
         """
         _check_range("nodes", nodes, 1, MAX_NODES)
         _check_range("shards", shards, 1, MAX_SHARDS)
@@ -108,7 +108,7 @@ class SimulatedCluster:
         self._rng = Random(seed)  # noqa: S311
         self._scheduler = Scheduler(start_ms)
         replicas = min(REPLICAS, nodes)
-        pace_for = todays_pace if as_of_today else Pace.for_cluster
+        pace_for = pace_of_real_nodes if as_of_today else Pace.for_cluster
         pace = pace_for(engines=replicas * shards, shards=shards, rate=rate)
         self._context = SimulationContext(self._scheduler, self._rng, pace, self._report)
         self._membership = Membership(
@@ -121,8 +121,9 @@ class SimulatedCluster:
         self._groups = self._create_groups(shards, replicas)
         self._disks = {node: Disk() for node in self._nodes}
         self._engines: dict[tuple[int, int], StorageEngine] = {}
+        """The engines by node and shard."""
         self._retired_engines: dict[tuple[int, int], StorageEngine] = {}
-        """Like ``_engines`` by node and shard: those whose replica has moved to another node."""
+        """The engines whose replica has moved to another node, by their old node and their shard."""
         for group in self._groups:
             for node in group.replicas:
                 self._create_replica(node, group.shard)
@@ -179,7 +180,7 @@ class SimulatedCluster:
     def _create_groups(self, shards: int, replicas: int) -> list[RaftGroup]:
         """Create the Raft group of each shard. Shard N has its replicas on consecutive nodes, from the Nth on."""
         elections = ElectionSchedule(self._context)
-        group_type = TodaysRaftGroup if self._as_of_today else RaftGroup
+        group_type = RealNodeRaftGroup if self._as_of_today else RaftGroup
         return [
             group_type(
                 self._context,
@@ -195,16 +196,17 @@ class SimulatedCluster:
     def _create_replica(self, node: int, shard: int) -> None:
         engine = self._retired_engines.pop((node, shard), None)
         if engine is None:
-            engine_type = TodaysEngine if self._as_of_today else StorageEngine
+            engine_type = RealNodeEngine if self._as_of_today else StorageEngine
             engine = engine_type(self._context, node, shard, self._disks[node])
         self._engines[node, shard] = engine
 
     def _create_shard_opener(self) -> ShardOpener:
-        """Start the shards as today's nodes do: most open at their first request."""
+        """Start the shards as real nodes do: most open at their first request."""
+        # With ``as_of_today``, all groups and engines were created with the classes for real nodes.
         opener = ShardOpener(
             self._context,
-            groups=cast("list[TodaysRaftGroup]", self._groups),
-            engines=cast("dict[tuple[int, int], TodaysEngine]", self._engines),
+            groups=cast("list[RealNodeRaftGroup]", self._groups),
+            engines=cast("dict[tuple[int, int], RealNodeEngine]", self._engines),
             down_nodes=self._membership.down_nodes,
             on_opened=self._update_reading_sources,
         )
@@ -247,6 +249,7 @@ class SimulatedCluster:
     # Collecting events.
 
     def _report(self, node: int, event: VizEvent) -> None:
+        """Give ``event`` its time, and add it to the current step if ``node`` would publish it now."""
         if node in self._membership.down_nodes:
             # The event is from a call that was scheduled before the process ended.
             return
@@ -254,8 +257,9 @@ class SimulatedCluster:
             self._deferred.setdefault(node, []).append(event)
             return
         if self._as_of_today:
-            if not is_reported_today(event):
+            if not is_reported_by_real_nodes(event):
                 return
+            # The only Raft event that is left is ``LeaderElected``, which the leader reports itself.
             if event.HasField("raft"):
                 event.raft.leader_elected.node = raft_server_number(self.names[node], event.raft.shard)
         event.ts_ms = self._scheduler.now_ms + self.clock_errors_ms.get(node, 0)

@@ -13,19 +13,20 @@ import grpc
 from vizd.client.address import Token
 from vizd.client.credentials import first_token, tls_credentials
 from vizd.sim.cluster import MAX_NODES, MAX_RATE, MAX_SHARDS, MIN_RATE
-from vizd.sim.model.real_nodes import default_rate
+from vizd.sim.model.real_nodes.reporting import default_rate
 from vizd.sim.scenarios import DEFAULT_SCENARIO, SCENARIOS, possible_scenarios
-from vizd.sim.scenarios.real_nodes import TODAYS_SCENARIOS
+from vizd.sim.scenarios.real_nodes import REAL_NODE_SCENARIOS
 from vizd.sim.scenarios.scenario import Scenario
 
 __all__ = ["parse_options"]
 
 DEFAULT_RATE = 1_000
+"""Events per second, unless ``--as-of-today`` is given."""
 _HELP_COLUMNS = 100
 
 
 def parse_options(arguments: Sequence[str] | None, name: str) -> argparse.Namespace:
-    """Return the checked options, with ``credentials`` made from those for TLS.
+    """Return the checked options. The attribute ``credentials`` is added: for gRPC, from the three TLS options.
 
     :param arguments: command-line arguments; ``None`` uses those of the process.
     :param name: command name for usage and error messages.
@@ -80,8 +81,8 @@ def _add_options(parser: argparse.ArgumentParser) -> None:
         "--rate",
         type=_whole_number(MIN_RATE, MAX_RATE),
         metavar="N",
-        help="events per second of the whole cluster (default: 1000; with --as-of-today 25 for three nodes, like an "
-        "idle cluster. One real node under heavy writes sends 90)",
+        help=f"events per second of the whole cluster (default: {DEFAULT_RATE}; with --as-of-today {default_rate(3)} "
+        "for three nodes, like an idle cluster. One real node under heavy writes sends 90)",
     )
     parser.add_argument(
         "--scenario",
@@ -128,13 +129,14 @@ def _scenarios_help() -> str:
     lines = ["Scenarios:"]
     lines += _describe(SCENARIOS)
     lines += ["", "With --as-of-today only:"]
-    lines += _describe(TODAYS_SCENARIOS)
+    lines += _describe(REAL_NODE_SCENARIOS)
     return "\n".join(lines)
 
 
 def _describe(scenarios: Mapping[str, Scenario]) -> list[str]:
     """Return a paragraph for each scenario, with its name at the left and its description at the right."""
-    longest_name = max(len(name) for name in (*SCENARIOS, *TODAYS_SCENARIOS))
+    longest_name = max(len(name) for name in (*SCENARIOS, *REAL_NODE_SCENARIOS))
+    # Two spaces before the name, and two after it.
     indent = longest_name + 4
     return [
         textwrap.fill(
@@ -149,7 +151,7 @@ def _describe(scenarios: Mapping[str, Scenario]) -> list[str]:
 
 def _check_scenario(parser: argparse.ArgumentParser, options: argparse.Namespace) -> None:
     name = options.scenario
-    if name in TODAYS_SCENARIOS and not options.as_of_today:
+    if name in REAL_NODE_SCENARIOS and not options.as_of_today:
         parser.error(f"argument --scenario: {name} needs --as-of-today")
     scenarios = possible_scenarios(options.as_of_today)
     if name not in scenarios:

@@ -19,7 +19,7 @@ CLOSE_TIMEOUT_S = 1.0
 """How long a process that ends may take to deliver its last events, so that the simulation itself loses none."""
 
 WaitUntilCleared = Callable[[], Awaitable[object]]
-"""A publisher awaits this before each message. It does not return while the process is silent."""
+"""A publisher awaits this before each message, to be cleared for sending. It waits while the process is silent."""
 
 
 class _Incarnations(NamedTuple):
@@ -47,9 +47,12 @@ class NodeProcess:
         self._may_send = asyncio.Event()
         self._may_send.set()
         self._publisher: Publisher | None = make_publisher(self._may_send.wait)
+        """That of the current incarnation; ``None`` while the node is down."""
         self._duplicate_publisher: Publisher | None = None
-        self._incarnations = _Incarnations(NodeAccount.empty(node, node_name), (self._publisher,))
+        """The earlier incarnation, while it goes on running beside the current one."""
+        self._incarnations = _Incarnations(closed=NodeAccount.empty(node, node_name), publishers=(self._publisher,))
         self._tasks: set[asyncio.Task[Any]] = set()
+        """The starts and ends of incarnations that are in progress."""
 
     def start(self) -> None:
         """Start the first incarnation; from any thread except the publishers' own."""

@@ -27,21 +27,24 @@ TICK_S = 0.02
 """The time between two steps. A publisher collects events for as long, so shorter ticks would deliver none sooner."""
 
 MAX_MESSAGES_PER_S = 2_000
-"""A message costs about 50 us on each side. With very many nodes, each collects events a little longer."""
+"""For all nodes together; a message costs each side about 50 us. Many nodes keep to it by collecting for longer."""
 MAX_LINGER_S = 0.1
 """The longest time for which a node collects events for a message, however many nodes there are."""
 
 MAX_BUFFERED_EVENTS = 500_000
 """For all nodes together. It limits the memory of a simulation in the daemon's process while the daemon stalls."""
 MIN_EVENTS_PER_NODE = 1_000
+"""The smallest buffer of a node. In a very large cluster, the sum therefore exceeds ``MAX_BUFFERED_EVENTS``."""
 MAX_EVENTS_PER_NODE = 100_000
-"""The range of one node's share of ``MAX_BUFFERED_EVENTS``."""
+"""The largest buffer of a node."""
 BYTES_PER_BUFFERED_EVENT = 64
+"""More than a serialized event has on average, so that the number of events is what limits a buffer."""
 
 CONNECTED_LOGGED_EVERY_S = 1.0
 """How often the number of connected nodes is checked. It is logged if it has changed."""
 
 _VERSION = "simulated"
+"""What the nodes report as their version."""
 
 _log = logging.getLogger("vizd.sim")
 _nodes_log = logging.getLogger("vizd.sim.nodes")
@@ -101,6 +104,7 @@ class SimulationRunner:
         }
         self._target = target
         self._logged_counts: tuple[int, int] | None = None
+        """The numbers of connected and of running nodes that were logged last."""
         self._running: Future[None] | None = None
         self._stopping = asyncio.Event()
 
@@ -149,6 +153,7 @@ class SimulationRunner:
             if now_s >= log_connected_s:
                 log_connected_s = now_s + CONNECTED_LOGGED_EVERY_S
                 self._log_connected()
+            # Sleep until the next tick, or until the stop.
             try:
                 async with asyncio.timeout(TICK_S):
                     await self._stopping.wait()
@@ -156,7 +161,7 @@ class SimulationRunner:
                 continue
 
     def _emit_until(self, now_ms: int) -> None:
-        """Advance the cluster, publish its events, and start and end processes as it has done."""
+        """Advance the cluster and publish its events. Start and end the processes of nodes that it has changed."""
         events_by_node: dict[int, list[EncodedEvent]] = {node: [] for node in self._processes}
         for node, event in self._cluster.advance_encoded(now_ms):
             events_by_node[node].append(event)

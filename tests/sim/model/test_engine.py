@@ -100,7 +100,7 @@ class StorageEngineTests(TestCase):
     def test_an_engine_that_fell_behind_recovers_after_its_compaction(self) -> None:
         context = RecordingContext()
         engine = StorageEngine(context, 1, 1, Disk())
-        engine.delay_compaction(40_000)
+        engine.compact_slowly(40_000)
         context.run_for(39_000)
         self.assertTrue(engine.is_behind)
         files = [event.lsm.l0_stall.file_count for _, event in context.reported if event.lsm.HasField("l0_stall")]
@@ -116,7 +116,7 @@ class StorageEngineTests(TestCase):
     def test_scheduled_work_is_cancelled_when_the_process_dies(self) -> None:
         context = RecordingContext()
         engine = StorageEngine(context, 1, 1, Disk())
-        engine.delay_compaction(40_000)
+        engine.compact_slowly(40_000)
         context.run_for(20_000)
         engine.reset()
         before = len(context.reported)

@@ -11,7 +11,8 @@ from tests.support.events.kinds import EMITTED
 from tests.support.sim.event_record import Entry, EventRecord, history_of
 from tests.support.sim.recording_context import START_MS, RecordingContext
 from vizd.sim.cluster import MAX_NODES, SimulatedCluster
-from vizd.sim.model.real_nodes import TodaysEngine, default_rate, node_number, raft_server_number
+from vizd.sim.model.real_nodes.engine import RealNodeEngine
+from vizd.sim.model.real_nodes.reporting import default_rate, node_number, raft_server_number
 from vizd.sim.model.replica import Disk
 from vizd.sim.scenarios import possible_scenarios
 from vizd.wire.vizd_pb2 import LsmEvt, VizEvent
@@ -189,7 +190,7 @@ class EngineTests(TestCase):
 
     def test_write_pressure_does_not_fall_until_clients_read(self) -> None:
         context = RecordingContext()
-        engine = TodaysEngine(context, 1, 0, Disk())
+        engine = RealNodeEngine(context, 1, 0, Disk())
 
         def reading() -> LsmEvt.WritePressureUpdate:
             return VizEvent.FromString(engine.encode_write_pressure()).lsm.write_pressure_update

@@ -35,14 +35,14 @@ class ShardMovesTests(TestCase):
         self.context.run_for(60_000)
         self.assertEqual((self.context.kinds, self.moved, self.group.replicas), (STEPS, [], [1, 2, 3]))
 
-    def test_with_lead_the_replica_of_the_leader_moves_and_its_successor_leads(self) -> None:
-        self.moves(4).start_move(with_lead=True)
+    def test_with_leadership_the_replica_of_the_leader_moves_and_its_successor_leads(self) -> None:
+        self.moves(4).start_move(with_leadership=True)
         self.context.run_for(60_000)
         self.assertEqual(self.context.kinds[:5], [*STEPS, "Raft.StepDown"])
         self.assertEqual((self.moved, self.group.replicas, self.group.leader), ([(self.group, 1, 4)], [4, 2, 3], 4))
 
-    def test_with_lead_only_the_leadership_moves_if_all_nodes_have_a_replica(self) -> None:
-        self.moves(3).start_move(with_lead=True)
+    def test_with_leadership_only_the_leadership_moves_if_all_nodes_have_a_replica(self) -> None:
+        self.moves(3).start_move(with_leadership=True)
         self.context.run_for(60_000)
         self.assertEqual((self.moved, self.group.replicas), ([], [1, 2, 3]))
         self.assertIn(self.group.leader, (2, 3))

@@ -1,4 +1,4 @@
-"""The compactions of a simulated storage engine.
+"""The compactions of a simulated storage engine, and the heat of its slots: how much each is used.
 
 The keys of a level are divided into slots by guards. For each compaction, a bandit algorithm selects a slot: usually
 the one with the best rewards so far, sometimes a random one. The reward is the share of the bytes that it has saved.
@@ -14,6 +14,7 @@ __all__ = ["LEVELS", "SLOTS", "Compactor", "Heat"]
 
 LEVELS = 4
 SLOTS = 8
+"""The number of slots in each level."""
 
 _HEAT_BY_DISTANCE = (0.97, 0.62, 0.31, 0.12, 0.04)
 """The heat of a slot, by its distance from the hottest one."""
@@ -21,6 +22,8 @@ _EXPLORING_CHANCE = 0.1
 """The probability that a compaction selects a random slot."""
 _ADJUSTING_CHANCE = 0.3
 """The probability that the number of guards changes after a compaction."""
+_QUEUED_MS = (20, 150)
+"""The range of the time from the scheduling of a compaction to its start."""
 _MIN_GUARDS = 4
 _MAX_GUARDS = 32
 _MIB = 1024 * 1024
@@ -51,14 +54,17 @@ class Compactor:
     def __init__(self, replica: Replica, heat: Heat) -> None:
         """
         :param replica: the replica whose files are compacted.
-        :param heat: the heat of its slots, which the rewards contain.
+        :param heat: the heat of its slots, which is reported with each reward.
         """
         self._replica = replica
         self._heat = heat
         self._rng = replica.context.rng
         self._guards = [self._rng.randint(6, 12) for _ in range(LEVELS)]
+        """The number of guards, by level."""
         self._selections = [0] * SLOTS
+        """How often each slot has been selected."""
         self._rewards = [0.5] * SLOTS
+        """The mean reward of each slot."""
 
     def compact(self, level: int, quarter_ms: float, then: Callable[[], object], hangs_ms: float = 0) -> None:
         """Start a compaction.
@@ -91,7 +97,7 @@ class Compactor:
             self._adjust_guards(level)
             then()
 
-        replica.after(self._rng.uniform(20, 150), start)
+        replica.after(self._rng.uniform(*_QUEUED_MS), start)
 
     def start_failing_compaction(self, level: int) -> None:
         """Start a compaction that fails. Nodes do not report the failure itself.
@@ -103,6 +109,7 @@ class Compactor:
         self._replica.report_compaction(level, CompEvt(start=CompEvt.Start()))
 
     def _choose_slot(self, level: int) -> int:
+        """Select the slot for a compaction, and report the selection."""
         explored = self._rng.random() < _EXPLORING_CHANCE
         best_slot = self._rewards.index(max(self._rewards))
         slot = self._rng.randrange(SLOTS) if explored else best_slot
@@ -115,6 +122,7 @@ class Compactor:
         return CompEvt.BanditSelection(
             slot_id=slot,
             explored=explored,
+            # An "upper confidence bound": the mean reward, with a bonus for a slot that was rarely selected.
             ucb_score=self._rewards[slot] + 1 / self._selections[slot],
             avg_reward=self._rewards[slot],
             selection_count=self._selections[slot],
@@ -129,6 +137,7 @@ class Compactor:
         self._replica.report_compaction(level, CompEvt(bandit_reward=event))
 
     def _adjust_guards(self, level: int) -> None:
+        """Sometimes change the number of guards of ``level``, and report that with invented details."""
         rng = self._rng
         if rng.random() >= _ADJUSTING_CHANCE:
             return

@@ -11,7 +11,12 @@ from random import Random
 
 from vizd.wire.vizd_pb2 import VizEvent
 
-__all__ = ["Report", "SimulationContext", "Scheduler", "Pace"]
+__all__ = ["DISTURBANCE_MS", "PRESSURE_MS", "Pace", "Report", "Scheduler", "SimulationContext"]
+
+DISTURBANCE_MS = 40_000
+"""``Pace.disturbance_ms``, which is the same in each cluster."""
+PRESSURE_MS = 25_000
+"""``Pace.pressure_ms``, which is the same in each cluster."""
 
 _CYCLE_EVENTS = 18
 """The approximate number of events of a memtable flush and the compaction that follows."""
@@ -26,7 +31,8 @@ class Pace:
     """Average times between two occurrences in the whole cluster, in milliseconds.
 
     Rare events, such as elections, are a little more frequent than in a real cluster, so that viewers see them. If they
-    would be too large a part of the requested rate, the intervals between them grow. Readings make up the rest.
+    would be too large a part of the requested rate, the intervals between them grow. The frequent measurements of
+    ``readings`` make up the rest of the rate.
 
     :ivar cycle_ms: flushes, each with the compaction that follows.
     :ivar election_ms: elections; the shortest time between two.
@@ -60,13 +66,14 @@ class Pace:
             """Return the interval at which an occurrence with so many events uses ``share`` of the rate."""
             return events * 1000 / (share * rate)
 
+        # Each interval is the one that looks natural, or a longer one that keeps to its share of the rate.
         return cls(
             cycle_ms=max(30_000 / engines, interval_ms(_CYCLE_EVENTS, share=0.25)),
             election_ms=max(20, interval_ms(_ELECTION_EVENTS, share=0.15)),
             transfer_ms=max(20_000, interval_ms(_ELECTION_EVENTS, share=0.05)),
             move_ms=max(20_000, interval_ms(_MOVE_EVENTS, share=0.05)),
-            disturbance_ms=40_000,
-            pressure_ms=25_000,
+            disturbance_ms=DISTURBANCE_MS,
+            pressure_ms=PRESSURE_MS,
             heat_ms=max(2_000 / shards, 10),
             stall_ms=max(1, interval_ms(1, share=0.1)),
         )
@@ -81,7 +88,7 @@ class Scheduler:
     def __init__(self, start_ms: int) -> None:
         self.now_ms = start_ms
         self._due: list[tuple[int, int, Callable[[], object]]] = []
-        """A heap of the calls, each after its time and its serial number."""
+        """A heap of (due time, serial number, call). The number keeps the order of calls with the same time."""
         self._scheduled_count = 0
 
     def after(self, delay_ms: float, call: Callable[[], object]) -> None:
@@ -108,7 +115,8 @@ class Scheduler:
     def postpone(self, by_ms: int) -> None:
         """Let ``by_ms`` pass without calls. All scheduled calls become due later by this time."""
         self.now_ms += by_ms
-        self._due = [(due_ms + by_ms, order, call) for due_ms, order, call in self._due]
+        # Their order does not change, so the list is still a heap.
+        self._due = [(due_ms + by_ms, serial, call) for due_ms, serial, call in self._due]
 
 
 Report = Callable[[int, VizEvent], None]
@@ -120,7 +128,7 @@ class SimulationContext:
     """The objects that each part of the cluster receives.
 
     :ivar scheduler: the scheduled calls.
-    :ivar rng: the only random number generator of the simulation.
+    :ivar rng: the only random number generator of the simulation. So the order of all draws decides the events.
     :ivar pace: how often things happen.
     :ivar report: publishes an event with the current simulated time as its timestamp.
     """

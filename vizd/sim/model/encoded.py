@@ -1,4 +1,4 @@
-"""The form in which the simulation hands over its events: serialized, and with their class.
+"""The form in which the simulation hands over its events: serialized, and with their class, such as gauge.
 
 This form costs a publisher the least CPU. It also lets the simulation reuse bytes: most events differ from an earlier
 one only in their timestamp, and protobuf merges the fields of two messages that are concatenated.
@@ -8,7 +8,7 @@ from vizd.client.encode import event_class_of
 from vizd.events.catalogue import EventClass
 from vizd.wire.vizd_pb2 import VizEvent
 
-__all__ = ["EncodedEvent", "decode_event", "encode_event", "shift_timestamp", "encode_timestamp"]
+__all__ = ["EncodedEvent", "decode_event", "encode_event", "encode_timestamp", "shift_timestamp"]
 
 EncodedEvent = tuple[bytes, EventClass]
 """A serialized ``VizEvent`` and its class. It is a plain tuple, because one is made for each event."""

@@ -19,7 +19,7 @@ from vizd.wire.vizd_pb2 import (
     WalEvt,
 )
 
-__all__ = ["HIGH_PRESSURE", "L0_STALL_THRESHOLD", "StorageEngine"]
+__all__ = ["FAILED_RETRY_MS", "HIGH_PRESSURE", "L0_STALL_THRESHOLD", "StorageEngine"]
 
 HEAT_LEVELS = 2
 """The number of levels, from L1 on, whose slots report their heat."""
@@ -32,6 +32,13 @@ _CALM_PRESSURE = 0.25
 """The usual pressure of an engine is at most this."""
 _PRESSURE_OFFSETS = (0.0, 0.02, -0.01, 0.03, -0.02, 0.01, -0.03, 0.0, 0.04, -0.04)
 """The noise of the pressure readings, which is used in rotation."""
+
+_PRESSURE_STEP = 0.12
+"""Under too many writes, the pressure rises by this much in each ``_PRESSURE_STEP_MS``."""
+_PRESSURE_STEP_MS = 500
+_BACKLOG_PRESSURE_STEP = 0.2
+"""With a backlog, the pressure rises by this much for each new file, and falls by as much for each compaction."""
+_MAX_BACKLOG_PRESSURE = 0.95
 
 _USUAL_L0_FILES = 8
 L0_STALL_THRESHOLD = 12
@@ -47,15 +54,17 @@ _COMPACTED_LEVELS = (*range(LEVELS), 1)
 _BUSY_RETRY_MS = 500
 """A fault that waits for a busy engine tries again after this time."""
 _QUICK_QUARTER_MS = 500
-"""A quarter of the compaction that ends a fault."""
-_FAILED_RETRY_MS = 10_000
+"""The duration of each quarter of the compaction that ends a fault."""
+FAILED_RETRY_MS = 10_000
 """The time from a failed compaction to the next attempt."""
 _ATTEMPTS_PER_FLUSH = 3
-"""While compactions fail, the engine flushes at every third attempt."""
+"""While compactions fail, the engine flushes once in so many attempts."""
 _PILE_UP_MS = 2_000
 """While compactions are delayed, L0 grows by one file in this time."""
 _PILE_UP_EVENTS = 6
 """The approximate number of events for such a file. At a low rate, L0 grows slower to leave room for them."""
+_STALLED_SHARE = 0.6
+"""With a backlog, writes stall in bursts: for this part of the time between two files."""
 
 
 class StorageEngine:
@@ -66,6 +75,7 @@ class StorageEngine:
     :ivar is_busy: whether it is flushing, compacting, or under too many writes.
     :ivar is_behind: whether its compactions are far behind its writes.
     :ivar is_open: whether it is running, provided that its node is up.
+    :cvar compactor_type: a subclass may use another one.
     """
 
     compactor_type: type[Compactor] = Compactor
@@ -86,6 +96,7 @@ class StorageEngine:
         self._replica = Replica(context, node, shard)
         self._heat = Heat(rng)
         self._compactor = self.compactor_type(self._replica, self._heat)
+        # The engine has been running for some time, so its counters do not start at 0.
         self._segment = rng.randint(1, 40)
         self._file = rng.randint(100, 400)
         self._seqno = rng.randint(10_000, 90_000)
@@ -127,6 +138,7 @@ class StorageEngine:
             level = 1 + self._heat_index // SLOTS
             slot = self._heat_index % SLOTS
             heat = self._heat.heat_of_slot(slot) / level
+            # The number of sorted runs that the slot may have. Hot slots have few, so that reads are fast.
             k = 1 if heat > 0.5 else 4
             reading = SlotHeatEvt(node=self.node, level=level, slot=slot, heat=heat, k=k)
             encoded = VizEvent(owner_shard=self.shard, slot_heat=reading).SerializeToString()
@@ -178,44 +190,47 @@ class StorageEngine:
             self.is_busy = True
             self._raise_pressure_step(max_pressure, stalled_ms)
 
-    def delay_compaction(self, for_ms: float, compacting: bool = True) -> None:
-        """Let files accumulate in L0 and writes stall in bursts, then compact them. Wait first if the engine is busy.
+    # Faults of compactions. Each starts as soon as the engine is not busy.
 
-        :param for_ms: the duration of the delay.
-        :param compacting: the cause of the delay: ``True`` for one slow compaction, ``False`` for no compaction at all.
-        """
+    def compact_slowly(self, for_ms: float) -> None:
+        """Run a compaction that takes ``for_ms``. Meanwhile files accumulate in L0, and writes stall in bursts."""
 
         def start() -> None:
-            if compacting:
-                self._compactor.compact(0, for_ms / 4, then=self._compact_waiting_files)
-            else:
-                self._replica.after(for_ms, self._compact_waiting_files)
+            self._compactor.compact(level=0, quarter_ms=for_ms / 4, then=self._compact_waiting_files)
+            self._accumulate_l0_files(_USUAL_L0_FILES)
+
+        self._start_when_idle(start)
+
+    def stop_compacting(self, for_ms: float) -> None:
+        """Start no compaction for ``for_ms``. Meanwhile files accumulate in L0, and writes stall in bursts."""
+
+        def start() -> None:
+            self._replica.after(for_ms, self._compact_waiting_files)
             self._accumulate_l0_files(_USUAL_L0_FILES)
 
         self._start_when_idle(start)
 
     def hang_compaction(self, for_ms: float) -> None:
-        """Run a compaction that makes no progress for ``for_ms`` and then finishes. If busy, wait first."""
-        self._start_when_idle(
-            lambda: self._compactor.compact(1, _QUICK_QUARTER_MS, then=self._become_idle, hangs_ms=for_ms)
-        )
+        """Run a compaction that makes no progress for ``for_ms``, and then finishes."""
+
+        def start() -> None:
+            self._compactor.compact(level=1, quarter_ms=_QUICK_QUARTER_MS, then=self._become_idle, hangs_ms=for_ms)
+
+        self._start_when_idle(start)
 
     def fail_compactions(self, for_ms: float) -> None:
-        """Let compactions fail for ``for_ms``, with a retry every 10 s, and then let one finish.
-
-        Wait first if the engine is busy.
-        """
+        """Let compactions fail for ``for_ms``, with an attempt every ``FAILED_RETRY_MS``. Then let one finish."""
 
         def compact(attempt: int) -> None:
-            if attempt * _FAILED_RETRY_MS > for_ms:
-                self._compactor.compact(0, _QUICK_QUARTER_MS, then=self._compact_waiting_files)
+            if attempt * FAILED_RETRY_MS > for_ms:
+                self._compactor.compact(level=0, quarter_ms=_QUICK_QUARTER_MS, then=self._compact_waiting_files)
                 return
-            self._compactor.start_failing_compaction(0)
+            self._compactor.start_failing_compaction(level=0)
             if attempt % _ATTEMPTS_PER_FLUSH == 0:
                 self._flush_memtable(then=self._waiting_files.append)
-            self._replica.after(_FAILED_RETRY_MS, lambda: compact(attempt + 1))
+            self._replica.after(FAILED_RETRY_MS, lambda: compact(attempt + 1))
 
-        self._start_when_idle(lambda: compact(1))
+        self._start_when_idle(lambda: compact(attempt=1))
 
     def _start_when_idle(self, start_fault: Callable[[], object]) -> None:
         if self.is_busy:
@@ -242,6 +257,7 @@ class StorageEngine:
         def start() -> None:
             started = LsmEvt.FlushStart(seqno_min=first_seqno, seqno_max=self._seqno - 1)
             self._replica.report_lsm(LsmEvt(flush_start=started))
+            # The new memtable has a new segment of the WAL, and the prepared fsyncs name the old one.
             self._segment += 1
             self._encoded_fsyncs.clear()
             self._replica.report_wal(WalEvt(seg=self._segment, segment_roll=WalEvt.SegmentRoll(bytes=memtable_bytes)))
@@ -279,9 +295,9 @@ class StorageEngine:
         self._replica.report_lsm(LsmEvt(l0_admission_complete=admitted))
 
     def _raise_pressure_step(self, max_pressure: float, stalled_ms: float) -> None:
-        self._set_pressure(min(max_pressure, self._pressure + 0.12))
+        self._set_pressure(min(max_pressure, self._pressure + _PRESSURE_STEP))
         if self._pressure < max_pressure:
-            self._replica.after(500, lambda: self._raise_pressure_step(max_pressure, stalled_ms))
+            self._replica.after(_PRESSURE_STEP_MS, lambda: self._raise_pressure_step(max_pressure, stalled_ms))
         else:
             until_ms = self._context.scheduler.now_ms + stalled_ms
             self._report_stalls_until(self._l0_files_at_stall(), until_ms, then=self._relieve_pressure)
@@ -310,25 +326,25 @@ class StorageEngine:
         if not self.is_behind:
             return
         step_ms = max(_PILE_UP_MS, _PILE_UP_EVENTS * self._context.pace.stall_ms)
-        self._set_pressure(min(0.95, self._pressure + 0.2))
+        self._set_pressure(min(_MAX_BACKLOG_PRESSURE, self._pressure + _BACKLOG_PRESSURE_STEP))
         if files < _MAX_L0_FILES:
             files += 1
             self._flush_memtable(then=self._waiting_files.append)
         if files > L0_STALL_THRESHOLD:
-            # Writes stall in bursts: only for a part of each step.
-            until_ms = self._context.scheduler.now_ms + 0.6 * step_ms
+            until_ms = self._context.scheduler.now_ms + _STALLED_SHARE * step_ms
             self._report_stalls_until(files, until_ms, then=lambda: None)
         self._replica.after(step_ms, lambda: self._accumulate_l0_files(files))
 
     def _compact_waiting_files(self) -> None:
         """Run short compactions until L0 has admitted all waiting files and the pressure is back to normal."""
         self.is_behind = False
+        # Each compaction makes room for as many files as L0 holds without a stall.
         for file in self._waiting_files[:L0_STALL_THRESHOLD]:
             self._report_admitted(file)
         del self._waiting_files[:L0_STALL_THRESHOLD]
-        self._set_pressure(max(self._usual_pressure, self._pressure - 0.2))
+        self._set_pressure(max(self._usual_pressure, self._pressure - _BACKLOG_PRESSURE_STEP))
         if self._waiting_files or self._pressure > self._usual_pressure:
             quarter_ms = self._context.rng.uniform(150, 300)
-            self._compactor.compact(0, quarter_ms, then=self._compact_waiting_files)
+            self._compactor.compact(level=0, quarter_ms=quarter_ms, then=self._compact_waiting_files)
         else:
             self._become_idle()

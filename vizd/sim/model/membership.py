@@ -14,6 +14,12 @@ __all__ = ["Membership"]
 
 _HANDOVER_MS = 400
 """The time in which a node that leaves gives up its shards. No node suspects it so soon."""
+_SUSPECTED_MS = (2_000, 5_000)
+"""The range of the time for which a node is unreachable, but not for long enough to be confirmed as dead."""
+_CRASHED_MS = (8_000, 15_000)
+"""The range of the time from a crash to the restart."""
+_DEPARTED_MS = (4_500, 8_500)
+"""The range of the time until a node that has left returns."""
 
 
 class Membership:
@@ -37,7 +43,7 @@ class Membership:
         :param nodes: the numbers of all nodes, which are alive at first.
         :param on_ended: called with a node whose process has ended.
         :param on_started: called with a node that has a new process, and whether the previous one had crashed.
-        :param on_changed: called after these, and after each other change.
+        :param on_changed: called after each change of a node, including those two.
         """
         self.down_nodes: set[int] = set()
         self.frozen_nodes: set[int] = set()
@@ -71,8 +77,8 @@ class Membership:
             apply_fault(self._context.rng.choice(self._nodes))
 
     def suspect_temporarily(self, node: int) -> None:
-        """Make ``node`` unreachable for 2 to 5 s, too short for a confirmation. It continues to run."""
-        self._add_for(self._cut_off_nodes, {node}, self._context.rng.uniform(2_000, 5_000))
+        """Make ``node`` unreachable for some seconds, so that others suspect it. It continues to run."""
+        self._add_for(self._cut_off_nodes, {node}, self._context.rng.uniform(*_SUSPECTED_MS))
 
     def freeze(self, node: int, for_ms: float) -> None:
         """Stop the process of ``node`` for ``for_ms``, as SIGSTOP does."""
@@ -83,17 +89,17 @@ class Membership:
         self._add_for(self._hung_nodes, {node}, for_ms)
 
     def partition_network(self, side: Collection[int], for_ms: float) -> None:
-        """Separate ``side`` from the other nodes for ``for_ms``. During a partition, these nodes join its side."""
+        """Separate ``side`` from the other nodes for ``for_ms``. If some are isolated already, ``side`` joins them."""
         self._add_for(self.isolated_nodes, set(side), for_ms)
 
     def crash(self, node: int, for_ms: float | None = None, then: Callable[[], object] = lambda: None) -> None:
         """Kill the process of ``node``, and start a new one later.
 
-        :param for_ms: the time until then; ``None``: 8 to 15 s.
+        :param for_ms: the time until then; ``None``: a random time in ``_CRASHED_MS``.
         :param then: called when it has returned.
         """
         if not for_ms:
-            for_ms = self._context.rng.uniform(8_000, 15_000)
+            for_ms = self._context.rng.uniform(*_CRASHED_MS)
         self._end_process(node, for_ms, then, crashed=True)
 
     def leave(self, node: int) -> None:
@@ -105,7 +111,7 @@ class Membership:
                 return
             observers = [other for other in self._nodes if other != node and self._reaches(other, node)]
             self._swim.leave(node, observers)
-            away_ms = self._context.rng.uniform(4_500, 8_500)
+            away_ms = self._context.rng.uniform(*_DEPARTED_MS)
             self._end_process(node, away_ms, then=lambda: None, crashed=False)
 
         # While the node is cut off, its shards elect other leaders.
@@ -127,6 +133,7 @@ class Membership:
     def _end_process(self, node: int, for_ms: float, then: Callable[[], object], *, crashed: bool) -> None:
         def restart() -> None:
             self.down_nodes.discard(node)
+            # ``join`` asks whom the node reaches, so it must not count as silent any more.
             self._update_sets()
             self._swim.join(node)
             self._on_started(node, crashed)
@@ -147,6 +154,7 @@ class Membership:
         self.unreachable_nodes.update(self._silent_nodes, self._hung_nodes)
 
     def _process_change(self) -> None:
+        """Let the other nodes and the cluster notice that a fault has started or ended."""
         self._update_sets()
         if self.isolated_nodes:
             # In a partition, each node is missed by the other side.
@@ -156,7 +164,7 @@ class Membership:
         self._on_changed()
 
     def _reaches(self, observer: int, subject: int) -> bool | None:
-        """Return whether ``subject`` answers the probes of ``observer``; ``None`` if that sends none."""
+        """Return whether ``subject`` answers the probes of ``observer``; ``None`` if ``observer`` sends none."""
         if observer in self._silent_nodes:
             return None
         is_same_side = (observer in self.isolated_nodes) == (subject in self.isolated_nodes)

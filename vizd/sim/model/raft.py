@@ -14,7 +14,7 @@ __all__ = ["ELECTION_TIMEOUT_MS", "ElectionSchedule", "RaftGroup"]
 ELECTION_TIMEOUT_MS = (150, 300)
 """The range of the time after which a replica without a leader asks for votes."""
 _TRANSFER_MS = (5, 30)
-"""The same for the replica to which a leader hands over."""
+"""The range of the time after which the replica to which a leader hands over asks for votes."""
 _VOTING_MS = (1, 8)
 """The range of the time from a request for votes to the result."""
 _WITHOUT_QUORUM_MS = 1_000
@@ -24,7 +24,7 @@ _CONTENTION_PACE = 0.4
 _STORM_PAUSE_MS = (300, 800)
 """The range of the time between two elections of a storm."""
 _OLD_TERM_DISTANCE = 3
-"""The simulated node is restored from a copy that is a few elections old. The next election continues from there."""
+"""A node that is restored from an old copy of its disk is so many terms behind."""
 
 
 class ElectionSchedule:
@@ -34,6 +34,7 @@ class ElectionSchedule:
         """:param context: its pace has the shortest time between two elections."""
         self._context = context
         self._free_ms = float(context.scheduler.now_ms)
+        """The earliest time for the next election."""
 
     def reserve_delay_ms(self) -> float:
         """Reserve the next time for an election and return the delay until then."""
@@ -78,6 +79,7 @@ class RaftGroup:
         self._unreachable_nodes = unreachable_nodes
         self._isolated_nodes = isolated_nodes
         self._contended_until_ms = 0.0
+        """Until this time, no election has a winner."""
         self._old_leaders: dict[int, int] = {}
         """The nodes that take themselves for the leader of an earlier term, each with that term."""
 
@@ -152,7 +154,7 @@ class RaftGroup:
             self.remove_leader()
 
     def close(self, node: int) -> None:
-        """End the leadership of ``node``, if it has one, because its process has ended."""
+        """Close the replica on ``node``, whose process has ended. If it was the leader, another one is elected soon."""
         self._old_leaders.pop(node, None)
         if self.leader == node:
             self.remove_leader()
@@ -192,7 +194,7 @@ class RaftGroup:
             self._report(second, RaftEvt(leader_elected=RaftEvt.LeaderElected(node=second)))
 
     def elect_in_old_term(self, for_ms: float) -> None:
-        """Elect the leader again in an earlier term, which Raft forbids, too.
+        """Elect the leader again in an earlier term, which Raft forbids.
 
         Nothing happens without a leader or in the first term.
 
@@ -213,7 +215,7 @@ class RaftGroup:
         self._context.scheduler.after(for_ms, recover)
 
     def _elect_again(self) -> None:
-        """Hold an election although there is a leader. ``TodaysRaftGroup`` does this in another way."""
+        """Hold an election although there is a leader. ``RealNodeRaftGroup`` does this in another way."""
         self.transfer_leadership()
 
     def _start_election(self, avoided_node: int | None) -> None:
@@ -238,6 +240,7 @@ class RaftGroup:
         scheduler = self._context.scheduler
         majority = self.majority
         is_contended = scheduler.now_ms < self._contended_until_ms and len(majority) > 1
+        # It has become unreachable, or has lost its majority, since it asked for votes.
         if candidate not in majority:
             self._start_election(candidate)
         elif is_contended:
@@ -256,6 +259,7 @@ class RaftGroup:
         self._report(candidate, RaftEvt(vote_granted=RaftEvt.VoteGranted(from_node=voter)))
 
     def _report(self, node: int, raft: RaftEvt, term: int | None = None) -> None:
+        """Complete ``raft`` with the shard and a term, by default the current one, and let ``node`` publish it."""
         raft.shard = self.shard
         raft.term = self.term if term is None else term
         self._context.report(node, VizEvent(raft=raft))

@@ -23,15 +23,22 @@ _GAUGE = EventClass.GAUGE
 _PATTERN_LENGTH = 1_000
 """The sequence of kinds is drawn once, and repeats after this many readings."""
 _DURATION_COUNT = 4_096
-"""The same for the durations of fsyncs."""
+"""The durations of fsyncs are drawn once, too, and repeat after this many readings."""
 
+# The durations are log-normal. With these parameters, p50 is 2 ms and p99 is 8 ms.
 _FSYNC_MU = 0.7
 _FSYNC_SIGMA = 0.6
-"""Durations are log-normal: p50 is 2 ms, and p99 is 8 ms."""
 _OUTLIERS_MS = (27.0, 34.0, 45.0, 62.0)
 """One fsync in a thousand waits for other work of the disk."""
-_CACHES = (("block", 0.93), ("row", 0.71), ("index", 0.985))
-"""The caches of each node, with their highest hit ratios."""
+
+
+class _Cache(NamedTuple):
+    name: str
+    highest_hit_ratio: float
+
+
+_CACHES = (_Cache("block", 0.93), _Cache("row", 0.71), _Cache("index", 0.985))
+"""The caches of each node."""
 
 
 class ReadingSource(NamedTuple):
@@ -53,12 +60,14 @@ class Readings:
         """
         :param nodes: number of nodes in the cluster.
         :param shards: number of shards in the cluster.
-        :param rate: events per second. A few shards have few heat and pressure readings, and fsyncs make up the rest.
-        :param as_of_today: generate mostly fsyncs, and no cache readings.
+        :param rate: events per second of the whole cluster.
+        :param as_of_today: generate mostly fsyncs and no cache readings, as real nodes do.
         """
         if as_of_today:
             shares = {_HEAT: 0.02, _PRESSURE: 0.03}
         else:
+            # Each kind has a number of readings per second for each shard or node, but at most a share of the rate.
+            # Fsyncs make up the rest.
             shares = {
                 _HEAT: min(0.2, 6 * shards / rate),
                 _PRESSURE: min(0.05, 0.5 * shards / rate),
@@ -75,7 +84,8 @@ class Readings:
         self._counts_by_kind = [0, 0, 0, 0]
 
     def set_sources(self, sources: Sequence[ReadingSource], nodes: Sequence[int]) -> None:
-        """Set the engines and nodes for the next readings."""
+        """Set the engines and the running nodes that the next readings come from."""
+        # An engine is in the rotation as many times as its weight says.
         rotation = [source for source in sources for _ in range(source.weight)]
         self._rng.shuffle(rotation)
         self._engines = [source.engine for source in rotation]
@@ -125,9 +135,9 @@ class Readings:
         """Return a node and a reading of one of its caches. Each node reports all its caches, then the next follows."""
         node_turn, cache_index = divmod(turn, len(_CACHES))
         node = self._nodes[node_turn % len(self._nodes)]
-        name, highest_ratio = _CACHES[cache_index]
-        ratio = round(highest_ratio - self._rng.uniform(0, 0.05), 3)
-        return node, VizEvent(cache=CacheEvt(name=name, hit_ratio=ratio)).SerializeToString()
+        cache = _CACHES[cache_index]
+        ratio = round(cache.highest_hit_ratio - self._rng.uniform(0, 0.05), 3)
+        return node, VizEvent(cache=CacheEvt(name=cache.name, hit_ratio=ratio)).SerializeToString()
 
 
 def _draw_pattern(rng: Random, shares: dict[int, float]) -> list[int]:
@@ -142,6 +152,7 @@ def _draw_pattern(rng: Random, shares: dict[int, float]) -> list[int]:
 
 
 def _draw_fsync_durations(rng: Random) -> list[float]:
+    """Return ``_DURATION_COUNT`` durations, with the outliers at equal distances among them."""
     durations_ms = [rng.lognormvariate(_FSYNC_MU, _FSYNC_SIGMA) for _ in range(_DURATION_COUNT)]
     outlier_distance = _DURATION_COUNT // len(_OUTLIERS_MS)
     durations_ms[::outlier_distance] = _OUTLIERS_MS

@@ -9,14 +9,16 @@ from functools import partial
 from vizd.sim.model.context import Scheduler, SimulationContext
 from vizd.wire.vizd_pb2 import CompEvt, LsmEvt, VizEvent, WalEvt
 
-__all__ = ["Disk", "Replica"]
+__all__ = ["SLOWDOWN_MS", "Disk", "Replica"]
 
 _SLOWDOWN_STEPS = 12
 _SLOWDOWN_STEP_MS = 1_000
+SLOWDOWN_MS = _SLOWDOWN_STEPS * _SLOWDOWN_STEP_MS
+"""The time in which a disk becomes slow, and also the time in which it recovers."""
 
 
 class Replica:
-    """One shard on one node. It adds both to events, and cancels scheduled work when the node's process ends.
+    """One shard on one node. It writes their numbers into events, and cancels scheduled work when the process ends.
 
     :ivar context: the objects that all parts of the cluster share.
     """
@@ -26,6 +28,7 @@ class Replica:
         self.node = node
         self.shard = shard
         self._incarnation = 1
+        """Counts the processes of the node. A call is only made in the process that has scheduled it."""
 
     def after(self, delay_ms: float, call: Callable[[], object]) -> None:
         """Schedule a call as ``Scheduler.after`` does. It is cancelled when the process ends."""
@@ -72,11 +75,8 @@ class Disk:
         self.slowness = 1.0
 
     def slow_down(self, scheduler: Scheduler, slowness: float, for_ms: float) -> None:
-        """Become slower over 12 s, stay slow for ``for_ms``, and recover over 12 s.
-
-        :param slowness: the highest ``slowness``.
-        """
-        recovery_ms = _SLOWDOWN_STEPS * _SLOWDOWN_STEP_MS + for_ms
+        """Become slower in steps until ``slowness`` is reached, stay so for ``for_ms``, and recover in steps."""
+        recovery_ms = SLOWDOWN_MS + for_ms
         for step in range(1, _SLOWDOWN_STEPS + 1):
             delay_ms = step * _SLOWDOWN_STEP_MS
             progress = step / _SLOWDOWN_STEPS

@@ -18,13 +18,13 @@ from vizd.wire.vizd_pb2 import (
     VizEvent,
 )
 
-__all__ = ["ShardMoves"]
+__all__ = ["REPAIRED_AFTER_MS", "ShardMoves"]
 
 _STEP_MS = 500
 """The time from the plan to the snapshot, and from its end to the cutover."""
 _SNAPSHOT_MS = (3_000, 8_000)
 """The range of the duration of a snapshot."""
-_REPAIRED_AFTER_MS = 20_000
+REPAIRED_AFTER_MS = 20_000
 """The time until an incomplete move is noticed and repeated."""
 _RETRY_MS = 500
 """A step that is not possible at present is tried again after this time."""
@@ -47,8 +47,8 @@ class ShardMoves:
         :param nodes: all nodes of the cluster.
         :param groups: the shards that may move.
         :param unreachable_nodes: nodes that cannot be reached. The caller updates this set.
-        :param isolated_nodes: nodes that reach each other, but not the rest. The caller updates this set.
         :param on_moved: called with the group, the node that lost its replica and the node that received it.
+        :param isolated_nodes: nodes that reach each other, but not the rest. The caller updates this set.
         :param is_behind: whether a group has too much other work to be copied.
         """
         self._context = context
@@ -59,22 +59,23 @@ class ShardMoves:
         self._isolated_nodes = isolated_nodes
         self._is_behind = is_behind
         self._moving: set[int] = set()
+        """The shards whose move is planned, and not cut over yet."""
 
-    def start_move(self, with_lead: bool = False, torn: bool = False) -> None:
+    def start_move(self, *, with_leadership: bool = False, torn: bool = False) -> None:
         """Start to move a random shard that takes writes and is not moving. Do nothing during a network partition.
 
-        :param with_lead: move the replica of the leader, or only the leadership if all nodes have a replica.
+        :param with_leadership: move the replica of the leader, or only the leadership if all nodes have a replica.
         :param torn: cut over before the snapshot is done, and repeat the move later.
         """
         movable = [group for group in self._groups if self._can_move(group)]
         if movable:
-            self._move(self._context.rng.choice(movable), with_lead, torn)
+            self._move(self._context.rng.choice(movable), with_leadership, torn)
 
     def _can_move(self, group: RaftGroup) -> bool:
         is_busy = group.shard in self._moving or self._is_behind(group)
         return group.takes_writes and not is_busy and not self._isolated_nodes
 
-    def _move(self, group: RaftGroup, with_lead: bool = False, torn: bool = False) -> None:
+    def _move(self, group: RaftGroup, with_leadership: bool = False, torn: bool = False) -> None:
         target = self._context.rng.choice(self._possible_targets(group))
         self._moving.add(group.shard)
         self._report(group, target, SHARD_KIND_PLAN)
@@ -83,15 +84,19 @@ class ShardMoves:
         cutover_ms = snapshot_done_ms + _STEP_MS
         after(_STEP_MS, lambda: self._report(group, target, SHARD_KIND_SNAPSHOT_START))
         if torn:
-            after(cutover_ms + _REPAIRED_AFTER_MS, lambda: self._repeat_move(group))
+            after(cutover_ms + REPAIRED_AFTER_MS, lambda: self._repeat_move(group))
         else:
             after(snapshot_done_ms, lambda: self._report(group, target, SHARD_KIND_SNAPSHOT_DONE))
-        after(cutover_ms, lambda: self._cut_over(group, target, with_lead))
+        after(cutover_ms, lambda: self._cut_over(group, target, with_leadership))
 
     def _possible_targets(self, group: RaftGroup) -> list[int]:
         """Return the reachable nodes without a replica; else the followers; else the only replica."""
         free = [node for node in self._nodes if node not in group.replicas and node not in self._unreachable_nodes]
-        return free or group.followers or group.replicas
+        if free:
+            return free
+        if group.followers:
+            return group.followers
+        return group.replicas
 
     def _repeat_move(self, group: RaftGroup) -> None:
         if self._can_move(group):
@@ -99,21 +104,22 @@ class ShardMoves:
         else:
             self._context.scheduler.after(_RETRY_MS, lambda: self._repeat_move(group))
 
-    def _cut_over(self, group: RaftGroup, target: int, with_lead: bool) -> None:
+    def _cut_over(self, group: RaftGroup, target: int, with_leadership: bool) -> None:
         is_possible = group.majority and not self._isolated_nodes and target not in self._unreachable_nodes
         if not is_possible:
-            self._context.scheduler.after(_RETRY_MS, lambda: self._cut_over(group, target, with_lead))
+            self._context.scheduler.after(_RETRY_MS, lambda: self._cut_over(group, target, with_leadership))
             return
         self._report(group, target, SHARD_KIND_CUTOVER)
         self._moving.discard(group.shard)
+        # No replica is replaced if the target has one already, or if the shard has none but its leader.
         if target not in group.replicas and group.followers:
-            if with_lead and group.leader is not None:
+            if with_leadership and group.leader is not None:
                 source = group.leader
             else:
                 source = self._context.rng.choice(group.followers)
             group.replicas[group.replicas.index(source)] = target
             self._on_moved(group, source, target)
-        if with_lead:
+        if with_leadership:
             group.transfer_leadership(target)
 
     def _report(self, group: RaftGroup, target: int, kind: ShardKind) -> None:
@@ -121,7 +127,7 @@ class ShardMoves:
         self._context.report(self._reporting_node(group, target), event)
 
     def _reporting_node(self, group: RaftGroup, target: int) -> int:
-        """Return the first node that can be reached, of the leader, the target and the replicas."""
+        """Return the leader, the target or a replica: the first that can be reached, and otherwise the target."""
         for node in (group.leader, target, *group.replicas):
             if node is not None and node not in self._unreachable_nodes:
                 return node

@@ -1,6 +1,7 @@
 """What the nodes of a simulated cluster report about each other. Each node has its own view.
 
-As in real SWIM, a node can't tell a dead node from one that is frozen or on the other side of a partition.
+In the SWIM protocol, an *observer* probes another node, the *subject*. Without an answer it *suspects* the subject, and
+some seconds later *confirms* it as dead. It can't tell a dead node from one that is frozen or beyond a partition.
 """
 
 from collections.abc import Callable, Collection, Iterable, Sequence
@@ -23,8 +24,9 @@ __all__ = ["Swim"]
 _MAX_OBSERVERS = 8
 """The most nodes that report the same node, so that the reports of a large cluster do not exceed its rate."""
 _FIRST_PROBE_MS = 500
+"""The shortest time until an observer suspects a missing node."""
 _LAST_PROBE_MS = 4_500
-"""An observer suspects a missing node between these two times."""
+"""The longest such time."""
 _CONFIRM_MS = (4_500, 5_500)
 """The range of the time from a suspicion to its confirmation."""
 _ALIVE_MS = (10, 400)
@@ -44,12 +46,13 @@ class Swim:
         self._nodes = nodes
         self._reaches = reaches
         self._missed: dict[int, dict[int, int | None]] = {}
-        """By node, the observers that miss it: with the time at which they confirm it, or ``None`` after that."""
+        """By subject and then by each observer that misses it, when that one confirms it; ``None``: it will not."""
 
     def probe(self, subjects: Iterable[int]) -> None:
         """Let the others notice a change: these nodes may be missing, and the missed ones may be back."""
         rng = self._context.rng
         shuffled_nodes = rng.sample(self._nodes, len(self._nodes))
+        # The order of a set must not decide the order of the random numbers.
         for subject in sorted({*subjects, *self._missed}):
             for observer in self._choose_observers(subject, shuffled_nodes):
                 if self._reaches(observer, subject):
@@ -64,6 +67,7 @@ class Swim:
         self._report(node, node, SWIM_KIND_ALIVE)
         for subject in self._nodes:
             self._forget(node, subject)
+            # A node that is already missing is neither suspected nor confirmed, but reported as alive when it is back.
             if self._reaches(node, subject) is False:
                 self._missed.setdefault(subject, {})[node] = None
 
@@ -93,6 +97,7 @@ class Swim:
     def _update_view(self, observer: int, subject: int) -> None:
         """Let ``observer`` probe ``subject``, and report it if its view changes."""
         reaches = self._reaches(observer, subject)
+        # An observer that is down, frozen or cut off sends no probes.
         if reaches is None:
             return
         missed = self._missed.get(subject, {})

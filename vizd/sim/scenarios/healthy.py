@@ -1,14 +1,18 @@
 """Scenarios without a fault that lasts: flushes, compactions, moving heat, leadership transfers and shard moves.
 
-All other scenarios add their fault to this activity, most of them with ``repeat_fault``.
+Nearly all other scenarios add their fault to this activity, most of them with ``repeated_fault``.
 """
 
 from collections.abc import Callable, Mapping
 
+from vizd.sim.model.context import DISTURBANCE_MS, PRESSURE_MS
 from vizd.sim.model.engine import StorageEngine
-from vizd.sim.scenarios.scenario import MINUTE_MS, Action, Scenario, ScenarioCluster
+from vizd.sim.scenarios.scenario import MINUTE_MS, Scenario, ScenarioCluster, time_text
 
-__all__ = ["SCENARIOS", "repeat_fault", "start_healthy_activity"]
+__all__ = ["SCENARIOS", "start_healthy_activity"]
+
+_JOB_MS = 3 * MINUTE_MS
+_JOB_PAUSE_MS = 2 * MINUTE_MS
 
 
 def start_healthy_activity(cluster: ScenarioCluster) -> None:
@@ -20,16 +24,6 @@ def start_healthy_activity(cluster: ScenarioCluster) -> None:
 
     _start_routine_work(cluster)
     _on_random_engines(cluster, cluster.context.pace.pressure_ms, raise_pressure)
-
-
-def repeat_fault(fault: Action, *, first_ms: float, every_ms: float) -> Action:
-    """Return the start of a scenario: normal activity, with ``fault`` after ``first_ms`` and then each ``every_ms``."""
-
-    def start(cluster: ScenarioCluster) -> None:
-        start_healthy_activity(cluster)
-        cluster.schedule_repeatedly(first_ms, every_ms, fault)
-
-    return start
 
 
 def _start_lively_activity(cluster: ScenarioCluster) -> None:
@@ -47,11 +41,11 @@ def _start_lively_activity(cluster: ScenarioCluster) -> None:
 
 def _start_batch_jobs(cluster: ScenarioCluster) -> None:
     start_healthy_activity(cluster)
-    cluster.schedule_repeatedly(first_ms=3 * MINUTE_MS, every_ms=5 * MINUTE_MS, act=_pause_clients)
+    cluster.schedule_repeatedly(first_ms=_JOB_MS, every_ms=_JOB_MS + _JOB_PAUSE_MS, act=_pause_clients)
 
 
 def _pause_clients(cluster: ScenarioCluster) -> None:
-    cluster.pause_clients(2 * MINUTE_MS)
+    cluster.pause_clients(_JOB_PAUSE_MS)
 
 
 def _start_routine_work(cluster: ScenarioCluster) -> None:
@@ -75,12 +69,14 @@ def _on_random_engines(cluster: ScenarioCluster, interval_ms: float, act: Callab
 
 SCENARIOS: Mapping[str, Scenario] = {
     "lively": Scenario(
-        "normal activity with small faults: every 40 s a node is suspected, crashes or leaves, and returns; every "
-        "25 s an engine stalls for some seconds",
+        f"normal activity with small faults: about every {time_text(DISTURBANCE_MS)} a node is suspected, crashes or "
+        f"leaves, and returns; about every {time_text(PRESSURE_MS)} an engine stalls for some seconds",
         _start_lively_activity,
     ),
     "healthy": Scenario("normal activity without faults", start_healthy_activity),
     "batch-job": Scenario(
-        "normal activity without faults; the clients write for three minutes, and then not for two", _start_batch_jobs
+        f"normal activity without faults; the clients write for {time_text(_JOB_MS)}, and then not for "
+        f"{time_text(_JOB_PAUSE_MS)}",
+        _start_batch_jobs,
     ),
 }

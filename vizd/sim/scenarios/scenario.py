@@ -1,4 +1,4 @@
-"""The parts of a cluster that a scenario can change, and the definition of a scenario."""
+"""What a scenario is, the parts of a cluster that it can change, and the wording of times in its description."""
 
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
@@ -12,7 +12,7 @@ from vizd.sim.model.replica import Disk
 from vizd.sim.model.shard_moves import ShardMoves
 from vizd.sim.model.uplink import Uplink
 
-__all__ = ["MINUTE_MS", "Action", "Scenario", "ScenarioCluster"]
+__all__ = ["MINUTE_MS", "Action", "Scenario", "ScenarioCluster", "schedule_text", "time_text"]
 
 MINUTE_MS = 60_000
 
@@ -24,14 +24,16 @@ Action = Callable[["ScenarioCluster"], object]
 class ScenarioCluster:
     """The parts of a simulated cluster.
 
+    :ivar context: the simulated time, the random numbers, and the sink for events.
     :ivar nodes: the node numbers.
+    :ivar membership: crashes, freezes and partitions nodes.
     :ivar groups: the Raft groups, by shard.
     :ivar engines: the storage engines by node and shard. They change when replicas move.
     :ivar disks: by node.
-    :ivar uplinks: by node.
+    :ivar uplinks: by node, how its process publishes.
     :ivar clock_errors_ms: by node, the error of its clock (its time minus the correct time), if it has one.
     :ivar rate: events per second of the whole cluster.
-    :ivar pause_clients: stops all writes for some milliseconds, although the shards would take them.
+    :ivar pause_clients: stops all writes for the given milliseconds, although the shards would take them.
     """
 
     context: SimulationContext
@@ -60,7 +62,7 @@ class ScenarioCluster:
         return self.context.rng.choice(self.groups)
 
     def random_engine(self) -> StorageEngine:
-        """Return a random open engine of a running node. There must be one."""
+        """Return a random open engine of a running node. Unless ``has_open_engine`` is true, this never returns."""
         while True:
             group = self.random_group()
             node = self.context.rng.choice(group.replicas)
@@ -103,7 +105,7 @@ class Scenario:
     """A scenario of a simulated cluster.
 
     :ivar description: what happens, and when; for the help text.
-    :ivar start: called once, after the cluster has reported its initial state.
+    :ivar start: called once, after the cluster has reported its initial state. It schedules all that happens later.
     :ivar findings: the rules of ``vizd/insight/`` that detect the fault: first the rule that the scenario is for, then
         all others. ``tests/insight/test_scenarios.py`` tests each rule with its scenario. Empty: the scenario is not
         for a rule.
@@ -116,3 +118,16 @@ class Scenario:
     findings: tuple[str, ...] = ()
     min_nodes: int = 1
     needs_planned_nodes: bool = False
+
+
+def time_text(duration_ms: int) -> str:
+    """Return a duration as ``20 s`` or ``2 minutes``."""
+    if duration_ms > MINUTE_MS and duration_ms % MINUTE_MS == 0:
+        return f"{duration_ms // MINUTE_MS} minutes"
+    return f"{duration_ms / 1_000:g} s"
+
+
+def schedule_text(first_ms: int, every_ms: int) -> str:
+    """Return a text such as ``after 5 s and then every minute``."""
+    interval = "minute" if every_ms == MINUTE_MS else time_text(every_ms)
+    return f"after {time_text(first_ms)} and then every {interval}"

@@ -1,17 +1,20 @@
-"""Scenarios with the events that a watcher adds to those of the nodes: request counts, and its own trouble."""
+"""Scenarios with the events of a watcher, which asks nodes from outside: request counts, and its own trouble."""
 
 from collections.abc import Callable, Mapping
 from functools import partial
 from random import Random
 
-from vizd.sim.scenarios.healthy import repeat_fault, start_healthy_activity
-from vizd.sim.scenarios.scenario import MINUTE_MS, Scenario, ScenarioCluster
+from vizd.sim.scenarios.healthy import start_healthy_activity
+from vizd.sim.scenarios.repeated import repeated_fault
+from vizd.sim.scenarios.scenario import MINUTE_MS, Scenario, ScenarioCluster, schedule_text, time_text
 from vizd.wire.vizd_pb2 import RequestsEvt, VizEvent, WatchEvt
 
 __all__ = ["SCENARIOS"]
 
+_FIRST_FAULT_MS = 5_000
 _FAULT_MS = 20_000
 _REPORT_INTERVAL_MS = 1_000
+_REQUESTS_TEXT = f"all nodes report their requests; {schedule_text(_FIRST_FAULT_MS, MINUTE_MS)}"
 _ADDRESS = "192.0.2.1:7447"
 """An address that is reserved for documentation (RFC 5737)."""
 
@@ -37,7 +40,7 @@ def _start_requests(cluster: ScenarioCluster, draw_requests: _DrawRequests) -> N
         context.scheduler.after(_FAULT_MS, faulty_nodes.clear)
 
     cluster.schedule_repeatedly(first_ms=_REPORT_INTERVAL_MS, every_ms=_REPORT_INTERVAL_MS, act=report)
-    cluster.schedule_repeatedly(first_ms=5_000, every_ms=MINUTE_MS, act=start_fault)
+    cluster.schedule_repeatedly(first_ms=_FIRST_FAULT_MS, every_ms=MINUTE_MS, act=start_fault)
 
 
 def _failing_requests(rng: Random, is_faulty: bool) -> RequestsEvt:
@@ -67,6 +70,7 @@ def _hanging_writes(rng: Random, is_faulty: bool) -> RequestsEvt:
 
 
 def _refuse_connections(cluster: ScenarioCluster) -> None:
+    # The simulation has no watcher, so a node publishes in its place.
     report = partial(cluster.context.report, cluster.nodes[0])
     trouble = WatchEvt(trouble=WatchEvt.Trouble(address=_ADDRESS, reason="refuses connections"))
     trouble_over = WatchEvt(trouble_over=WatchEvt.TroubleOver(address=_ADDRESS))
@@ -76,20 +80,22 @@ def _refuse_connections(cluster: ScenarioCluster) -> None:
 
 SCENARIOS: Mapping[str, Scenario] = {
     "failing-requests": Scenario(
-        "all nodes report their requests; after 5 s and then every minute, a third of those of one node fail for 20 s",
+        f"{_REQUESTS_TEXT}, a third of those of one node fail for {time_text(_FAULT_MS)}",
         partial(_start_requests, draw_requests=_failing_requests),
         findings=("requests-failing",),
         needs_planned_nodes=True,
     ),
     "hanging-writes": Scenario(
-        "all nodes report their requests; after 5 s and then every minute, half the writes to one node hang for 20 s",
+        f"{_REQUESTS_TEXT}, half the writes to one node hang for {time_text(_FAULT_MS)}",
         partial(_start_requests, draw_requests=_hanging_writes),
         findings=("writes-failing", "shard-at-risk"),
         needs_planned_nodes=True,
     ),
-    "wrong-address": Scenario(
-        "after 5 s and then every minute, a watcher reports for 20 s that an address refuses connections",
-        repeat_fault(_refuse_connections, first_ms=5_000, every_ms=MINUTE_MS),
+    "wrong-address": repeated_fault(
+        _refuse_connections,
+        f"a watcher reports for {time_text(_FAULT_MS)} that an address refuses connections",
+        first_ms=_FIRST_FAULT_MS,
+        every_ms=MINUTE_MS,
         findings=("watch-failing",),
         needs_planned_nodes=True,
     ),
