@@ -22,6 +22,7 @@ __all__ = ["ClusterQueries"]
 class ClusterQueries:
     """The answers of one daemon.
 
+    :ivar folds: what has been computed from the stored windows.
     :ivar registry: the open streams of nodes.
     :ivar current_stall: returns why the log stores nothing at present, or ``None``.
     :ivar wall_ms: the wall clock, in milliseconds since the Unix epoch.
@@ -49,9 +50,10 @@ class ClusterQueries:
         return self._stored_members()
 
     def describe_members(self) -> list[ClusterMember]:
-        """Return the members for watchers, also during a stall. Only for a log that no other daemon writes to.
+        """Return the members for a watcher. During a stall, bring them up to date from the open streams.
 
-        Otherwise a watcher could publish no node during a stall, and the log would show an outage for that time.
+        Without an answer, a watcher could publish for no node, and the log would later show an outage. This is only
+        right if no other daemon writes to the log, because the streams of that daemon are not known here.
         """
         if self.current_stall() is None:
             return self._stored_members()
@@ -61,6 +63,7 @@ class ClusterQueries:
             stream = self.registry.streams.get(member.publisher.node)
             if stream is not None and not stream.silent:
                 members.append(ClusterMember(stream.known.publisher, member.label, is_talking=True, heard_ms_ago=0))
+            # A member without a talking stream is left out if it has never published.
             elif member.heard_ms_ago is not None:
                 heard_ms_ago = member.heard_ms_ago + unstored_ms
                 members.append(replace(member, is_talking=False, heard_ms_ago=heard_ms_ago))
@@ -72,13 +75,16 @@ class ClusterQueries:
             raise CallError("UNAVAILABLE", f"the log stores nothing at the moment: {stall.reason}")
 
     def _stored_members(self) -> list[ClusterMember]:
+        """Return the members as of the newest stored window."""
         cluster = self.folds.cluster
         members = []
         for node, status in cluster.statuses.nodes.items():
             heard_ms_ago = None
             if node not in cluster.members.unpublished:
                 evidence = cluster.members[node]
-                heard_ms_ago = cluster.time.now_ms - max(evidence.heard_ms, evidence.process_ms)
+                # The first connect of its process counts as hearing from it.
+                last_heard_ms = max(evidence.heard_ms, evidence.process_ms)
+                heard_ms_ago = cluster.time.now_ms - last_heard_ms
             incarnation = cluster.members.incarnation(node) or 0
             member = ClusterMember(
                 publisher=PublisherId(node, status.name or "", incarnation),

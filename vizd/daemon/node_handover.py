@@ -50,7 +50,7 @@ class NodeHandover:
         return node in self._log.nodes.claims
 
     def connected_publishers(self) -> list[PublisherId]:
-        """Return the publishers that are connected to any daemon, according to the log."""
+        """Return the publishers that the log shows as connected to any daemon, and not replaced by a newer process."""
         return [publisher for publisher, stored in self._folds.positions if stored.connected and not stored.fenced]
 
     def claim_node(self, publisher: PublisherId) -> Deferred[Iterable[KnownPublisher]]:
@@ -72,7 +72,7 @@ class NodeHandover:
         try:
             await self._log.nodes.claim(publisher.node)
         except RedisError:
-            # Without Redis, the daemon still accepts the node, and shows its events to its own clients.
+            # Without Redis, the daemon accepts the node as a guest, and still shows its events to its own clients.
             self._log.nodes.claims.add_guest(publisher.node)
         return list(stored_publishers(self._folds, publisher.node))
 
@@ -110,6 +110,7 @@ class NodeAdoption(Service):
 
     async def _adopt_nodes(self) -> None:
         try:
+            # Once, ask for the daemons of nodes that connected before the oldest window that the log still has.
             if not self._has_read_owners:
                 connected = [publisher for publisher, stored in self._folds.positions if stored.connected]
                 await self._shared_log.nodes.read_owners(connected)
@@ -119,6 +120,7 @@ class NodeAdoption(Service):
             # The log reports this itself.
             return
         except Exception:
+            # An error that escaped would stop the timer for good.
             _logger.failure("could not look for nodes of daemons that have died")
             return
         marks = [
@@ -126,6 +128,7 @@ class NodeAdoption(Service):
             for publisher, stored in self._folds.positions
             if publisher in adopted and stored.connected
         ]
+        # The service may have been stopped while it waited for Redis.
         if marks and self.running:
             _logger.info("marked the nodes of a daemon that has died as disconnected: {count}", count=len(marks))
             draft = WindowDraft(opened_ms=self._wall_ms(), length_ms=0, facets=[], fragments=[], marks=marks)

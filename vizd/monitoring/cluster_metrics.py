@@ -17,6 +17,7 @@ from vizd.folds import Folds
 from vizd.insight.finding import SEVERITIES
 from vizd.insight.rules import RULES
 from vizd.monitoring import metric_definitions as defined
+from vizd.monitoring.metric_definitions import MAX_INCIDENTS, READING_STEP_S, READING_STEPS
 from vizd.monitoring.metric_families import Family, Series, series_by_label, series_by_labels, single_series
 from vizd.monitoring.tally import Tally, escape_controls
 from vizd.state.timeline.fold import Timeline
@@ -28,15 +29,9 @@ __all__ = ["ClusterCollector"]
 
 MAX_NODES = 256
 """The number of nodes with series of their own. Each has several, and a scrape delays the reactor."""
-MAX_INCIDENTS = 20
-"""The number of incidents with a series of their own. More at the same time are one large problem for an operator."""
 
 _STALE = "stale"
 """The value of a label for the good news that a stale daemon can't confirm any more."""
-_READING_STEP_S = 10
-"""The measurements of a node are read from records of this length, so that few have to be merged."""
-_READING_STEPS = 6
-"""So many records count, including the unfinished one."""
 _OPERATION_LABELS = {
     "writes_succeeded": ("write", "success"),
     "writes_not_leader": ("write", "not_leader"),
@@ -85,9 +80,8 @@ class ClusterCollector(Collector):
         yield series_by_labels(defined.SHARDS, _count_shards(statuses, is_stale))
         yield single_series(defined.SHARDS_AT_RISK, len(statuses.shards_at_risk))
         nodes = {} if is_stale else _labelled_nodes(statuses)
-        yield series_by_labels(
-            defined.LED_SHARDS, {labels: statuses.shards_by_leader[node] for node, labels in nodes.items()}
-        )
+        led_shards: Series = {labels: statuses.shards_by_leader[node] for node, labels in nodes.items()}
+        yield series_by_labels(defined.LED_SHARDS, led_shards)
         yield from self._reading_metrics(nodes)
 
     def _reading_metrics(self, nodes: Mapping[int, _NodeLabels]) -> Iterator[Family]:
@@ -196,15 +190,15 @@ def _labelled_nodes(statuses: Statuses) -> dict[int, _NodeLabels]:
 
 
 def _recent_reading(timeline: Timeline, node: int, now_ms: int) -> StorageReading:
-    """Return what a node has reported in the last ``_READING_STEPS``. The timeline has to be flushed first."""
+    """Return what a node has reported in the last ``READING_STEPS``. The timeline has to be flushed first."""
     reading = StorageReading()
     node_timeline = timeline.nodes.get(node)
     if node_timeline is None:
         return reading
-    current_step = now_ms // 1_000 // _READING_STEP_S
-    to_s = (current_step + 1) * _READING_STEP_S
-    from_s = to_s - _READING_STEPS * _READING_STEP_S
-    for _, record in node_timeline.readings.read(from_s, to_s, _READING_STEP_S):
+    current_step = now_ms // 1_000 // READING_STEP_S
+    to_s = (current_step + 1) * READING_STEP_S
+    from_s = to_s - READING_STEPS * READING_STEP_S
+    for _, record in node_timeline.readings.read(from_s, to_s, READING_STEP_S):
         reading.add_packed(record)
     return reading
 

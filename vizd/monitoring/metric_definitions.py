@@ -8,7 +8,17 @@ of Python.
 from dataclasses import dataclass
 from enum import StrEnum
 
-__all__ = ["METRICS", "Metric", "MetricType"]
+from vizd.monitoring.tally import Tally
+
+__all__ = ["MAX_INCIDENTS", "METRICS", "READING_STEPS", "READING_STEP_S", "Metric", "MetricType"]
+
+MAX_INCIDENTS = 20
+"""The number of incidents with a series of their own. More at the same time are one large problem for an operator."""
+READING_STEP_S = 10
+"""The measurements of a node are read from records of this length, so that few have to be merged."""
+READING_STEPS = 6
+"""So many records count, including the unfinished one."""
+_RECENTLY = f"in the last {(READING_STEPS - 1) * READING_STEP_S} to {READING_STEPS * READING_STEP_S} s"
 
 
 class MetricType(StrEnum):
@@ -55,7 +65,7 @@ EVENTS_INVALID = _counter("events_invalid", "Events rejected because a field was
 EVENTS_UNKNOWN = _counter("events_unknown", "Events of kinds that this version does not know. They are not stored.")
 EVENTS_LOST = _counter(
     "events_lost",
-    "Events that a node dropped or that never arrived. Beyond 1,000 nodes, further nodes are `other`.",
+    f"Events that a node dropped or that never arrived. Beyond {Tally.MAX_NODES:,} nodes, further nodes are `other`.",
     labels=("node",),
 )
 WINDOWS = _counter("windows", "Windows appended to the log.")
@@ -115,14 +125,13 @@ SHARDS_AT_RISK = _gauge("shards_at_risk", "Shards whose `writes` is `unknown`, a
 LED_SHARDS = _gauge("node_led_shards", "Shards that a node leads.", labels=("node", "number"))
 FSYNC = _gauge(
     "node_fsync_seconds",
-    "Duration of the fsyncs of a node in the last 50 to 60 s. `rank` 0.5 is the median, and 1 the slowest. A node"
+    f"Duration of the fsyncs of a node {_RECENTLY}. `rank` 0.5 is the median, and 1 the slowest. A node"
     " without fsyncs has no series.",
     labels=("node", "number", "rank"),
 )
 REQUESTS = _gauge(
     "node_requests_per_second",
-    "gRPC requests that a watched node has answered in the last 50 to 60 s. `status` is `success`, `not_leader` or"
-    " `error`.",
+    f"gRPC requests that a watched node has answered {_RECENTLY}. `status` is `success`, `not_leader` or `error`.",
     labels=("node", "number", "status"),
 )
 OPERATIONS = _gauge(
@@ -144,7 +153,8 @@ FINDINGS_OPENED = _counter(
 INCIDENTS = _gauge("incidents_open", "Open incidents.", labels=("severity",))
 INCIDENT_INFO = _gauge(
     "incident_info",
-    "Always 1. There is a series for each open incident, but for at most 20: the worst ones, and of these the newest.",
+    f"Always 1. There is a series for each open incident, but for at most {MAX_INCIDENTS}: the worst ones, and of these"
+    " the newest.",
     labels=("id", "severity", "title"),
 )
 SILENCE = _gauge("silence_remaining_seconds", "Time until the silence for the whole cluster ends; 0 without one.")

@@ -138,8 +138,8 @@ class StorageEngine:
             level = 1 + self._heat_index // SLOTS
             slot = self._heat_index % SLOTS
             heat = self._heat.heat_of_slot(slot) / level
-            # The number of sorted runs that the slot may have. Hot slots have few, so that reads are fast.
-            k = 1 if heat > 0.5 else 4
+            is_hot = heat > 0.5
+            k = 1 if is_hot else 4
             reading = SlotHeatEvt(node=self.node, level=level, slot=slot, heat=heat, k=k)
             encoded = VizEvent(owner_shard=self.shard, slot_heat=reading).SerializeToString()
             self._encoded_heat[self._heat_index] = encoded
