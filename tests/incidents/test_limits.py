@@ -87,6 +87,13 @@ class LimitTests(ScriptedTests):
         self.assertEqual(incident.steps[0].text, "Node 2 began to flap.")
         self.assertSmall(incident)
 
+    def test_a_long_election_storm_says_that_it_counts_only_the_last_elections(self) -> None:
+        cluster = self.cluster
+        for term in range(2, 62):
+            cluster.wait(0.9)
+            cluster.send(cluster.election(leader=1, shard=7, term=term))
+        self.assertRegex(cluster.one().rest, r"\AIts last 6 elections were within [56] s\.\Z")
+
     def test_a_rule_with_more_than_100_problems(self) -> None:
         cluster = ScriptedCluster(120, 0)
         for _ in range(12):

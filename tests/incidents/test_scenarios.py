@@ -145,7 +145,7 @@ EXPECTED: Mapping[str, Expected] = {
         cause="election-storm",
         at_s=10,
         title="Shard {shard} has had repeated elections.",
-        rest="There were 6 elections in ",
+        rest="Its last 6 elections were within ",
         from_s=0,
     ),
     "split-vote": Expected(

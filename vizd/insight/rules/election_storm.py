@@ -40,7 +40,7 @@ class ElectionStorm(Rule):
     wording = Wording(
         "{shard} [has|have] had repeated elections",
         "{shard} had repeated elections",
-        rest="<there were {count} elections in {time}|>",
+        rest="<[its|their] last {count} elections were within {time}|>",
         began="the repeated elections of {shard} began",
         lapsed="the last of the repeated elections of {shard} ended",
     )
