@@ -1,10 +1,11 @@
 """The cases of one rule: the subjects for which its condition holds, and the findings about them.
 
-A subject is what a problem is about, such as ``{"node": 2, "shard": 7}``.
+A *subject* is what a condition is about, such as ``{"node": 2, "shard": 7}``. A *case* starts when the rule reports the
+condition for a subject. When that has held long enough, the case is a *problem*, and gets a finding. The finding closes
+after the condition has not held for some time.
 
-A finding opens after the condition has held for some time, and closes after it has not held for some time. In between
-it is updated at most once a second. ``Cases.update_findings`` decides this at the end of each window, once for each
-subject. A finding therefore never opens twice in one window, and its id can contain the seq of the window.
+Findings open only in ``Cases.update_findings``, at the end of a window. A subject therefore never gets two in one
+window, and the seq of the window makes the id of a finding unique.
 """
 
 from collections.abc import Iterable, Mapping
@@ -29,17 +30,18 @@ LAPSED = "lapsed"
 _UPDATE_INTERVAL_MS = 1_000
 """A finding changes at most this often, although a rule may report a new value in each window."""
 _MAX_POSITIONS = 4
-"""The number of first positions, and of last positions, that are kept as evidence."""
+"""The evidence of a case has this many of its first positions in the log, and as many of its last ones."""
 _SETTLING_MS = 5_000
-"""Half the time for which the findings about measurements wait before they close."""
+"""Incidents treat a problem as past when its condition has not held for this long, even if its finding is still open.
+They do not do so at once, because a value near its limit crosses it often."""
 
 
 class Case(msgspec.Struct, array_like=True, eq=False):
-    """A subject for which the condition of a rule holds, or held until recently.
+    """A subject for which the condition of a rule holds, or held until recently. It is stored in keyframes.
 
     :ivar key: identifies the subject within its rule.
     :ivar since_ms: when the condition started to hold.
-    :ivar span_ms: witnesses with missing events after this time make the finding inconclusive.
+    :ivar span_ms: from this time on, the log needs all events of the witnesses for the finding to be conclusive.
     :ivar seen_ms: when the rule last reported that the condition holds.
     :ivar detail: the text of the finding.
     :ivar conclusive: no missing events could contradict the finding. Once it is false, it stays so.
@@ -49,10 +51,10 @@ class Case(msgspec.Struct, array_like=True, eq=False):
     :ivar first: positions after the first windows that show the condition.
     :ivar last: the same for the last windows.
     :ivar finding: its newest version; ``None``: no finding is open yet.
-    :ivar told_ms: the time of that version.
+    :ivar told_ms: when that version was made.
     :ivar due_ms: when it has to be checked again; ``None``: only when the rule reports a change.
     :ivar turn: its order among the cases that are due at the same time.
-    :ivar values: what the sentences of the rule need, see ``Wording``.
+    :ivar values: the texts for the placeholders in the ``Wording`` of the rule.
     """
 
     key: str
@@ -79,7 +81,7 @@ class Case(msgspec.Struct, array_like=True, eq=False):
         return self.finding.id if self.finding else None
 
     def has_ceased(self, now_ms: int) -> bool:
-        """Return whether the condition has not held for some seconds. A value near its limit crosses it often."""
+        """Return whether the condition has not held for ``_SETTLING_MS``."""
         return self.ceased_ms is not None and now_ms >= self.ceased_ms + _SETTLING_MS
 
     def add_evidence(self, position: Position) -> None:
@@ -91,16 +93,16 @@ class Case(msgspec.Struct, array_like=True, eq=False):
             self.first.append(position)
         else:
             self.last.append(position)
+            # Only the newest ones stay.
             del self.last[:-_MAX_POSITIONS]
 
 
 class CaseChange(NamedTuple):
-    """A case has become a problem, has changed, or has ended.
+    """A problem has started, changed or ended. Incidents are made from these changes.
 
-    A problem has a finding, or waits for one because ``Cases.MAX_OPEN`` are open.
-
-    :ivar ended_ms: ``None``: it lasts.
-    :ivar end: ``OVER`` or ``LAPSED``; empty if only the evidence has ended, as when a node dies.
+    :ivar ended_ms: when the problem ended; ``None``: it lasts.
+    :ivar end: ``OVER`` or ``LAPSED``. It is empty while the problem lasts, and if the case was closed without a
+        recovery, as when its node dies.
     """
 
     case: Case
@@ -112,7 +114,7 @@ class Cases:
     """The cases of one rule.
 
     :ivar of_window: the changes of problems in the current window.
-    :cvar MAX_SUBJECTS: the number of cases, as ``Shards.MAX_SHARDS``; further subjects are ignored.
+    :cvar MAX_SUBJECTS: the most cases at once: one for each shard that the verdicts keep. Further subjects are ignored.
     :cvar MAX_OPEN: the number of findings that are open at once; further ones open when others close. A user does not
         read more findings of one rule, and no rule can displace the findings of others.
     """
@@ -130,6 +132,9 @@ class Cases:
         closes_after_ms: int = 0,
     ) -> None:
         """
+        :param rule: the name of the rule.
+        :param severity: that of its findings.
+        :param store: receives each version of its findings.
         :param opens_after_ms: how long the condition must hold before a finding opens.
         :param closes_after_ms: how long the condition must not hold before a finding closes.
         """
@@ -141,10 +146,14 @@ class Cases:
         self._opens_after_ms = opens_after_ms
         self._closes_after_ms = closes_after_ms
         self._cases: CopiedDict[str, Case] = CopiedDict(tuple[str, Case])
+        """All cases by key. A case must be looked up by its key before it changes: that saves its old content for a
+        keyframe that is being written."""
         self._open: dict[str, Case] = {}
+        """The problems with an open finding."""
         self._waiting: dict[str, Case] = {}
+        """The problems that wait for a finding, because ``MAX_OPEN`` are open."""
         self._changed: dict[str, Case] = {}
-        # ``CopiedDict`` requires that a value is looked up by its key before it changes.
+        """The cases that ``update_findings`` has to check at the end of this window."""
         self._schedule = Schedule[Case](before_change=lambda case: self._cases.get(case.key))
 
     def __len__(self) -> int:
@@ -185,18 +194,20 @@ class Cases:
 
         :param detail: the text of the finding. A new text updates the finding, and adds the current window to its
             evidence.
-        :param values: see ``Wording``.
+        :param values: the texts for the placeholders in the ``Wording`` of the rule.
         :param witnesses: nodes whose events could contradict the finding. It is inconclusive if any of their events
             since the start of the condition are missing.
         :param conclusive: ``False`` if the rule already knows that events are missing which could contradict it.
         :param since_ms: when the condition started to hold, for a new case; default: now.
         :param lapses_after_ms: the case ends after this time unless the condition is reported again; default: it ends
             with ``end_condition``.
-        :param evidence: positions after earlier windows that show the condition, in order.
+        :param evidence: positions after earlier windows that show the condition, in order. Only the first report of a
+            case uses them.
         """
         time = self._cluster.time
         if since_ms is None:
             since_ms = time.now_ms
+        # ``now_ms`` is the end of the window, but events that are missing within it count as well.
         span_ms = min(since_ms, time.window_start_ms)
         key = _key(subject)
         case = self._cases.get(key)
@@ -206,13 +217,7 @@ class Cases:
             case = Case(key=key, subject=dict(subject), since_ms=since_ms, span_ms=span_ms, seen_ms=time.now_ms)
             self._cases[key] = case
         elif case.ceased_ms is not None:
-            # The condition holds again. An open finding continues, but the wait for a new one starts from zero.
-            case.ceased_ms = None
-            if case.finding is None:
-                case.since_ms = since_ms
-                case.span_ms = span_ms
-            else:
-                self.of_window.append(CaseChange(case))
+            self._resume_case(case, since_ms, span_ms)
 
         if detail != case.detail:
             is_first_report = not case.detail
@@ -228,8 +233,17 @@ class Cases:
         case.lapses_ms = None if lapses_after_ms is None else time.now_ms + lapses_after_ms
         self._changed[key] = case
 
+    def _resume_case(self, case: Case, since_ms: int, span_ms: int) -> None:
+        """Continue a case whose condition holds again. If it has no finding yet, the wait for one starts from zero."""
+        case.ceased_ms = None
+        if case.finding is None:
+            case.since_ms = since_ms
+            case.span_ms = span_ms
+        else:
+            self.of_window.append(CaseChange(case))
+
     def restart_condition(self, subject: Mapping[str, Any], detail: str, *, witnesses: Iterable[int] = ()) -> None:
-        """Report that the condition holds from now on. An open finding about an earlier time closes."""
+        """As ``report_condition``, but the earlier time does not count: an open finding closes, and a wait restarts."""
         case = self._cases.get(_key(subject))
         if case is not None and case.finding is not None:
             self._remove_case(case, self._cluster.time.now_ms, OVER)
@@ -250,7 +264,7 @@ class Cases:
             self._changed[case.key] = case
 
     def close_case(self, subject: Mapping[str, Any]) -> None:
-        """Remove the case of a subject, and close its finding immediately. This is no recovery."""
+        """Remove the case of a subject, and close its finding at once. Incidents do not call this a recovery."""
         case = self._cases.get(_key(subject))
         if case is not None:
             self._remove_case(case, self._cluster.time.now_ms)
@@ -364,13 +378,14 @@ class Cases:
         position = self._cluster.time.position
         self._waiting.pop(case.key, None)
         self._open[case.key] = case
-        # By its key, as ``CopiedDict`` requires for a change. A case that has waited was not looked up yet.
+        # A case that has waited was not looked up by its key yet, as ``_cases`` requires before a change.
         self._cases[case.key].add_evidence(position)
         finding_id = f"{self._rule}/{case.key}/{position.seq}"
         self._store_version(case, finding_id, now_ms, is_open=True)
 
     def _update_finding(self, case: Case, finding: Finding, now_ms: int) -> None:
-        if case.detail == finding.detail and self._is_conclusive(case) == finding.conclusive:
+        is_up_to_date = case.detail == finding.detail and self._is_conclusive(case) == finding.conclusive
+        if is_up_to_date:
             return
         updates_ms = case.told_ms + _UPDATE_INTERVAL_MS
         if now_ms >= updates_ms:
@@ -382,7 +397,7 @@ class Cases:
         """Remove a case, and close its finding.
 
         :param last_ms: until when its condition held.
-        :param end: see ``CaseChange``.
+        :param end: ``OVER`` or ``LAPSED``; empty: there was no recovery.
         """
         ended_ms = max(last_ms, case.since_ms)
         if case.key in self._open or case.key in self._waiting:
@@ -390,11 +405,14 @@ class Cases:
         del self._cases[case.key]
         self._open.pop(case.key, None)
         self._waiting.pop(case.key, None)
+        # This cancels its entry in the schedule.
         case.due_ms = None
         if case.finding is not None:
             self._store_version(case, case.finding.id, ended_ms, is_open=False)
 
     def _store_version(self, case: Case, finding_id: str, last_ms: int, *, is_open: bool) -> None:
+        """Make a new version of the finding of a case, and store it in the case and in the store."""
+        # ``_remove_case`` has already recorded the end.
         if is_open:
             self.of_window.append(CaseChange(case))
         case.conclusive = self._is_conclusive(case)

@@ -1,29 +1,33 @@
-"""Findings: the results of the rules, as clients receive them, and the newest version of each."""
+"""A finding, which is a problem that a rule has detected, and the store with the newest version of each."""
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, Literal
 
 from vizd.eventlog.window import Position
 from vizd.messages.fields import sent_fields
 from vizd.messages.websocket import FindingUpdate
 
-__all__ = ["SEVERITIES", "Finding", "FindingStore"]
+__all__ = ["SEVERITIES", "Finding", "FindingStore", "Listener"]
 
 SEVERITIES = ("critical", "warning", "info")
-"""The highest first."""
+"""The values of ``Finding.severity``, the most severe first."""
 
 
 @dataclass(frozen=True, slots=True)
 class Finding:
     """One version of a finding. A later version has the same ``id`` and a higher ``change``.
 
-    ``FindingUpdate`` describes the attributes that clients receive.
-
-    :ivar id: identifies the finding within the log. It consists of the rule, the subject, and the seq of the window in
-        which the finding opened. It can be part of a URL, and has at most 128 characters.
-    :ivar change: the number of the change that made this version. It increases over all findings.
-    :ivar changed_ms: when this version was made; 0 in keyframes of earlier versions.
+    :ivar id: identifies the finding within the log: the rule, the subject, and the seq of the window in which it
+        opened, such as ``node-dead/node-2/4711``. It can be part of a URL, and has at most 128 characters.
+    :ivar subject: the node or shard that it is about.
+    :ivar first_ms: when the problem started.
+    :ivar last_ms: while it is open, the time of this version; afterwards, when the problem ended.
+    :ivar conclusive: the log lacks no events that could contradict it.
+    :ivar detail: the problem in words.
+    :ivar positions: the places in the log after the first and the last windows that show the problem.
+    :ivar change: the number of the change that made this version. All findings share one counter.
+    :ivar changed_ms: when this version was made. It is 0 if an older daemon has stored it, so comparisons ignore it.
     """
 
     id: str
@@ -42,15 +46,20 @@ class Finding:
     @property
     def opened_seq(self) -> int:
         """The seq of the window in which it opened."""
-        return int(self.id.rpartition("/")[2])
+        _, _, seq = self.id.rpartition("/")
+        return int(seq)
 
     def fields(self, position_text: Callable[[Position], str]) -> dict[str, Any]:
-        """Return the fields that clients receive."""
+        """Return the fields that clients receive.
+
+        :param position_text: returns a position as clients know it.
+        """
         return sent_fields(FindingUpdate, self, position_text)
 
 
-Listener = Callable[[Finding, str], None]
-"""Receives a new version of a finding, and ``opened``, ``updated`` or ``closed``."""
+ChangeKind = Literal["opened", "updated", "closed"]
+Listener = Callable[[Finding, ChangeKind], None]
+"""Receives a new version of a finding, and what has happened to it."""
 
 
 class FindingStore:
@@ -72,24 +81,26 @@ class FindingStore:
         self._listeners: list[Listener] = []
 
     def listen(self, listener: Listener) -> None:
-        """Call ``listener`` with each new version of a finding, and with ``opened``, ``updated`` or ``closed``."""
+        """Call ``listener`` with each new version of a finding."""
         self._listeners.append(listener)
 
     def store_version(self, finding: Finding) -> Finding:
         """Store a new version of a finding, and call the listeners. Return it with its ``change``."""
         self.change_count += 1
         finding = replace(finding, change=self.change_count)
+        # Without the removal, the finding would keep its old place in the order.
         before = self._newest.pop(finding.id, None)
         self._newest[finding.id] = finding
+        kind: ChangeKind
         if not finding.open:
-            transition = "closed"
+            kind = "closed"
             self._add_closed(finding)
         elif before is None:
-            transition = "opened"
+            kind = "opened"
         else:
-            transition = "updated"
+            kind = "updated"
         for listener in self._listeners:
-            listener(finding, transition)
+            listener(finding, kind)
         return finding
 
     def _add_closed(self, finding: Finding) -> None:
@@ -110,22 +121,22 @@ class FindingStore:
         self._closed = {finding.id: finding for finding in self._newest.values() if not finding.open}
 
     def rewind(self, position: Position, at_ms: int) -> None:
-        """Return to an earlier position. A finding that has changed since then keeps its newest ``detail``.
+        """Return to an earlier position. Old versions are not stored, so each finding keeps its newest ``detail``.
 
-        :param at_ms: the latest end of a window before ``position``.
+        :param at_ms: the time of the log at ``position``.
         """
         kept = []
         for finding in self._newest.values():
             if finding.opened_seq > position.seq:
                 continue
-            # A finding can close some time after ``last_ms``, but older keyframes have no ``changed_ms``.
+            # A finding has closed at ``changed_ms``. Where that is 0, ``last_ms`` is the best estimate.
             was_open = finding.open or max(finding.last_ms, finding.changed_ms) > at_ms
             positions = tuple(evidence for evidence in finding.positions if evidence.seq <= position.seq)
             kept.append(replace(finding, open=was_open, last_ms=min(finding.last_ms, at_ms), positions=positions))
         self.restore(self.change_count, kept)
 
     def trim(self, before_ms: int) -> None:
-        """Remove the findings that closed before ``before_ms``. Fast if there are none."""
+        """Remove the oldest closed findings, as long as they ended before ``before_ms``. Fast if there are none."""
         while self._closed:
             oldest = next(iter(self._closed.values()))
             if oldest.last_ms >= before_ms:
@@ -148,5 +159,9 @@ class FindingStore:
     def sorted_by_severity(self, *, only_open: bool = False) -> list[Finding]:
         """Return the open findings before the closed ones, each by severity, and the newest first within a severity."""
         findings = [finding for finding in self._newest.values() if finding.open or not only_open]
-        findings.sort(key=lambda finding: (not finding.open, SEVERITIES.index(finding.severity), -finding.change))
-        return findings
+        return sorted(findings, key=_display_order)
+
+
+def _display_order(finding: Finding) -> tuple[bool, int, int]:
+    is_closed = not finding.open
+    return is_closed, SEVERITIES.index(finding.severity), -finding.change

@@ -1,5 +1,7 @@
 """The fold that makes the findings: it passes each window of the log, in order, to the rules.
 
+A fold computes its result from the windows alone, so every daemon that reads them has the same findings.
+
 Only the events that a rule needs are decoded. They are selected by kind, so a flood of other events costs little.
 """
 
@@ -7,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from vizd.eventlog.window import Position, PublisherMark, Window
 from vizd.events.catalogue import KINDS
-from vizd.insight.finding import Finding, FindingStore
+from vizd.insight.finding import Finding, FindingStore, Listener
 from vizd.insight.keyframe import StoredInsight, keyframe_pieces, read_keyframe, restore_stored
 from vizd.insight.rule import Rule
 from vizd.insight.rules import RULES
@@ -22,6 +24,8 @@ _NEWEST_ONLY_KINDS = frozenset(kind for kind in KINDS if str(kind) in ("Lsm.L0St
 """A node may report thousands of these a second. Only the newest of each node and shard in a window is processed."""
 _KIND_NAMES = tuple(str(kind) for kind in KINDS)
 """Such as ``Raft.LeaderElected``, by the index of a kind."""
+_KIND_TABLE_BYTES = 256
+"""``Window.indexes_of`` takes a table with a byte for each possible index of a kind: 1 if it is to be selected."""
 _DEFAULTS = Thresholds()
 
 
@@ -37,14 +41,13 @@ class Insight:
             if thresholds.is_enabled(rule)
         ]
         # Marks and statuses of shards are many, and few rules need them.
-        self._mark_rules = self._rules_with(Rule.process_mark)
-        self._shard_rules = self._rules_with(Rule.process_shard_status)
+        self._mark_rules = self._rules_that_override(Rule.process_mark)
+        self._shard_rules = self._rules_that_override(Rule.process_shard_status)
         self._rules_by_kind = {kind: [rule for rule in self._rules if str(kind) in rule.kinds] for kind in KINDS}
         self._seen: set[str] = set()
         """The ``Rule.inputs`` that have occurred: kinds and types of events, ``Hello`` and ``sent_ms``."""
 
-    def _rules_with(self, method: Callable[..., None]) -> list[Rule]:
-        """Return the rules that override a method."""
+    def _rules_that_override(self, method: Callable[..., None]) -> list[Rule]:
         return [rule for rule in self._rules if getattr(type(rule), method.__name__) is not method]
 
     # Folding.
@@ -53,13 +56,18 @@ class Insight:
         """Process the next window of the log: first its marks and events, then the new verdicts."""
         cluster = self._cluster
         self._clear_changes()
-        for mark_index, mark, event_indexes in group_by_mark(window, self._event_indexes(window)):
+        kind_indexes = set(window.kinds)
+        self._record_inputs(kind_indexes)
+        needed_indexes = self._select_events(window, kind_indexes)
+        for mark_index, mark, event_indexes in group_by_mark(window, needed_indexes):
             if mark is not None and mark.is_of_node:
                 self._process_mark(mark, cluster.process_changes.get(mark_index))
             is_replaced = mark_index in cluster.replaced_marks
             for index in event_indexes:
                 # The verdicts have already decoded some of them.
-                event = cluster.events.get(index) or read_event(window, index, mark, is_replaced=is_replaced)
+                event = cluster.events.get(index)
+                if event is None:
+                    event = read_event(window, index, mark, is_replaced=is_replaced)
                 for rule in self._rules_by_kind[event.facet.kind]:
                     rule.process_event(event)
         self._process_statuses(cluster.statuses.of_window)
@@ -74,20 +82,26 @@ class Insight:
             rule.cases.of_window.clear()
 
     def trim(self, before_ms: int) -> None:
-        """Remove the findings that closed before ``before_ms``, where the log starts. Fast if there are none."""
+        """Remove closed findings that ended before ``before_ms``, where the log starts. Fast if there are none."""
         self._finding_store.trim(before_ms)
 
-    def _event_indexes(self, window: Window) -> Sequence[int]:
-        """Return the indexes of the events that have to be decoded, in order."""
-        kinds_by_name = {_KIND_NAMES[kind_index]: kind_index for kind_index in set(window.kinds)}
-        self._seen.update(kinds_by_name)
-        # Two tables for ``Window.indexes_of``, with a 1 at the index of each kind that it selects.
-        all_needed = bytearray(256)
-        newest_needed = bytearray(256)
-        for kind_index in kinds_by_name.values():
+    def _record_inputs(self, kind_indexes: Iterable[int]) -> None:
+        for kind_index in kind_indexes:
+            self._seen.add(_KIND_NAMES[kind_index])
+            self._seen.add(KINDS[kind_index].type.name)
+
+    def _select_events(self, window: Window, kind_indexes: set[int]) -> Sequence[int]:
+        """Return the indexes of the events that the rules need, in order.
+
+        :param kind_indexes: the kinds that occur in the window.
+        """
+        kind_names = {_KIND_NAMES[kind_index] for kind_index in kind_indexes}
+        all_needed = bytearray(_KIND_TABLE_BYTES)
+        newest_needed = bytearray(_KIND_TABLE_BYTES)
+        for kind_index in kind_indexes:
             kind = KINDS[kind_index]
-            self._seen.add(kind.type.name)
-            if all(rule.is_idle(kinds_by_name) for rule in self._rules_by_kind[kind]):
+            # This also skips a kind that has no rule.
+            if all(rule.is_idle(kind_names) for rule in self._rules_by_kind[kind]):
                 continue
             if kind in _NEWEST_ONLY_KINDS:
                 newest_needed[kind_index] = 1
@@ -98,6 +112,10 @@ class Insight:
         return sorted([*window.indexes_of(bytes(all_needed)), *newest_by_facet.values()])
 
     def _process_mark(self, mark: PublisherMark, process_change: str | None) -> None:
+        """Pass a mark to the rules.
+
+        :param process_change: ``restarted`` or ``disconnected``, if the mark shows this of the node's process.
+        """
         self._seen.add("Hello")
         if mark.skew_ms is not None:
             self._seen.add("sent_ms")
@@ -108,6 +126,10 @@ class Insight:
             rule.process_mark(mark)
 
     def _process_statuses(self, changes: Iterable[tuple[SubjectStatus, SubjectStatus | None]]) -> None:
+        """Pass new verdicts to the rules.
+
+        :param changes: each new status of a node or shard, with the one before it.
+        """
         for status, before in changes:
             if isinstance(status, NodeStatus):
                 verdict_before = before.verdict if isinstance(before, NodeStatus) else None
@@ -136,13 +158,14 @@ class Insight:
         """Tell the verdicts which engines store no writes. No other fact flows from findings to verdicts."""
         for change in rule.cases.of_window:
             subject = change.case.subject
+            # An engine whose events name no shard can't be matched with a replica.
             if "shard" in subject:
                 self._cluster.shards.set_stalled(subject["node"], subject["shard"], is_stalled=change.ended_ms is None)
 
     # Keyframes.
 
     def keyframe(self) -> Iterator[bytes]:
-        """Return the pieces of a keyframe of the current state. ``fold`` may be called before all of them are read."""
+        """Return the current state as the pieces of a keyframe. ``fold`` may be called before all of them are read."""
         return keyframe_pieces(self._cluster, self._finding_store, self._rules, self._seen)
 
     def restore(self, pieces: Iterable[bytes]) -> None:
@@ -171,6 +194,7 @@ class Insight:
             if status.writes_reason == "leader-unseen":
                 for rule in self._shard_rules:
                     rule.cases.close_case({"shard": shard})
+        # The rules see each status again. It is its own predecessor, so that no node seems to have just ended.
         self._process_statuses((status, status) for status in cluster.statuses.newest())
         self._update_findings()
         cluster.clear_changes()
@@ -181,15 +205,15 @@ class Insight:
         self._seen |= stored.header.seen
 
     def rewind(self, position: Position, at_ms: int) -> None:
-        """Make an earlier position the present. From then on, only answers may be requested.
+        """Make the findings those of an earlier position. The rules are not rewound, so no ``fold`` may follow.
 
-        :param at_ms: the latest end of a window before ``position``.
+        :param at_ms: the time of the log at ``position``.
         """
         self._finding_store.rewind(position, at_ms)
 
     # Answers.
 
-    def listen(self, listener: Callable[[Finding, str], None]) -> None:
+    def listen(self, listener: Listener) -> None:
         """Call ``listener`` with each new version of a finding, and with ``opened``, ``updated`` or ``closed``."""
         self._finding_store.listen(listener)
 

@@ -1,17 +1,20 @@
 """Saves the verdicts and the findings in the part ``insight`` of a keyframe, and restores them from it.
 
-A keyframe is the saved state of the folds at one position of the log. This part has a header, then the evidence of
-``Cluster``, then the findings, and then the cases and the memory of each rule.
+A keyframe is the saved state at one position of the log, from which a daemon continues after a restart. It consists of
+small *pieces*, so that writing it never blocks for long. This part has a header, then the evidence of ``Cluster``, then
+the findings, and then the cases and the memory of each rule.
+
+The structs are the stored format: their tags, and the names and the order of their fields, must stay.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
+from copy import copy
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import chain
 from typing import Any
 
 import msgspec
-from msgspec.structs import replace
 
 from vizd.insight.cases import Case
 from vizd.insight.finding import Finding, FindingStore
@@ -48,8 +51,8 @@ _ROWS = 256
 class InsightHeader(msgspec.Struct, array_like=True, tag="place"):
     """The first piece.
 
-    :ivar findings: ``FindingStore.change_count``.
-    :ivar statuses: ``Statuses.change_count``.
+    :ivar findings: the number of changes of findings so far.
+    :ivar statuses: the number of changes of statuses so far.
     :ivar seen: the inputs of rules that have occurred.
     """
 
@@ -60,7 +63,10 @@ class InsightHeader(msgspec.Struct, array_like=True, tag="place"):
 
 
 class Evidence(msgspec.Struct, omit_defaults=True):
-    """Rows of the tables of ``Cluster``, in order. In a piece, only one table has rows."""
+    """Rows of the tables of ``Cluster``, in order. In a piece, only one table has rows.
+
+    A pair starts with the number of its node. The rows of ``shards`` are still encoded.
+    """
 
     members: list[tuple[int, Member]] = []
     former: list[tuple[int, FormerMember]] = []
@@ -79,6 +85,8 @@ class Evidence(msgspec.Struct, omit_defaults=True):
 
 
 class _Rows(msgspec.Struct, array_like=True, tag="rows"):
+    """A piece of the evidence."""
+
     rows: Evidence
 
 
@@ -89,7 +97,7 @@ class _Findings(msgspec.Struct, array_like=True, tag="findings"):
 
 
 class _Queues(msgspec.Struct, array_like=True, tag="queues"):
-    """The open and the waiting cases of a rule; see ``Cases``."""
+    """Which cases of a rule have an open finding, and which wait for one. Each enabled rule has one such piece."""
 
     rule: str
     open_keys: list[str]
@@ -97,6 +105,8 @@ class _Queues(msgspec.Struct, array_like=True, tag="queues"):
 
 
 class _Cases(msgspec.Struct, array_like=True, tag="cases"):
+    """Some of the cases of a rule, each encoded with its key."""
+
     rule: str
     cases: Entries
 
@@ -110,7 +120,7 @@ class RuleMemory(msgspec.Struct, array_like=True, tag="memory"):
 
 
 RuleContent = _Findings | _Queues | _Cases | RuleMemory
-"""The pieces about the rules. Version 1 has the same."""
+"""The pieces about the rules. They are the same in version 1 of the format."""
 _Content = InsightHeader | _Rows | RuleContent
 _codec: KeyframeCodec[_Content] = KeyframeCodec(VERSION, _Content)
 
@@ -121,27 +131,41 @@ _codec: KeyframeCodec[_Content] = KeyframeCodec(VERSION, _Content)
 def keyframe_pieces(cluster: Cluster, store: FindingStore, rules: Sequence[Rule], seen: set[str]) -> Iterator[bytes]:
     """Return the pieces of a keyframe of the current state.
 
-    The state is copied now, and each piece is encoded when it is read. So the state may change in between.
+    The state is copied now, and each piece is encoded when it is read. So the state may change in between. For this
+    reason, neither this function nor its helpers are generators: those would copy it too late.
+
+    :param seen: the inputs of rules that have occurred.
     """
-    header = InsightHeader(replace(cluster.time), store.change_count, cluster.statuses.change_count, set(seen))
-    contents: list[Iterable[_Content]] = [[header], _evidence_contents(cluster)]
-    contents.append(map(_Findings, batched(store.newest_versions, _ROWS)))
-    for rule in rules:
-        contents.append([_Queues(rule.name, rule.cases.open_keys, rule.cases.waiting_keys)])
-        contents.append(map(partial(_Cases, rule.name), rule.cases.by_key.copy_in_parts()))
-        for name, subjects in rule.subjects_by_name.items():
-            contents.append(map(partial(RuleMemory, rule.name, name), subjects.copy_in_parts()))
-    return _codec.encode_contents(chain.from_iterable(contents))
+    header = InsightHeader(
+        time=copy(cluster.time),
+        findings=store.change_count,
+        statuses=cluster.statuses.change_count,
+        seen=set(seen),
+    )
+    findings = map(_Findings, batched(store.newest_versions, _ROWS))
+    rule_contents = [_rule_contents(rule) for rule in rules]
+    return _codec.encode_contents(chain([header], _evidence_contents(cluster), findings, *rule_contents))
+
+
+def _rule_contents(rule: Rule) -> Iterator[_Content]:
+    """Return the cases and the memory of a rule as they are now."""
+    queues = _Queues(rule.name, rule.cases.open_keys, rule.cases.waiting_keys)
+    cases = map(partial(_Cases, rule.name), rule.cases.by_key.copy_in_parts())
+    memories = [
+        map(partial(RuleMemory, rule.name, name), subjects.copy_in_parts())
+        for name, subjects in rule.subjects_by_name.items()
+    ]
+    return chain([queues], cases, *memories)
 
 
 def _evidence_contents(cluster: Cluster) -> Iterator[_Rows]:
-    """Return the evidence as it is now. This is no generator, because that would copy it too late."""
+    """Return the evidence as it is now."""
     reports, ended_reports = cluster.members.reports.contents()
     statuses_before, statuses = cluster.statuses.stored_statuses()
     tables: dict[str, Iterable[Any]] = {
         "members": cluster.members.rows(),
         "former": list(cluster.members.former.items()),
-        "disks": [(node, replace(disk)) for node, disk in cluster.shards.disks.items()],
+        "disks": [(node, copy(disk)) for node, disk in cluster.shards.disks.items()],
         "client_writes": cluster.client_writes.rows(),
         "reports": reports,
         "ended_reports": ended_reports,
@@ -200,16 +224,17 @@ def read_keyframe(pieces: Iterable[bytes], cluster: Cluster) -> StoredInsight:
 
 
 def restore_stored(stored: StoredInsight, cluster: Cluster, store: FindingStore, rules: Sequence[Rule]) -> None:
-    """Restore the verdicts, the findings and the rules. What other rules than these have stored is ignored.
+    """Restore the verdicts, the findings and the rules. The state of a rule that is not in ``rules`` is ignored.
 
     :raises ValueError: the content does not fit a rule. Nothing has changed then.
     """
     contents = stored.rule_contents
+    # This can fail, so it is done before anything changes.
     rule_states = {rule.name: _read_rule(rule, contents) for rule in rules}
 
     _restore_cluster(cluster, stored)
     stored_rules = {content.rule for content in contents if isinstance(content, _Queues)}
-    # A keyframe that lacks a rule may be from a version that judged in another way. The next window judges again.
+    # A keyframe that lacks a rule may be from a daemon with other verdicts. The next window judges all subjects again.
     if not stored_rules.issuperset(rule_states):
         cluster.members.reconsider()
         cluster.shards.reconsider()

@@ -1,4 +1,4 @@
-"""The base classes of all rules.
+"""The base classes of all rules, and the types with which a rule declares its thresholds, sentences and advice.
 
 A rule receives the events of its ``kinds``, the marks (the log's notes on the streams of publishers), the changes of
 nodes and shards, and a call in each second. It reports to its ``cases`` for which subjects its condition holds. It has
@@ -24,15 +24,18 @@ V = TypeVar("V")
 
 
 class Subjects(CopiedDict[K, V]):
-    """What a rule remembers about each subject, in the order of the ``set_newest`` calls. It is part of the keyframes.
+    """What a rule remembers about each subject, in the order of the ``set_newest`` calls.
 
-    :cvar MAX: the number of entries: ten times NoriKV's default number of shards. Beyond it the oldest is removed.
+    It is saved in the keyframes, and so survives a restart.
+
+    :cvar MAX: the most entries, about ten times NoriKV's default number of shards. Beyond it the oldest is removed.
     """
 
     MAX = 10_000
 
     def set_newest(self, key: K, value: V) -> None:
         """Set a value, and make it the newest entry."""
+        # Without the removal, the key would keep its old place in the order.
         self.pop(key, None)
         self[key] = value
         if len(self) > self.MAX:
@@ -44,7 +47,7 @@ class Subjects(CopiedDict[K, V]):
 class Threshold:
     """A number of a rule that users can configure.
 
-    :ivar name: its name, with the unit.
+    :ivar name: its key in the file of ``--insight-config``. That of a time ends with its unit.
     :ivar meaning: its meaning, for the table in ``docs/reference/insight.md``.
     """
 
@@ -55,20 +58,24 @@ class Threshold:
     meaning: str
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Wording:
     """The clauses for the incidents of a rule, without a capital letter and a full stop.
 
-    ``{node}``, ``{shard}`` and ``{engine}`` stand for the subjects. ``[is|are]`` has the forms for one and for several
-    of them. ``<in {time}|>`` uses the ``values`` of the cases if all have the same, and else the second form.
+    An incident can have several problems of the rule, so a clause is a template with these placeholders:
+
+    - ``{node}``, ``{shard}`` and ``{engine}`` name the subjects, such as "node 2" or "nodes 2 and 3".
+    - ``[is|are]`` has the words for one subject, and for several.
+    - ``<in {time}|>`` has two forms. The first uses the ``values`` that the rule has reported with its condition. The
+      second, here empty, is for problems without values, or with different ones.
 
     :ivar title: what the problem is.
     :ivar ended: the same after it has ended.
-    :ivar rest: the second sentence.
+    :ivar rest: the sentence after the title; empty: none.
     :ivar ended_rest: the same after the problem has ended.
-    :ivar began: the step of an incident in which the problem started.
-    :ivar over: the step in which it was seen to end, with ``Cases.end_condition``.
-    :ivar lapsed: the step for the last report of a problem that was not reported again.
+    :ivar began: the line in the history of an incident for the start of the problem; empty: the same as ``ended``.
+    :ivar over: the line for an end that the rule has reported with ``Cases.end_condition``; empty: none.
+    :ivar lapsed: the line for the last report of a problem that was not reported again; empty: none.
     """
 
     title: str
@@ -80,7 +87,7 @@ class Wording:
     lapsed: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Guidance:
     """The advice for the incidents of a rule, as whole sentences that start with a verb.
 
@@ -88,8 +95,8 @@ class Guidance:
 
     :ivar action: what to do while the problem lasts.
     :ivar check: where to look for the cause. It is also shown after the end, so it must be true then.
-    :ivar event_types: ``check`` has a command that lists the events of these types around ``{since}``, such as
-        ``lsm,compaction``.
+    :ivar event_types: such as ``lsm,compaction``. The incident shows ``check`` with a command that lists the events of
+        these types around ``{since}``.
     """
 
     action: str
@@ -106,7 +113,7 @@ def after_s(default: int) -> Threshold:
 class Rule:
     """The base class of all rules.
 
-    :cvar name: the name of the rule in findings, in ``no_data`` and in thresholds.
+    :cvar name: the name of the rule in findings, in answers and in the file of thresholds.
     :cvar severity: one of ``finding.SEVERITIES``.
     :cvar symbol: one of the symbols in ``vizd/page/index.html``, such as ``noleader``, ``suspect`` or ``limit``.
     :cvar wording: the sentences of its incidents.
@@ -115,19 +122,22 @@ class Rule:
     :cvar closes_when: when it closes, for the same table.
     :cvar limitations: what the rule can't find, or may get wrong, for the same table.
     :cvar kinds: the kinds of events that ``process_event`` receives.
-    :cvar inputs: kinds and types of events, ``Hello`` or ``sent_ms``. The rule has no data until one of them has
-        occurred.
+    :cvar inputs: the rule is reported as having no data until one of these has occurred: a kind or type of events,
+        ``Hello`` for any stream of a node, or ``sent_ms`` for a message with the node's time.
     :cvar thresholds: what users can configure. ``after_s`` is how long the condition must hold before a finding opens.
     :cvar closes_after_ms: how long the condition must not hold before a finding closes.
-    :cvar named_after_ms: the summary names a problem that has lasted this long, before its finding opens.
+    :cvar named_after_ms: the summary of the cluster names a case that has lasted this long, before its finding opens;
+        ``None``: it waits for the finding.
     :cvar may_lose_data: acknowledged writes may be lost in its problems.
     :cvar stops_engine: while it has a finding about an engine, that replica does not count for a majority.
-    :ivar subjects_by_name: what the rule stores, by name.
+    :ivar cluster: the time of the log, and the verdicts about nodes and shards.
+    :ivar cases: receives the reports of the rule.
+    :ivar subjects_by_name: all results of ``create_subjects``, for the keyframes.
 
     These decide how its problems become incidents:
 
     :cvar precedence: its problems explain those of rules with a higher number, and so give an incident its name.
-    :cvar is_absence: its problems are nodes that are away. The verdicts about these describe the incident.
+    :cvar is_absence: its problems are nodes that are away. The incident takes its title from their verdicts.
     :cvar absence_kinds: the kinds of ``Absence`` for which its advice fits.
     :cvar is_sign_of_partition: a partition explains its problems, whatever the precedence.
     :cvar explains_absence: its title replaces the verdict about a node that is away.
@@ -192,23 +202,30 @@ class Rule:
         """Create what the rule remembers between windows, with ``create_subjects``. Nothing else survives a restart."""
 
     def create_subjects(self, name: str, entry: Any) -> Subjects[Any, Any]:
-        """Return new subjects that are part of the keyframes.
+        """Return an empty ``Subjects``, and register it for the keyframes.
 
         :param name: identifies them within the rule. Keyframes contain it, so it must never change.
         :param entry: the type of (key, value), for msgspec.
         """
-        subjects = self.subjects_by_name[name] = Subjects(entry)
+        subjects: Subjects[Any, Any] = Subjects(entry)
+        self.subjects_by_name[name] = subjects
         return subjects
 
     def is_idle(self, kinds: Container[str]) -> bool:
-        """Return whether the events of a window with these kinds would change nothing. They may then be skipped."""
+        """Return whether the rule needs none of its events in this window, so that they need not be decoded.
+
+        :param kinds: the kinds that occur in the window.
+        """
         return False
 
     def process_event(self, event: Event) -> None:
-        """Process an event of one of ``kinds``; of some kinds, only the newest of each node and shard in a window."""
+        """Process an event of one of ``kinds``.
+
+        Of ``Lsm.L0Stall`` and ``Lsm.WritePressureUpdate``, it gets only the newest of each engine in a window.
+        """
 
     def process_mark(self, mark: PublisherMark) -> None:
-        """Process a mark."""
+        """Process a mark about a node, before the events that belong to it."""
 
     def process_node_status(self, status: NodeStatus) -> None:
         """Process a new status of a node, at the end of a window."""

@@ -1,6 +1,6 @@
 """The thresholds of the rules, and the parser for the file of ``--insight-config``, which changes them.
 
-The file is JSON, and is checked against the table of rules::
+The file is JSON. It has an object for each rule that differs from its defaults::
 
     {"shard-without-leader": {"after_s": 5}, "swim-flapping": {"enabled": false}}
 """
@@ -17,18 +17,21 @@ if TYPE_CHECKING:
 __all__ = ["Thresholds", "parse_thresholds"]
 
 _ENABLED = "enabled"
-_MAX_QUOTED = 60
-"""An error quotes this many characters of a wrong value, so that it stays one short line."""
+"""The key that every rule has beside its thresholds."""
+_MAX_QUOTED_CHARACTERS = 60
+"""An error quotes at most this much of a wrong value, so that it stays one short line."""
 
 
 @dataclass(frozen=True, slots=True)
 class Thresholds:
-    """The configured thresholds. All others have the defaults of the rules.
+    """What the operator has configured for the rules and the verdicts.
 
-    :ivar values_by_rule: the values by rule, then by name.
+    The first two fields come from the file, the others from options of the daemon.
+
+    :ivar values_by_rule: the configured values by rule, then by name. All other thresholds have their defaults.
     :ivar disabled: the names of the disabled rules.
     :ivar replication_factor: the number of replicas of each shard; ``None``: it is inferred.
-    :ivar forget_after_ms: a node that is away for this time is not a member any more.
+    :ivar forget_after_ms: a node that is away for this time is not a member any more; by default, a day.
     """
 
     values_by_rule: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
@@ -51,23 +54,22 @@ def parse_thresholds(text: str) -> Thresholds:
 
     :raises ValueError: one line that names the error and the values that are allowed.
     """
-    from vizd.insight.rules import RULES
+    from vizd.insight.rules import RULES  # Only now: see the comment at the imports.
 
     rules_by_name = {rule.name: rule for rule in RULES}
     values_by_rule: dict[str, dict[str, int]] = {}
     disabled = set()
-    for name, values in _decode_object(text).items():
+    for name, settings in _decode_object(text).items():
         rule = rules_by_name.get(name)
         if rule is None:
             raise ValueError(f"{_json_text(name)} is not a rule; use {', '.join(rules_by_name)}")
-        if not isinstance(values, dict):
-            raise ValueError(f"{name} is {_json_text(values)}; use an object with thresholds")
-        for key, value in values.items():
+        if not isinstance(settings, dict):
+            raise ValueError(f"{name} is {_json_text(settings)}; use an object with thresholds")
+        for key, value in settings.items():
             if key != _ENABLED:
-                values_by_rule.setdefault(name, {})[key] = _parse_value(rule, key, value)
-            elif not isinstance(value, bool):
-                raise ValueError(f"{name}: enabled is {_json_text(value)}; use true or false")
-            elif not value:
+                values = values_by_rule.setdefault(name, {})
+                values[key] = _parse_threshold(rule, key, value)
+            elif not _parse_enabled(rule, value):
                 disabled.add(name)
     return Thresholds(values_by_rule, frozenset(disabled))
 
@@ -86,7 +88,13 @@ def _decode_object(text: str) -> dict[str, Any]:
     return decoded
 
 
-def _parse_value(rule: "type[Rule]", key: str, value: Any) -> int:
+def _parse_enabled(rule: "type[Rule]", value: Any) -> bool:
+    if not isinstance(value, bool):
+        raise ValueError(f"{rule.name}: {_ENABLED} is {_json_text(value)}; use true or false")
+    return value
+
+
+def _parse_threshold(rule: "type[Rule]", key: str, value: Any) -> int:
     thresholds_by_name = {threshold.name: threshold for threshold in rule.thresholds}
     threshold = thresholds_by_name.get(key)
     if threshold is None:
@@ -95,7 +103,7 @@ def _parse_value(rule: "type[Rule]", key: str, value: Any) -> int:
     # Many programs write 5 as 5.0.
     if isinstance(value, float) and value.is_integer():
         value = int(value)
-    # ``bool`` is a subclass of ``int``.
+    # ``isinstance`` would accept true and false, because ``bool`` is a subclass of ``int``.
     if type(value) is not int or not threshold.minimum <= value <= threshold.maximum:
         raise ValueError(
             f"{rule.name}: {key} is {_json_text(value)}; "
@@ -105,6 +113,7 @@ def _parse_value(rule: "type[Rule]", key: str, value: Any) -> int:
 
 
 def _object_with_unique_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    """Make a JSON object. ``json`` itself would silently keep only the last value of a repeated key."""
     decoded: dict[str, Any] = {}
     for key, value in pairs:
         if key in decoded:
@@ -114,4 +123,5 @@ def _object_with_unique_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 
 def _json_text(value: Any) -> str:
-    return json.dumps(value)[:_MAX_QUOTED]
+    """Return a value as the file has it, shortened for an error message."""
+    return json.dumps(value)[:_MAX_QUOTED_CHARACTERS]

@@ -1,4 +1,7 @@
-"""The table of all rules. A new rule is a module in this folder, and the name of the module in the table."""
+"""All rules. To add one, write its class in a module of this folder, and list a new module in ``MODULES``.
+
+``CONTRIBUTING.md``, "Add a rule", has all steps, and ``two_processes.py`` is a short example.
+"""
 
 from importlib import import_module
 
@@ -30,3 +33,4 @@ def _rules_of(module_name: str) -> list[type[Rule]]:
 
 
 RULES: tuple[type[Rule], ...] = tuple(rule for module_name in MODULES for rule in _rules_of(module_name))
+"""The classes of all rules, in the order of ``MODULES`` and of each ``__all__``."""

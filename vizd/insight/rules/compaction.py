@@ -1,4 +1,7 @@
-"""Rules about compactions that start and do not finish."""
+"""Rules about compactions that start and do not finish.
+
+``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
+"""
 
 from typing import Any
 
@@ -8,15 +11,18 @@ from vizd.eventlog.window import Position
 from vizd.insight.rule import Guidance, NodeRule, Subjects, Threshold, Wording, after_s
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.event import Event
+from vizd.verdicts.phrases import duration_text
 
 __all__ = ["CompactionUnfinished", "CompactionFailing"]
 
-
 _MAX_POSITIONS = 4
-"""The number of starts that are kept as evidence."""
+"""The number of starts that are kept as evidence. A finding shows only a few positions."""
+_LAPSES_AFTER_MS = 600_000
+"""A finding about failures closes if no compaction starts for this time. A shorter one would split slow retries into
+several findings."""
 
 _Level = tuple[int, int | None, int]
-"""The node and the shard of an engine, and one of its levels."""
+"""The node, the shard and the level of a compaction. Each shard on a node has its own storage engine, with levels."""
 
 
 def _level_subject(event: Event) -> dict[str, Any]:
@@ -32,7 +38,7 @@ class _Attempts(msgspec.Struct, array_like=True):
 
     :ivar first_ms: when the first of them started.
     :ivar failed: how many of them have failed.
-    :ivar begun: the positions after the windows in which the last ones started.
+    :ivar begun: the positions in the log after the windows in which the last ones started, the oldest first.
     """
 
     first_ms: int
@@ -51,18 +57,21 @@ class CompactionFailing(NodeRule):
     symbol = "limit"
     precedence = 22
     wording = Wording(
-        "compactions on {node} fail",
-        "compactions on {node} failed",
+        title="compactions on {node} fail",
+        ended="compactions on {node} failed",
         began="a compaction on {node} started that did not finish",
         over="a compaction on {node} finished",
     )
     advice = Guidance(
-        "Check the free space and the errors of the [disk|disks] of {node}.",
-        "Look for the error in the [log|logs] of {node} after {since}.",
+        action="Check the free space and the errors of the [disk|disks] of {node}.",
+        check="Look for the error in the [log|logs] of {node} after {since}.",
         event_types="compaction",
     )
     opens_when = "Compactions of one level of an engine have failed `times` times in a row."
-    closes_when = "A compaction finishes; or none starts for 10 minutes; or the node restarts, leaves or dies."
+    closes_when = (
+        f"A compaction finishes; or none starts for {duration_text(_LAPSES_AFTER_MS)}; or the node restarts, leaves or"
+        " dies."
+    )
     limitations = "A compaction counts as failed if it starts again without a `Finish` event. That event may be lost."
     kinds = ("Compaction.Start", "Compaction.Finish")
     inputs = ("Compaction.Start",)
@@ -72,17 +81,22 @@ class CompactionFailing(NodeRule):
         ),
     )
 
-    LAPSES_AFTER_MS = 600_000
-
     def prepare_subjects(self) -> None:
         self._attempts: Subjects[_Level, _Attempts] = self.create_subjects("attempts", tuple[_Level, _Attempts])
 
     def process_event(self, event: Event) -> None:
         level = (event.subject_node, event.shard, event.data["level"])
-        attempts = self._attempts.pop(level, None)
         if event.kind == "Finish":
+            self._attempts.pop(level, None)
             self.cases.end_condition(_level_subject(event))
             return
+        attempts = self._count_start(level)
+        if attempts.failed >= self.threshold_values["times"]:
+            self._report_failures(event, attempts)
+
+    def _count_start(self, level: _Level) -> _Attempts:
+        """Record that a compaction has started, and return the attempts of its level."""
+        attempts = self._attempts.get(level)
         if attempts is None:
             attempts = _Attempts(first_ms=self.cluster.time.now_ms)
         else:
@@ -90,32 +104,35 @@ class CompactionFailing(NodeRule):
             attempts.failed += 1
         self._attempts.set_newest(level, attempts)
         attempts.begun.append(self.cluster.time.position)
-        del attempts.begun[:-_MAX_POSITIONS]
-        if attempts.failed >= self.threshold_values["times"]:
-            self.cases.report_condition(
-                _level_subject(event),
-                f"Compactions of {_level_text(self.cluster, event)} fail: {attempts.failed} in a row did not finish.",
-                witnesses=(event.node,),
-                since_ms=attempts.first_ms,
-                lapses_after_ms=self.LAPSES_AFTER_MS,
-                evidence=attempts.begun[:-1],
-            )
+        attempts.begun = attempts.begun[-_MAX_POSITIONS:]
+        return attempts
+
+    def _report_failures(self, event: Event, attempts: _Attempts) -> None:
+        # ``report_condition`` adds the current window itself.
+        earlier_starts = attempts.begun[:-1]
+        self.cases.report_condition(
+            _level_subject(event),
+            f"Compactions of {_level_text(self.cluster, event)} fail: {attempts.failed} in a row did not finish.",
+            witnesses=(event.node,),
+            since_ms=attempts.first_ms,
+            lapses_after_ms=_LAPSES_AFTER_MS,
+            evidence=earlier_starts,
+        )
 
     def process_node_end(self, node: int, why: str) -> None:
         # The process may still run, and its compactions may still fail.
         if why == "disconnected":
             return
         super().process_node_end(node, why)
-        for level in list(self._attempts):
-            level_node, _, _ = level
-            if level_node == node:
-                del self._attempts[level]
+        for engine_node, shard, level in list(self._attempts):
+            if engine_node == node:
+                del self._attempts[node, shard, level]
 
 
 class CompactionUnfinished(NodeRule):
     """A compaction reports no progress for a long time.
 
-    Each running compaction is a case, whose time starts again with each report of its progress.
+    The condition holds for every running compaction. Each report of progress restarts the wait for a finding.
     """
 
     name = "compaction-unfinished"
@@ -123,14 +140,14 @@ class CompactionUnfinished(NodeRule):
     symbol = "limit"
     precedence = 23
     wording = Wording(
-        "a compaction on {node} reports no progress",
-        "a compaction on {node} reported no progress",
+        title="a compaction on {node} reports no progress",
+        ended="a compaction on {node} reported no progress",
         began="a compaction on {node} reported its last progress",
         over="compactions on {node} continued",
     )
     advice = Guidance(
-        "Check whether {node} still [writes to its disk|write to their disks], and [has|have] free space.",
-        "Look at the [log|logs] of {node} after the last progress at {since}.",
+        action="Check whether {node} still [writes to its disk|write to their disks], and [has|have] free space.",
+        check="Look at the [log|logs] of {node} after the last progress at {since}.",
         event_types="compaction",
     )
     opens_when = "A compaction has started, and neither its progress nor its end was reported for `after_s`."
@@ -142,6 +159,7 @@ class CompactionUnfinished(NodeRule):
 
     def process_event(self, event: Event) -> None:
         subject = _level_subject(event)
+        # If the next one is scheduled, this one has ended, even without a Finish.
         if event.kind in ("Scheduled", "Finish"):
             self.cases.end_condition(subject)
             return

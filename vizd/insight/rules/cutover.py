@@ -1,19 +1,31 @@
-"""A rule about shards that move to a replica without a complete copy."""
+"""A rule about shards that move to a replica without a complete copy.
+
+A move has four steps: it is planned, a snapshot of the shard starts and is done, and the shard is cut over.
+
+``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
+"""
 
 import msgspec
 
 from vizd.eventlog.window import Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Wording, after_s
 from vizd.verdicts.event import Event
+from vizd.verdicts.phrases import duration_text
 
 __all__ = ["CutoverWithoutSnapshot"]
+
+_LAPSES_AFTER_MS = 600_000
+"""No event shows that the data was repaired. So the finding closes after this time, in which an operator can see it."""
+_MAX_REPORTERS = 16
+"""Limits the memory for a move. Only leaders of the shard report it, so there are few."""
+_PROBLEM = "{shard} moved before [its snapshot was|their snapshots were] done"
 
 
 class _Move(msgspec.Struct, array_like=True):
     """A move of a shard that has not been cut over yet.
 
     :ivar since_ms: when the move was first reported.
-    :ivar position: the position after that window.
+    :ivar position: the position in the log after the window with that report.
     :ivar is_copied: the snapshot is done.
     :ivar reporters: the nodes that have reported the move.
     """
@@ -27,7 +39,7 @@ class _Move(msgspec.Struct, array_like=True):
 class CutoverWithoutSnapshot(Rule):
     """A shard is cut over to its new replicas before they have its snapshot.
 
-    The rule ignores repeated reports of a cutover, and moves that started before the log.
+    A move is checked if any of its steps before the cutover was reported, even without its plan.
     """
 
     name = "cutover-without-snapshot"
@@ -35,53 +47,55 @@ class CutoverWithoutSnapshot(Rule):
     symbol = "noleader"
     precedence = 3
     may_lose_data = True
-    wording = Wording(
-        "{shard} moved before [its snapshot was|their snapshots were] done",
-        "{shard} moved before [its snapshot was|their snapshots were] done",
-        began="{shard} moved before [its snapshot was|their snapshots were] done",
-    )
+    wording = Wording(title=_PROBLEM, ended=_PROBLEM)
     advice = Guidance(
-        "Keep the data of the former replicas of {shard} until you know that the new ones are complete.",
-        "Check whether the [snapshot|snapshots] of {shard} finished around {since}.",
+        action="Keep the data of the former replicas of {shard} until you know that the new ones are complete.",
+        check="Check whether the [snapshot|snapshots] of {shard} finished around {since}.",
         event_types="shard",
     )
     opens_when = (
         "A shard was cut over, and the end of its snapshot was reported neither before the cutover nor within `after_s`"
         " after it."
     )
-    closes_when = "The end of the snapshot is reported, the shard moves again, or 10 minutes have passed."
+    closes_when = (
+        f"The end of the snapshot is reported, the shard moves again, or {duration_text(_LAPSES_AFTER_MS)} have passed."
+    )
     limitations = "A move is not checked if only its cutover was reported."
     kinds = ("Shard.Plan", "Shard.SnapshotStart", "Shard.SnapshotDone", "Shard.Cutover")
     inputs = ("Shard",)
     thresholds = (after_s(2),)
 
-    LAPSES_AFTER_MS = 600_000
-    MAX_REPORTERS = 16
-    """The number of reporters of a move. Only leaders of the shard report it."""
-
     def prepare_subjects(self) -> None:
         self._moves: Subjects[int | None, _Move] = self.create_subjects("moves", tuple[int | None, _Move])
 
     def process_event(self, event: Event) -> None:
-        move = self._moves.pop(event.shard, None)
         if event.kind == "Cutover":
-            if move is not None and not move.is_copied and not event.restated:
-                self._report_cutover(event, move)
-            return
-        # The snapshot is done after all, or the shard moves again.
-        self.cases.end_condition({"shard": event.shard})
+            self._check_cutover(event)
+        else:
+            # After an early cutover, this shows that the snapshot is done after all, or that the shard moves again.
+            self.cases.end_condition({"shard": event.shard})
+            self._record_step(event)
+
+    def _record_step(self, event: Event) -> None:
+        move = self._moves.get(event.shard)
         if event.kind == "Plan" or move is None:
             move = _Move(since_ms=self.cluster.time.now_ms, position=self.cluster.time.position)
+        # If another snapshot starts, an earlier one that was done no longer counts.
         move.is_copied = event.kind == "SnapshotDone"
-        if len(move.reporters) < self.MAX_REPORTERS:
+        if len(move.reporters) < _MAX_REPORTERS:
             move.reporters.add(event.node)
         self._moves.set_newest(event.shard, move)
 
-    def _report_cutover(self, event: Event, move: _Move) -> None:
+    def _check_cutover(self, event: Event) -> None:
+        # The move is over, so a second report of its cutover finds none.
+        move = self._moves.pop(event.shard, None)
+        # A restated cutover has happened at some earlier time, and the log may lack the steps before it.
+        if move is None or move.is_copied or event.restated:
+            return
         self.cases.report_condition(
             {"shard": event.shard},
             f"Shard {event.shard} was cut over before its snapshot was done.",
             conclusive=self.cluster.has_all_events((*move.reporters, event.node), move.since_ms),
-            lapses_after_ms=self.LAPSES_AFTER_MS,
+            lapses_after_ms=_LAPSES_AFTER_MS,
             evidence=(move.position,),
         )

@@ -1,4 +1,9 @@
-"""A rule about shards with too many elections."""
+"""A rule about shards with too many elections.
+
+``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
+"""
+
+from typing import NamedTuple
 
 import msgspec
 
@@ -11,18 +16,25 @@ from vizd.verdicts.phrases import duration_text
 __all__ = ["ElectionStorm"]
 
 _MAX_REPORTERS = 64
-"""The number of reporters of a term that are kept; a shard has fewer replicas."""
+"""Limits the memory for the reporters of a term. A shard has fewer replicas."""
 
 
-class _Terms(msgspec.Struct, array_like=True):
-    """The terms of a shard.
+class _Election(NamedTuple):
+    """When the first report of an election arrived, and the position in the log after its window."""
 
-    :ivar begun: the last terms: when each started, and the position after that window.
-    :ivar newest: the highest term.
-    :ivar reporters: the nodes that have reported the highest term, each with its incarnation.
+    at_ms: int
+    position: Position
+
+
+class _History(msgspec.Struct, array_like=True):
+    """What the rule remembers about a shard.
+
+    :ivar begun: the elections with which its last terms have begun, the oldest first; only as many as make a storm.
+    :ivar newest: the highest term; -1 before the first.
+    :ivar reporters: the incarnations of the processes that have reported the highest term, by node.
     """
 
-    begun: list[tuple[int, Position]] = []
+    begun: list[_Election] = []
     newest: int = -1
     reporters: dict[int, int | None] = {}
 
@@ -38,15 +50,15 @@ class ElectionStorm(Rule):
     symbol = "suspect"
     precedence = 30
     wording = Wording(
-        "{shard} [has|have] had repeated elections",
-        "{shard} had repeated elections",
+        title="{shard} [has|have] had repeated elections",
+        ended="{shard} had repeated elections",
         rest="<[its|their] last {count} elections were within {time}|>",
         began="the repeated elections of {shard} began",
         lapsed="the last of the repeated elections of {shard} ended",
     )
     advice = Guidance(
-        "Check the network, CPU and disks of the replicas of {shard}: heartbeats may arrive late.",
-        "Look at which nodes started the elections around {since}.",
+        action="Check the network, CPU and disks of the replicas of {shard}: heartbeats may arrive late.",
+        check="Look at which nodes started the elections around {since}.",
         event_types="raft",
     )
     opens_when = "A shard has elected a leader in more than `terms` terms within `within_s`."
@@ -63,51 +75,65 @@ class ElectionStorm(Rule):
     )
 
     def prepare_subjects(self) -> None:
-        self._shards: Subjects[int | None, _Terms] = self.create_subjects("shards", tuple[int | None, _Terms])
+        self._histories: Subjects[int | None, _History] = self.create_subjects("shards", tuple[int | None, _History])
 
     def process_event(self, event: Event) -> None:
+        # Such an event is late, and the cluster may have been wiped since.
         if event.is_from_replaced_process:
             return
         members = self.cluster.members
         term = event.data["term"]
-        terms = self._shards.get(event.shard)
-        # Terms start again in a cluster that was wiped.
-        if terms is None or (term < terms.newest and members.have_ended(terms.reporters)):
-            terms = _Terms()
-        self._shards.set_newest(event.shard, terms)
-        if term > terms.newest:
-            terms.newest = term
-            terms.reporters.clear()
+        history = self._histories.get(event.shard)
+        # A lower term is only reported late, unless the cluster was wiped and its terms have started again.
+        if history is None or (term < history.newest and members.have_ended(history.reporters)):
+            history = _History()
+        self._histories.set_newest(event.shard, history)
+        if term > history.newest:
+            history.newest = term
+            history.reporters.clear()
             # A restated election can have happened at any earlier time.
             if not event.restated:
-                self._count_election(event, terms)
-        if term == terms.newest and len(terms.reporters) < _MAX_REPORTERS:
-            terms.reporters[event.node] = members.incarnation(event.node)
+                self._add_election(history)
+                self._check_storm(event, history)
+        if term == history.newest and len(history.reporters) < _MAX_REPORTERS:
+            history.reporters[event.node] = members.incarnation(event.node)
 
-    def _count_election(self, event: Event, terms: _Terms) -> None:
-        storm_count = self.threshold_values["terms"] + 1
+    @property
+    def _storm_count(self) -> int:
+        """The fewest elections that are a storm."""
+        return self.threshold_values["terms"] + 1
+
+    def _add_election(self, history: _History) -> None:
+        time = self.cluster.time
+        history.begun.append(_Election(time.now_ms, time.position))
+        history.begun = history.begun[-self._storm_count :]
+
+    def _check_storm(self, event: Event, history: _History) -> None:
         within_ms = self.threshold_values["within_s"] * 1_000
         now_ms = self.cluster.time.now_ms
-        terms.begun.append((now_ms, self.cluster.time.position))
-        del terms.begun[:-storm_count]
-
         subject = {"shard": event.shard}
-        count = len(terms.begun)
-        first_ms, _ = terms.begun[0]
+        elections = history.begun
+        count = len(elections)
+        first_ms = elections[0].at_ms
         took_s = divide_up(now_ms - first_ms, 1_000)
-        if count == storm_count and now_ms - first_ms <= within_ms:
-            detail = f"Shard {event.shard} had {count} elections in {took_s} s, up to term {terms.newest}."
+        has_enough = count == self._storm_count
+        if has_enough and now_ms - first_ms <= within_ms:
+            detail = f"Shard {event.shard} had {count} elections in {took_s} s, up to term {history.newest}."
         elif subject in self.cases:
             # Slower elections start no storm, but they continue one.
-            detail = f"Shard {event.shard} keeps electing leaders: it is in term {terms.newest}."
+            detail = f"Shard {event.shard} keeps electing leaders: it is in term {history.newest}."
         else:
             return
+        # A storm can continue after a wipe, with too few known elections to state their rate.
+        values = {}
+        if has_enough:
+            values = {"count": str(count), "time": duration_text(took_s * 1_000)}
         self.cases.report_condition(
             subject,
             detail,
-            values={"count": str(count), "time": duration_text(took_s * 1_000)},
+            values=values,
             conclusive=self.cluster.has_all_events((event.node,), now_ms - within_ms),
             since_ms=first_ms,
             lapses_after_ms=within_ms,
-            evidence=[position for _, position in terms.begun],
+            evidence=[election.position for election in elections],
         )

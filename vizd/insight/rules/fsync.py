@@ -1,18 +1,27 @@
-"""Rules about fsyncs that are slow, or have stopped."""
+"""Rules about fsyncs that are slow, or have stopped.
+
+``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
+"""
 
 from vizd.insight.rule import Guidance, NodeRule, Threshold, Wording, after_s
 from vizd.state.timeline.readings import StorageReading
+from vizd.verdicts.phrases import duration_text
 
 __all__ = ["FsyncStopped", "SlowFsync"]
 
-_MAX_SECONDS = 10
-"""The number of seconds that are read at once after a pause of the log."""
+_MAX_READ_S = 10
+"""After a pause of the log, only this many of its last seconds are checked, which limits the work for one window."""
+_MAX_PAUSE_MS = 5_000
+"""Until a finding opens, a second with slow fsyncs counts only this long, so that one slow fsync opens none."""
+_LAPSES_AFTER_MS = 60_000
+"""An open finding closes if the node has no fsync for this time. It survives a short time without writes."""
 
 
 class FsyncStopped(NodeRule):
     """A node that is up stores no writes.
 
-    An fsync is reported when it ends, so a disk that hangs reports nothing. ``Disks`` tells this from idle clients.
+    An fsync is reported when it ends, so a disk that hangs reports nothing. Neither does a node whose clients are idle.
+    ``verdicts.disks`` distinguishes the two.
     """
 
     name = "fsync-stopped"
@@ -22,15 +31,18 @@ class FsyncStopped(NodeRule):
     explains_shards = True
     stops_node = True
     wording = Wording(
-        "fsyncs have stopped on {node}",
-        "fsyncs had stopped on {node}",
+        title="fsyncs have stopped on {node}",
+        ended="fsyncs had stopped on {node}",
         rest="[its disk|their disks] may hang, or [it does|they do] not follow [its|their] leaders",
         began="fsyncs stopped on {node}",
         over="fsyncs continued on {node}",
     )
     advice = Guidance(
-        "Check whether the [disk|disks] of {node} [hangs|hang], and whether [it reaches its|they reach their] leaders.",
-        "Look for I/O errors in the kernel [log|logs] of {node} around {since}.",
+        action=(
+            "Check whether the [disk|disks] of {node} [hangs|hang],"
+            " and whether [it reaches its|they reach their] leaders."
+        ),
+        check="Look for I/O errors in the kernel [log|logs] of {node} around {since}.",
     )
     opens_when = (
         "A node that is up has reported no fsync for `after_s`, while other nodes go on, and its clients"
@@ -39,7 +51,8 @@ class FsyncStopped(NodeRule):
     closes_when = "It reports an fsync; or it is not up any more."
     limitations = "The rule finds nothing if the fsyncs of all nodes have stopped."
     inputs = ("Wal.Fsync",)
-    thresholds = (after_s(7),)  # By then a node that sends nothing at all is silent.
+    # After this time, a node that sends nothing at all no longer counts as up, and so gets no finding.
+    thresholds = (after_s(7),)
 
     def process_second(self) -> None:
         cluster = self.cluster
@@ -52,17 +65,22 @@ class FsyncStopped(NodeRule):
                 since_ms = max(disk.fsync_ms, cluster.statuses.nodes[node].changed_ms)
                 self.cases.report_condition(subject, detail, witnesses=(node,), since_ms=since_ms)
             elif self.cases:
-                # Only a new fsync is a recovery. Otherwise just the evidence has ended, as when the node goes away.
-                has_new_fsync = disk.fsync_ms >= cluster.time.previous_second * 1_000
-                if has_new_fsync:
-                    self.cases.end_condition(subject)
-                else:
-                    self.cases.close_case(subject)
+                self._end_case(node, disk.fsync_ms)
+
+    def _end_case(self, node: int, last_fsync_ms: int) -> None:
+        # Only a new fsync is a recovery. Otherwise just the evidence has ended, as when the node goes away.
+        has_new_fsync = last_fsync_ms >= self.cluster.time.previous_second * 1_000
+        if has_new_fsync:
+            self.cases.end_condition({"node": node})
+        else:
+            self.cases.close_case({"node": node})
 
     def _has_stopped(self, node: int, *, do_others_write: bool) -> bool:
+        """Return whether a node that is up has no fsyncs, although it should have some."""
         shards = self.cluster.shards
         if not shards.disks.has_stopped(node) or not self.cluster.members.is_up(node):
             return False
+        # Writes that others have stored without it are proof. A problem that is already open needs no new proof.
         if shards.disks.has_missed_writes(node) or self.cases.is_problem({"node": node}):
             return True
         # A node whose shards have all lost their majority has nothing to store, and its disk is not to blame.
@@ -78,7 +96,7 @@ class FsyncStopped(NodeRule):
 class SlowFsync(NodeRule):
     """The fsyncs of a node take too long. This includes the time that the node waited for a CPU.
 
-    Fsyncs are too many to decode, so the rule reads their summary of each second from the timeline.
+    Fsyncs are too many to decode. So the rule uses the *readings* of the timeline, each a histogram of one second.
     """
 
     name = "fsync-slow"
@@ -88,24 +106,25 @@ class SlowFsync(NodeRule):
     explains_shards = True
     delays_leader = True
     wording = Wording(
-        "fsync is slow on {node}",
-        "fsync was slow on {node}",
+        title="fsync is slow on {node}",
+        ended="fsync was slow on {node}",
         rest="<fsync p99 is {p99}|>",
         began="fsync became slow on {node}",
         over="fsync is fast again on {node}",
     )
     advice = Guidance(
-        "Check the disk and CPU load of {node}.",
-        "Look for compactions or other disk load on {node} around {since}.",
+        action="Check the disk and CPU load of {node}.",
+        check="Look for compactions or other disk load on {node} around {since}.",
         event_types="compaction",
     )
+    closes_after_ms = 10_000
     opens_when = (
         "The 99th percentile of a node's fsync times is above `objective_ms` in each second with an fsync,"
-        " for `after_s`, and there is no pause of 5 s."
+        f" for `after_s`, and there is no pause of {duration_text(_MAX_PAUSE_MS)}."
     )
     closes_when = (
-        "It is not above `objective_ms` for 10 s; or there is no fsync for 60 s; or the node disconnects, restarts,"
-        " leaves or dies."
+        f"It is not above `objective_ms` for {duration_text(closes_after_ms)}; or there is no fsync for"
+        f" {duration_text(_LAPSES_AFTER_MS)}; or the node disconnects, restarts, leaves or dies."
     )
     limitations = "The percentiles are computed from bins, and can be wrong by up to 1/16."
     inputs = ("Wal.Fsync",)
@@ -119,38 +138,36 @@ class SlowFsync(NodeRule):
         ),
         after_s(10),
     )
-    closes_after_ms = 10_000
     named_after_ms = 3_000
-
-    READING_LASTS_MS = 60_000
-    PAUSE_MS = 5_000
-    """Until a finding opens, a reading lasts only this long, so that one slow fsync opens none."""
 
     def process_second(self) -> None:
         second = self.cluster.time.second
-        from_s = max(self.cluster.time.previous_second, second - _MAX_SECONDS)
+        from_s = max(self.cluster.time.previous_second, second - _MAX_READ_S)
         for node, node_timeline in self.cluster.timeline.nodes.items():
             member = self.cluster.members.get(node)
             # The finding has closed when the node went away, and its last readings must not open another one.
-            if member is None or member.away_ms is None:
-                for _, record in node_timeline.readings.read(from_s, second, 1):
-                    self._check_reading(node, record)
+            if member is not None and member.away_ms is not None:
+                continue
+            for _, record in node_timeline.readings.read(from_s, second, step_s=1):
+                self._check_reading(node, record)
 
     def _check_reading(self, node: int, record: bytes) -> None:
         reading = StorageReading()
         reading.add_packed(record)
+        # A second without an fsync shows neither a slow disk nor a fast one.
         if not reading.bins:
             return
         subject = {"node": node}
         objective_ms = self.threshold_values["objective_ms"]
         # Usually even the longest fsync is fast enough, and the percentile need not be computed.
-        p99_ms = reading.longest_ms
-        if p99_ms > objective_ms:
-            [p99_ms] = reading.percentiles(99)
+        if reading.longest_ms <= objective_ms:
+            self.cases.end_condition(subject)
+            return
+        [p99_ms] = reading.percentiles(99)
         if p99_ms <= objective_ms:
             self.cases.end_condition(subject)
             return
-        lasts_ms = self.READING_LASTS_MS if self.cases.is_problem(subject) else self.PAUSE_MS
+        lasts_ms = _LAPSES_AFTER_MS if self.cases.is_problem(subject) else _MAX_PAUSE_MS
         self.cases.report_condition(
             subject,
             f"Fsyncs of {self.cluster.node_text(node)} are slow: 1% of them take {p99_ms} ms or longer.",

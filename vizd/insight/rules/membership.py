@@ -1,4 +1,9 @@
-"""Rules about the members: nodes that are suspected or dead, and nodes that fail again and again."""
+"""Rules about the members: nodes that are suspected or dead, and nodes that fail again and again.
+
+Swim is the protocol with which the nodes detect each other's failures: they first suspect a node, and then confirm it.
+
+``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
+"""
 
 from collections.abc import Mapping
 from itertools import pairwise
@@ -15,14 +20,19 @@ __all__ = ["NodeDead", "NodeSuspected", "SwimFlapping", "RestartLoop"]
 
 _GOSSIP_MS = 2_000
 """Within this time, other nodes may still report a suspicion that the first one has already withdrawn."""
-_MAX_REPORTERS = 64
-"""The number of reporters of one suspicion that are kept. It limits the memory for each node of a large cluster."""
+_MAX_EARLIER_REPORTERS = 64
+"""The reporters of a suspicion that are kept beside the newest. It limits the memory in a large cluster."""
+_MIN_LOOP_LAPSE_MS = 25_000
+"""A restart loop ends at the earliest this long after its last restart. An incident waits longer before it ends, so a
+quick loop does not prolong the incident about its crashes."""
+_MAX_LOOP_LAPSE_MS = 600_000
+"""It ends at the latest after this time: twice the longest delay with which Kubernetes restarts a container."""
 
 
 class _NodeStateRule(Rule):
-    """A rule whose condition is a state of a node. The verdicts decide which reports of Swim count for it.
+    """A rule whose condition is a state of a node. The verdicts derive that state from the reports of Swim.
 
-    :cvar state: a value of ``NodeStatus.state``.
+    :cvar state: the value of ``NodeStatus.state`` for which the condition holds.
     :cvar finding_texts: the text of the finding after the name of the node, by verdict.
     """
 
@@ -39,11 +49,13 @@ class _NodeStateRule(Rule):
             self.cases.end_condition(subject)
 
     def _witnesses(self, status: NodeStatus) -> list[int]:
-        # A dead node has closed its stream. Any other finding depends on a reporter, whose withdrawal may be lost.
+        """Return the nodes whose lost events would make the finding inconclusive."""
+        # The daemon has itself seen the stream of a dead node close.
         if status.verdict == DEAD:
             return []
         members = self.cluster.members
         reporters = sorted(node for node in members.reports.about(status.node) if members.is_talking(node))
+        # A reporter may have withdrawn its report in an event that was lost. The finding needs only one reporter.
         return reporters[:1]
 
 
@@ -57,10 +69,12 @@ class NodeSuspected(_NodeStateRule):
     is_absence = True
     absence_kinds = (PARTITIONED,)
     explains_shards = True
-    wording = Wording("{node} [does|do] not answer", "{node} did not answer")
+    wording = Wording(title="{node} [does|do] not answer", ended="{node} did not answer")
     advice = Guidance(
-        "Check the network between {node} and the other nodes, and whether [it is|they are] frozen or overloaded.",
-        "Look for network errors in the [log|logs] of {node} around {since}.",
+        action=(
+            "Check the network between {node} and the other nodes, and whether [it is|they are] frozen or overloaded."
+        ),
+        check="Look for network errors in the [log|logs] of {node} around {since}.",
     )
     opens_when = "A node is `partitioned`; or it sends no data, and Swim suspects it."
     closes_when = "The reports about it end; or it is dead or unreachable (`node-dead`), has left, or is forgotten."
@@ -79,10 +93,12 @@ class NodeDead(_NodeStateRule):
     is_absence = True
     absence_kinds = (UNREACHABLE, "suspected")
     explains_shards = True
-    wording = Wording("{node} died", "{node} died")
+    wording = Wording(title="{node} died", ended="{node} died")
     advice = Guidance(
-        "Check the [host|hosts] and the [process|processes] of {node}: [it|they] may be down, frozen or cut off.",
-        "Look at the [log|logs] of {node} around {since}.",
+        action=(
+            "Check the [host|hosts] and the [process|processes] of {node}: [it|they] may be down, frozen or cut off."
+        ),
+        check="Look at the [log|logs] of {node} around {since}.",
     )
     opens_when = (
         "A node is `dead` or `unreachable`: it sends no data, and Swim has confirmed that it does not answer;"
@@ -98,7 +114,7 @@ class NodeDead(_NodeStateRule):
 
 
 class _Suspicion(NamedTuple):
-    """When a suspicion was first reported, and the position after that window."""
+    """When a suspicion was first reported, and the position in the log after that window."""
 
     at_ms: int
     position: Position
@@ -107,7 +123,8 @@ class _Suspicion(NamedTuple):
 class SwimFlapping(Rule):
     """A node is suspected again and again.
 
-    A suspicion counts only if the node was reported as alive before it. Several reporters of one suspicion count once.
+    After the first suspicion, another one counts only if the node was reported as alive in between. Several reporters
+    of one suspicion count once.
     """
 
     name = "swim-flapping"
@@ -117,14 +134,14 @@ class SwimFlapping(Rule):
     is_sign_of_partition = True
     explains_shards = True
     wording = Wording(
-        "{node} [is|are] flapping",
-        "{node} [was|were] flapping",
+        title="{node} [is|are] flapping",
+        ended="{node} [was|were] flapping",
         rest="<[it was|they were] suspected {count} times in {time}|>",
         began="{node} began to flap",
     )
     advice = Guidance(
-        "Check {node} for packet loss and for a lack of CPU time.",
-        "Look at which nodes suspected {node} around {since}.",
+        action="Check {node} for packet loss and for a lack of CPU time.",
+        check="Look at which nodes suspected {node} around {since}.",
         event_types="swim",
     )
     opens_when = "A node was suspected `times` times within `within_s`, and the same process was alive in between."
@@ -143,6 +160,7 @@ class SwimFlapping(Rule):
         self._suspicions: Subjects[int, list[_Suspicion]] = self.create_subjects(
             "suspected", tuple[int, list[_Suspicion]]
         )
+        """The last suspicions of each node, the oldest first; only as many as open a finding."""
         self._last_kinds: Subjects[int, str] = self.create_subjects("newest", tuple[int, str])
         """The kind of the last Swim event about each node."""
         self._reporters: Subjects[int, list[int]] = self.create_subjects("reporters", tuple[int, list[int]])
@@ -150,6 +168,7 @@ class SwimFlapping(Rule):
 
     def process_event(self, event: Event) -> None:
         node = event.data["node"]
+        # A node without any report counts as alive.
         was_alive = self._last_kinds.get(node) in (None, "Alive")
         self._last_kinds.set_newest(node, event.kind)
         if event.kind == "Leave":
@@ -166,7 +185,7 @@ class SwimFlapping(Rule):
         if was_alive and not may_be_same_suspicion:
             self._count_suspicion(node)
             reporters = []
-        self._reporters.set_newest(node, [*reporters[-_MAX_REPORTERS:], reporter])
+        self._reporters.set_newest(node, [*reporters[-_MAX_EARLIER_REPORTERS:], reporter])
 
     def process_node_end(self, node: int, why: str) -> None:
         # The suspicions were right, and say nothing about the new process.
@@ -174,6 +193,7 @@ class SwimFlapping(Rule):
             self._forget_suspicions(node)
 
     def _may_run(self, node: int) -> bool:
+        """Return false if a node has closed its stream. Then it has probably ended, and a suspicion is right."""
         member = self.cluster.members.get(node)
         return member is None or member.stream != CLOSED
 
@@ -185,10 +205,11 @@ class SwimFlapping(Rule):
         times = self.threshold_values["times"]
         within_ms = self.threshold_values["within_s"] * 1_000
         now_ms = self.cluster.time.now_ms
-        suspicions = self._suspicions.get(node, [])
+        newest = _Suspicion(now_ms, self.cluster.time.position)
+        known = [*self._suspicions.get(node, ()), newest]
+        suspicions = known[-times:]
         self._suspicions.set_newest(node, suspicions)
-        suspicions.append(_Suspicion(now_ms, self.cluster.time.position))
-        del suspicions[:-times]
+
         first_ms = suspicions[0].at_ms
         if len(suspicions) == times and now_ms - first_ms <= within_ms:
             took = duration_text(round_up(now_ms - first_ms, 1_000))
@@ -215,21 +236,24 @@ class RestartLoop(Rule):
     explains_absence = True
     explains_shards = True
     wording = Wording(
-        "{node} [is|are] in a restart loop",
-        "{node} [was|were] in a restart loop",
+        title="{node} [is|are] in a restart loop",
+        ended="{node} [was|were] in a restart loop",
         rest="<[it has|they have] restarted at least {count} times|>",
         ended_rest="<[it|they] restarted at least {count} times|>",
         began="{node} began to restart repeatedly",
     )
     advice = Guidance(
-        "Find out why {node} [ends|end] after each start: read [its log|their logs], and check the memory limit and the"
-        " liveness probe.",
-        "Look at the last lines that each process of {node} logged, from {since} on.",
+        action=(
+            "Find out why {node} [ends|end] after each start: read [its log|their logs], and check the memory limit"
+            " and the liveness probe."
+        ),
+        check="Look at the last lines that each process of {node} logged, from {since} on.",
     )
     opens_when = "A node has restarted `times` times within `within_s`, without leaving first."
     closes_when = (
-        "There is no restart for twice the longest of the last intervals, from 25 s to 10 minutes; or the node"
-        " leaves or is forgotten."
+        "There is no restart for twice the longest of the last intervals, from"
+        f" {duration_text(_MIN_LOOP_LAPSE_MS)} to {duration_text(_MAX_LOOP_LAPSE_MS)}; or the node leaves or is"
+        " forgotten."
     )
     limitations = "A process that ends before it connects to the daemon is not counted."
     inputs = ("Hello",)
@@ -240,13 +264,9 @@ class RestartLoop(Rule):
         ),
     )
 
-    MIN_LASTS_MS = 25_000
-    """Shorter than an incident waits for its end, so that a quick loop ends with the incident about its crashes."""
-    MAX_LASTS_MS = 600_000
-    """Twice the longest delay of Kubernetes."""
-
     def prepare_subjects(self) -> None:
         self._restarts_ms: Subjects[int, list[int]] = self.create_subjects("restarts_ms", tuple[int, list[int]])
+        """The times of the last restarts of each node, the oldest first; only as many as open a finding."""
         self._counts: Subjects[int, int] = self.create_subjects("counts", tuple[int, int])
         """The number of restarts in the loop of each node."""
         self._left: Subjects[int, bool] = self.create_subjects("left", tuple[int, bool])
@@ -266,11 +286,12 @@ class RestartLoop(Rule):
         times = self.threshold_values["times"]
         within_ms = self.threshold_values["within_s"] * 1_000
         now_ms = self.cluster.time.now_ms
-        restarts_ms = [*self._restarts_ms.get(node, ()), now_ms]
-        del restarts_ms[:-times]
+        known_ms = [*self._restarts_ms.get(node, ()), now_ms]
+        restarts_ms = known_ms[-times:]
         self._restarts_ms.set_newest(node, restarts_ms)
 
         subject = {"node": node}
+        # Slower restarts start no loop, but they continue one.
         if subject in self.cases:
             count = self._counts.get(node, times) + 1
         elif len(restarts_ms) == times and now_ms - restarts_ms[0] <= within_ms:
@@ -278,12 +299,17 @@ class RestartLoop(Rule):
         else:
             return
         self._counts.set_newest(node, count)
-        # Supervisors double their delay after each crash.
-        longest_ms = max(later_ms - earlier_ms for earlier_ms, later_ms in pairwise(restarts_ms))
         self.cases.report_condition(
             subject,
             f"{self.cluster.node_text(node)} has restarted {count} times in a row.",
             values={"count": str(count)},
             since_ms=restarts_ms[0],
-            lapses_after_ms=min(max(self.MIN_LASTS_MS, 2 * longest_ms), self.MAX_LASTS_MS),
+            lapses_after_ms=_loop_lapse_ms(restarts_ms),
         )
+
+
+def _loop_lapse_ms(restarts_ms: list[int]) -> int:
+    """Return how long after the last of these restarts the loop has ended, if no other follows."""
+    longest_ms = max(later_ms - earlier_ms for earlier_ms, later_ms in pairwise(restarts_ms))
+    # Supervisors double their delay after each crash.
+    return min(max(2 * longest_ms, _MIN_LOOP_LAPSE_MS), _MAX_LOOP_LAPSE_MS)

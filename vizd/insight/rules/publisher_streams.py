@@ -1,6 +1,8 @@
 """Rules about the streams of nodes: nodes that are disconnected, lose events or have a wrong clock, and a late daemon.
 
 Their evidence is no event, but the marks: the log's notes on what happened to the stream of each publisher.
+
+``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
 
 from vizd.eventlog.window import CLOSED, SILENT, PublisherMark
@@ -9,6 +11,16 @@ from vizd.verdicts.phrases import duration_text
 from vizd.verdicts.status import ENDED, FORGOTTEN, LEFT, TALKING, NodeStatus
 
 __all__ = ["NodeSilent", "ClusterSilent", "NodeLossy", "ClockSkew", "DaemonLate"]
+
+_LOSS_TEXT = "some events of {node} were lost"
+_LOSS_EFFECT_TEXT = "findings for this period may be incomplete"
+_SKEW_CLOSING_PERCENT = 80
+"""A finding about a clock closes below this share of its limit. A difference near the limit would otherwise open one
+finding after another."""
+_MIN_SKEW_CHANGE_MS = 250
+"""A smaller change does not update a finding about a clock, because the delay of each message is a little different."""
+_DROP_MARGIN_S = 2
+"""A single drop has to open a finding about the daemon. So it counts this much longer than the wait for that."""
 
 
 class NodeSilent(Rule):
@@ -21,10 +33,10 @@ class NodeSilent(Rule):
     is_absence = True
     absence_kinds = (CLOSED, SILENT)
     explains_shards = True
-    wording = Wording("{node} [sends|send] no data", "{node} sent no data")
+    wording = Wording(title="{node} [sends|send] no data", ended="{node} sent no data")
     advice = Guidance(
-        "Check whether {node} [runs|run], and the network between [it|them] and the daemon.",
-        "Look at the [log|logs] of {node} around {since}.",
+        action="Check whether {node} [runs|run], and the network between [it|them] and the daemon.",
+        check="Look at the [log|logs] of {node} around {since}.",
     )
     opens_when = (
         "The stream of a node has ended, or was silent for 5 s, and the node has not reconnected for `after_s`."
@@ -58,10 +70,10 @@ class ClusterSilent(Rule):
     symbol = "nodata"
     precedence = 15
     is_absence = True
-    wording = Wording("no node sends data", "no node sent data", began="the last node stopped sending data")
+    wording = Wording(title="no node sends data", ended="no node sent data", began="the last node stopped sending data")
     advice = Guidance(
-        "Check whether the nodes run, and the network between them and the daemon.",
-        "Look at the logs of the nodes around {since}.",
+        action="Check whether the nodes run, and the network between them and the daemon.",
+        check="Look at the logs of the nodes around {since}.",
     )
     opens_when = "No member has sent data for `after_s`, and not all of them have left."
     closes_when = "A node sends data; or all have left or are forgotten."
@@ -76,7 +88,7 @@ class ClusterSilent(Rule):
         self._judge_cluster()
 
     def process_second(self) -> None:
-        # The nodes may have gone before a keyframe that does not know this rule.
+        # After a restart from a saved state without this rule, all nodes may be gone already, and no status changes.
         self._judge_cluster()
 
     def _judge_cluster(self) -> None:
@@ -93,17 +105,13 @@ class NodeLossy(Rule):
     name = "node-lossy"
     severity = "warning"
     symbol = "limit"
-    wording = Wording(
-        "some events of {node} were lost",
-        "some events of {node} were lost",
-        rest="findings for this period may be incomplete",
-        ended_rest="findings for this period may be incomplete",
-        began="some events of {node} were lost",
-    )
+    wording = Wording(title=_LOSS_TEXT, ended=_LOSS_TEXT, rest=_LOSS_EFFECT_TEXT, ended_rest=_LOSS_EFFECT_TEXT)
     advice = Guidance(
-        "Check the connection from {node} to the daemon, and the size of [its publisher's buffer|their publishers'"
-        " buffers].",
-        "Look at the [log|logs] of {node} before {since} for what the daemon has missed.",
+        action=(
+            "Check the connection from {node} to the daemon, and the size of"
+            " [its publisher's buffer|their publishers' buffers]."
+        ),
+        check="Look at the [log|logs] of {node} before {since} for what the daemon has missed.",
     )
     opens_when = "Events of a node were lost, unless the daemon made the node wait: `daemon-late` reports that."
     closes_when = "No more events are lost for `quiet_s`."
@@ -117,6 +125,7 @@ class NodeLossy(Rule):
 
     def prepare_subjects(self) -> None:
         self._lost: Subjects[int, int] = self.create_subjects("lost", tuple[int, int])
+        """The number of events that each node has lost in its latest case."""
 
     def process_mark(self, mark: PublisherMark) -> None:
         # What a node loses while it has to wait is the fault of the daemon.
@@ -143,18 +152,23 @@ class ClockSkew(NodeRule):
     severity = "warning"
     symbol = "limit"
     wording = Wording(
-        "the [clock|clocks] of {node} <[is|are] {skew}|[differs|differ] from the daemon's>",
-        "the [clock|clocks] of {node} <[was|were] {skew}|differed from the daemon's>",
+        title="the [clock|clocks] of {node} <[is|are] {skew}|[differs|differ] from the daemon's>",
+        ended="the [clock|clocks] of {node} <[was|were] {skew}|differed from the daemon's>",
         began="the [clock|clocks] of {node} began to differ from the daemon's",
         over="the [clock|clocks] of {node} [agrees|agree] with the daemon's again",
     )
     advice = Guidance(
-        "Check the time synchronization on {node} and on the host of the daemon.",
-        "Expect wrong times in the events and the [log|logs] of {node} from {since} on, if the daemon's clock was"
-        " right.",
+        action="Check the time synchronization on {node} and on the host of the daemon.",
+        check=(
+            "Expect wrong times in the events and the [log|logs] of {node} from {since} on,"
+            " if the daemon's clock was right."
+        ),
     )
     opens_when = "A node's clock differs from the daemon's by more than `limit_ms` for `after_s`."
-    closes_when = "The difference is below 80% of `limit_ms`; or the node disconnects, restarts, leaves or dies."
+    closes_when = (
+        f"The difference is below {_SKEW_CLOSING_PERCENT}% of `limit_ms`; or the node disconnects, restarts, leaves or"
+        " dies."
+    )
     limitations = "Either of the two clocks may be wrong. A delayed message looks like a clock that is behind."
     inputs = ("sent_ms",)
     thresholds = (
@@ -168,11 +182,9 @@ class ClockSkew(NodeRule):
         after_s(5),
     )
 
-    _MIN_CHANGE_MS = 250
-    """Smaller changes do not update the finding. The same as ``SKEW_STEP_MS`` of the ingest."""
-
     def prepare_subjects(self) -> None:
         self._reported_skews_ms: Subjects[int, int] = self.create_subjects("told_ms", tuple[int, int])
+        """The difference that the case of each node has last stated: its clock minus the daemon's."""
 
     def process_mark(self, mark: PublisherMark) -> None:
         if mark.skew_ms is None:
@@ -183,25 +195,28 @@ class ClockSkew(NodeRule):
         if mark.skew_ms < 0 and (self.cluster.time.late_ms or mark.is_waiting):
             self.cases.close_case(subject)
             return
-        # The wait hides some of a clock that is ahead.
+        # A clock that is ahead seems less so after a wait, so this measurement must not end its finding.
         if mark.is_waiting:
             return
-        # The finding closes at a lower limit, so that a difference near the limit does not open one after another.
         limit_ms = self.threshold_values["limit_ms"]
         if abs(mark.skew_ms) > limit_ms:
             self._report_skew(node, mark.skew_ms)
-        elif abs(mark.skew_ms) < limit_ms * 4 // 5:
+        elif abs(mark.skew_ms) < limit_ms * _SKEW_CLOSING_PERCENT // 100:
             self.cases.end_condition(subject)
 
     def _report_skew(self, node: int, skew_ms: int) -> None:
         subject = {"node": node}
         reported_ms = self._reported_skews_ms.get(node)
-        if subject not in self.cases or reported_ms is None or abs(skew_ms - reported_ms) >= self._MIN_CHANGE_MS:
+        if subject not in self.cases or reported_ms is None or abs(skew_ms - reported_ms) >= _MIN_SKEW_CHANGE_MS:
             reported_ms = skew_ms
             self._reported_skews_ms.set_newest(node, reported_ms)
         seconds = abs(reported_ms) / 1_000
-        direction = "ahead" if reported_ms > 0 else "behind"
-        relation = "ahead of" if reported_ms > 0 else "behind"
+        if reported_ms > 0:
+            direction = "ahead"
+            relation = "ahead of"
+        else:
+            direction = "behind"
+            relation = "behind"
         self.cases.report_condition(
             subject,
             f"The clock of {self.cluster.node_text(node)} is {seconds:.1f} s {relation} the daemon's.",
@@ -209,7 +224,7 @@ class ClockSkew(NodeRule):
         )
 
     def process_second(self) -> None:
-        # That the daemon is late shows only after the late messages have started their cases.
+        # The daemon notices that it is late only after several late messages. Those have started cases by mistake.
         if self.cluster.time.late_ms:
             for node, skew_ms in self._reported_skews_ms.items():
                 if skew_ms < 0:
@@ -219,23 +234,23 @@ class ClockSkew(NodeRule):
 class DaemonLate(Rule):
     """The daemon is overloaded, or reads the messages of the nodes late.
 
-    The marks say when it makes a node wait. Other delays show in the times of the messages: the clocks of most nodes do
-    not fall behind together.
+    The marks say when it makes a node wait. Other delays show in the times that the messages carry: if most nodes seem
+    to fall behind together, the cause is the daemon, and not their clocks.
     """
 
     name = "daemon-late"
     severity = "warning"
     symbol = "nodata"
     wording = Wording(
-        "the daemon <reads the events of the nodes {late} late|is overloaded>",
-        "the daemon read the events of the nodes late",
+        title="the daemon <reads the events of the nodes {late} late|is overloaded>",
+        ended="the daemon read the events of the nodes late",
         rest="what it says about the cluster may be outdated",
         began="the daemon began to read events late",
         over="the daemon reads events in time again",
     )
     advice = Guidance(
-        "Give the daemon more CPU time or let the nodes publish fewer events, and check its network.",
-        "Look at the load and the clock of the daemon's host around {since}.",
+        action="Give the daemon more CPU time or let the nodes publish fewer events, and check its network.",
+        check="Look at the load and the clock of the daemon's host around {since}.",
     )
     opens_when = (
         "The overloaded daemon makes nodes wait for `after_s`, or a waiting node drops events. It also opens if, for"
@@ -260,6 +275,7 @@ class DaemonLate(Rule):
 
     def prepare_subjects(self) -> None:
         self._dropped_ms: Subjects[int, int] = self.create_subjects("dropped_ms", tuple[int, int])
+        """When each node last lost events while it had to wait."""
 
     def process_mark(self, mark: PublisherMark) -> None:
         if mark.lost and mark.is_waiting:
@@ -267,8 +283,7 @@ class DaemonLate(Rule):
 
     def _have_nodes_dropped(self) -> bool:
         """Return whether a waiting node has just dropped events."""
-        # A single loss has to open the finding, so it counts for a little longer than that takes.
-        recent_s = self.threshold_values["after_s"] + 2
+        recent_s = self.threshold_values["after_s"] + _DROP_MARGIN_S
         since_ms = self.cluster.time.now_ms - recent_s * 1_000
         return any(dropped_ms >= since_ms for dropped_ms in self._dropped_ms.values())
 

@@ -1,4 +1,7 @@
-"""Rules about the requests of the database's clients, which a watcher reads from the counters of a node."""
+"""Rules about the requests of the database's clients, which a watcher reads from the counters of a node.
+
+``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
+"""
 
 from typing import NamedTuple
 
@@ -6,6 +9,7 @@ from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wor
 from vizd.state.rounding import round_down
 from vizd.verdicts.client_writes import FAILED, NOT_LEADER, UNANSWERED, Failures, has_operations
 from vizd.verdicts.event import Event
+from vizd.verdicts.phrases import duration_text
 
 __all__ = ["WritesFailing", "RequestsFailing"]
 
@@ -14,13 +18,23 @@ _OUTCOME_TEXTS = {
     UNANSWERED: "get no answer",
     NOT_LEADER: 'are answered with "not leader", and no other node serves them',
 }
+"""What happens to failing writes, by their outcome."""
 _CHECK_TEXTS = {
     FAILED: "the free disk space, and the log for errors",
     UNANSWERED: "whether the disks hang, and whether the other replicas have the shards open",
     NOT_LEADER: "the free disk space (a shard needs 256 MiB to open), and that clients know all nodes",
 }
+"""What the operator should check, by the same outcome."""
 _STEADY_MS = 30_000
-"""A share in a sentence rises only after this time, so that the sentence can be read."""
+"""A share in a sentence rises only when it has been higher for this time, so that the sentence does not flicker."""
+_PERCENT_STEP = 10
+"""For the same reason, a share of at least this much is rounded down to a multiple of it."""
+_MAX_PAUSE_MS = 4_000
+"""Until a finding opens, a report with failures counts only this long, so that one failed request opens none."""
+_REPORT_MARGIN_MS = 2_000
+"""The next report of a slow node may be this much later than its last interval suggests."""
+_LAPSES_AFTER_MS = 60_000
+"""An open finding closes if the node reports no request for this time. It survives a short pause of the clients."""
 
 
 class _Counts(NamedTuple):
@@ -32,7 +46,16 @@ class _Counts(NamedTuple):
     @property
     def percent(self) -> int:
         """The share of the failed ones; 0 without requests."""
-        return 100 * self.failed // self.answered if self.answered else 0
+        if not self.answered:
+            return 0
+        return 100 * self.failed // self.answered
+
+
+class _StatedShare(NamedTuple):
+    """The percentage in the sentences about a node, and when it last equalled the measured one."""
+
+    percent: int
+    measured_ms: int
 
 
 class _Shares:
@@ -40,26 +63,31 @@ class _Shares:
 
     def __init__(self, rule: Rule) -> None:
         self._time = rule.cluster.time
-        self._stated: Subjects[int, tuple[int, int]] = rule.create_subjects("shares", tuple[int, tuple[int, int]])
-        """The percentage by node, and when the share last was that low."""
+        self._by_node: Subjects[int, _StatedShare] = rule.create_subjects("shares", tuple[int, _StatedShare])
 
-    def text(self, node: int, percent: int) -> str:
-        """Return "all", or a text such as "at least 50 %"."""
+    def update(self, node: int, percent: int) -> str:
+        """Record a measured share, and return the one to state: "all", or a text such as "at least 50 %"."""
         now_ms = self._time.now_ms
-        rounded = round_down(percent, 10) if percent >= 10 else percent
-        stated, stated_ms = self._stated.get(node, (rounded, now_ms))
-        if rounded <= stated or now_ms - stated_ms >= _STEADY_MS:
-            stated = rounded
-            self._stated.set_newest(node, (stated, now_ms))
-        return "all" if stated == 100 else f"at least {stated} %"
+        if percent >= _PERCENT_STEP:
+            percent = round_down(percent, _PERCENT_STEP)
+        stated = self._by_node.get(node)
+        if stated is None or percent <= stated.percent or now_ms - stated.measured_ms >= _STEADY_MS:
+            stated = _StatedShare(percent, now_ms)
+            self._by_node.set_newest(node, stated)
+        if stated.percent == 100:
+            return "all"
+        return f"at least {stated.percent} %"
 
     def forget(self, node: int) -> None:
         """Let the next problem of a node start with its own share."""
-        self._stated.pop(node, None)
+        self._by_node.pop(node, None)
 
 
 class WritesFailing(Rule):
-    """Many writes to a node fail. ``ClientWrites`` finds these nodes, and this rule waits until that has lasted."""
+    """Many writes to a node fail.
+
+    ``verdicts.client_writes`` finds these nodes, with the limits that the texts below name. The rule adds ``for_s``.
+    """
 
     name = "writes-failing"
     severity = "critical"
@@ -69,15 +97,15 @@ class WritesFailing(Rule):
     shows_outage = True
     fails_writes = True
     wording = Wording(
-        "writes fail on {node}",
-        "writes failed on {node}",
+        title="writes fail on {node}",
+        ended="writes failed on {node}",
         rest="<{percent} of them {outcome}|>",
         began="writes began to fail on {node}",
         over="writes succeed again on {node}",
     )
     advice = Guidance(
-        "On {node}, check <{check}|the free disk space, and the logs for errors>.",
-        "Look at how the writes to {node} were answered around {since}.",
+        action="On {node}, check <{check}|the free disk space, and the logs for errors>.",
+        check="Look at how the writes to {node} were answered around {since}.",
         event_types="requests",
     )
     opens_when = (
@@ -107,6 +135,13 @@ class WritesFailing(Rule):
         self._shares = _Shares(self)
 
     def process_second(self) -> None:
+        self._end_past_problems()
+        for node, failures in self.cluster.client_writes.failing.items():
+            has_lasted = failures.duration_ms >= self.threshold_values["for_s"] * 1_000
+            if has_lasted or {"node": node} in self.cases:
+                self._report(node, failures)
+
+    def _end_past_problems(self) -> None:
         writes = self.cluster.client_writes
         for case in self.cases.problems():
             node = case.subject["node"]
@@ -118,13 +153,9 @@ class WritesFailing(Rule):
             else:
                 # The clients have given up, or the process has ended. That is no recovery.
                 self.cases.close_case(case.subject)
-        for node, failures in writes.failing.items():
-            has_lasted = failures.duration_ms >= self.threshold_values["for_s"] * 1_000
-            if has_lasted or {"node": node} in self.cases:
-                self._report(node, failures)
 
     def _report(self, node: int, failures: Failures) -> None:
-        share = self._shares.text(node, failures.outcome_percent)
+        share = self._shares.update(node, failures.outcome_percent)
         outcome = _OUTCOME_TEXTS[failures.outcome]
         self.cases.report_condition(
             {"node": node},
@@ -135,7 +166,10 @@ class WritesFailing(Rule):
 
 
 class RequestsFailing(NodeRule):
-    """A node answers many requests with an error."""
+    """A node answers many requests with an error.
+
+    Each ``Requests`` event is a *report*: the numbers of a node's answers since its previous one.
+    """
 
     name = "requests-failing"
     severity = "warning"
@@ -143,23 +177,25 @@ class RequestsFailing(NodeRule):
     explains_shards = True
     shows_outage = True
     wording = Wording(
-        "requests fail on {node}",
-        "requests failed on {node}",
+        title="requests fail on {node}",
+        ended="requests failed on {node}",
         rest="<{percent} of them fail|>",
         began="requests began to fail on {node}",
         over="requests succeed again on {node}",
     )
     advice = Guidance(
-        "Check the [log|logs] of {node} for errors, and whether [its|their] shards have leaders.",
-        "Look at how the requests of {node} were answered around {since}.",
+        action="Check the [log|logs] of {node} for errors, and whether [its|their] shards have leaders.",
+        check="Look at how the requests of {node} were answered around {since}.",
         event_types="requests",
     )
+    closes_after_ms = 10_000
     opens_when = (
         "At least `percent` of the requests of a node fail, or of its writes, or of its reads, in each report with a"
         ' request, for `after_s`. The answer "not leader" is a failure only while a shard of the node takes no writes.'
     )
     closes_when = (
-        "Fewer fail for 10 s; or there is no request for 60 s; or the node disconnects, restarts, leaves or dies."
+        f"Fewer fail for {duration_text(closes_after_ms)}; or there is no request for"
+        f" {duration_text(_LAPSES_AFTER_MS)}; or the node disconnects, restarts, leaves or dies."
     )
     limitations = (
         "Only watched nodes report requests. NoriKV counts those over gRPC, when it has answered them; not those over"
@@ -173,17 +209,13 @@ class RequestsFailing(NodeRule):
         ),
         after_s(5),
     )
-    closes_after_ms = 10_000
-
-    REPORT_LASTS_MS = 60_000
-    PAUSE_MS = 4_000
-    """Until a finding opens, a report lasts only this long, so that one failed request opens none."""
 
     def prepare_subjects(self) -> None:
         self._shares = _Shares(self)
 
     def process_event(self, event: Event) -> None:
         node = event.subject_node
+        # The finding has closed when the node disconnected, and a late report must not open another one.
         if not self.cluster.members.is_talking(node):
             return
         limit = self.threshold_values["percent"]
@@ -198,6 +230,7 @@ class RequestsFailing(NodeRule):
         if has_operations(event):
             writes = self._count(event, prefix="writes_")
             reads = self._count(event, prefix="reads_")
+            # If both exceed the limit, the higher share is reported.
             if writes.percent >= max(limit, reads.percent):
                 self._report(event, writes, operations="writes")
                 return
@@ -205,7 +238,7 @@ class RequestsFailing(NodeRule):
                 self._report(event, reads, operations="reads")
                 return
 
-        # A second without an error must not say that requests succeed again.
+        # While the verdicts still find that its writes end with errors, one good report is no recovery.
         failures = self.cluster.client_writes.failing.get(node)
         if failures is None or failures.outcome != FAILED:
             self.cases.end_condition({"node": node})
@@ -219,7 +252,7 @@ class RequestsFailing(NodeRule):
         subject = {"node": node}
         if subject not in self.cases:
             self._shares.forget(node)
-        share = self._shares.text(node, counts.percent)
+        share = self._shares.update(node, counts.percent)
         name = self.cluster.node_text(node)
         if operations is None:
             detail = f"Requests fail on {name}: {share} of them."
@@ -233,15 +266,19 @@ class RequestsFailing(NodeRule):
     def _lasts_ms(self, event: Event, counts: _Counts) -> int:
         """Return for how long a report with failed requests counts."""
         if self.cases.is_problem({"node": event.subject_node}):
-            return self.REPORT_LASTS_MS
-        # A slow node reports rarely. Its report lasts until the next one if a request has failed in each second.
+            return _LAPSES_AFTER_MS
         interval_ms = event.data["interval_ms"]
-        if counts.failed * 1_000 >= interval_ms:
-            return max(self.PAUSE_MS, interval_ms + self.PAUSE_MS // 2)
-        return self.PAUSE_MS
+        has_failure_per_second = counts.failed * 1_000 >= interval_ms
+        # A slow node reports rarely. If its failures are not single ones, its report has to last until the next.
+        if has_failure_per_second:
+            return max(_MAX_PAUSE_MS, interval_ms + _REPORT_MARGIN_MS)
+        return _MAX_PAUSE_MS
 
     def _count(self, event: Event, prefix: str = "") -> _Counts:
-        """Count the requests in the fields with this prefix."""
+        """Count the requests of a report.
+
+        :param prefix: of the fields to read: ``writes_``, ``reads_``, or none for all requests.
+        """
         failed = event.data[f"{prefix}failed"]
         not_leader = event.data[f"{prefix}not_leader"]
         answered = event.data[f"{prefix}succeeded"] + failed + not_leader

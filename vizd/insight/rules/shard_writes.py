@@ -1,4 +1,7 @@
-"""Rules about shards that take no writes, or probably none. The verdicts decide which these are."""
+"""Rules about shards that take no writes, or probably none. The verdicts decide which these are.
+
+``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
+"""
 
 from typing import NamedTuple
 
@@ -15,10 +18,10 @@ _NO_LEADER_TEXTS = {
     "disconnected": "its leader {leader} is disconnected",
     "unreported": "no election was reported",
 }
-"""By ``ShardStatus.reason``."""
-_NO_PROBLEM_REASONS = ("left", "not-open", "unreported")
-"""The values of ``writes_reason`` that end a problem without a recovery. With ``partly-open``, the shard is in use on
-some node and still has no leader, so its problem continues."""
+"""Why a shard has no leader, by ``ShardStatus.reason``."""
+_OUT_OF_USE_REASONS = ("left", "not-open", "unreported")
+"""The values of ``writes_reason`` with which nothing shows that a shard is still in use. ``partly-open`` is not among
+them: such a shard is in use on some node, and still has no leader."""
 _CLOSES_WHEN = "The shard takes writes again; or its nodes have left or are forgotten, or have not opened it again."
 
 
@@ -44,12 +47,9 @@ class _ShardRule(Rule):
         # Thousands of shards can change in one window, and usually none has a case.
         if not self.cases:
             return
-        is_no_problem = status.state == FORGOTTEN or (
-            status.writes_reason in _NO_PROBLEM_REASONS and not status.at_risk
-        )
         if status.writes == "yes":
             self.cases.end_condition(subject)
-        elif self.cases.is_problem(subject) and not is_no_problem:
+        elif self.cases.is_problem(subject) and not _is_out_of_use(status):
             self._continue_problem(status)
         else:
             self.cases.close_case(subject)
@@ -60,12 +60,20 @@ class _ShardRule(Rule):
         self.cases.report_condition(
             {"shard": status.shard},
             f"Shard {status.shard} {writes}. {status.writes_detail}",
+            # A leader that sends no data may take writes.
             conclusive=status.writes_reason != "leader-unseen",
         )
 
 
+def _is_out_of_use(status: ShardStatus) -> bool:
+    """Return whether a shard no longer needs to take writes. That ends its problem without a recovery."""
+    if status.state == FORGOTTEN:
+        return True
+    return status.writes_reason in _OUT_OF_USE_REASONS and not status.at_risk
+
+
 class ShardWithoutMajority(_ShardRule):
-    """Too few replicas of a shard are left. It may still have a leader: not every Raft then steps down."""
+    """Too few replicas of a shard are left. It may still have a leader, which need not step down."""
 
     name = "shard-without-majority"
     severity = "critical"
@@ -73,14 +81,14 @@ class ShardWithoutMajority(_ShardRule):
     precedence = 40
     writes_reason = "no-majority"
     wording = Wording(
-        "{shard} [has|have] lost [its|their] majority",
-        "{shard} had no majority",
+        title="{shard} [has|have] lost [its|their] majority",
+        ended="{shard} had no majority",
         began="{shard} lost [its|their] majority",
         over="{shard} [takes|take] writes again",
     )
     advice = Guidance(
-        "Bring back the missing replicas of {shard}, with their data.",
-        "Check which replicas of {shard} were away at {since}.",
+        action="Bring back the missing replicas of {shard}, with their data.",
+        check="Check which replicas of {shard} were away at {since}.",
     )
     opens_when = "Too few replicas of a shard are left for a majority, for `after_s`."
     closes_when = f"{_CLOSES_WHEN} Or it has enough replicas and no leader (`shard-without-leader`)."
@@ -110,14 +118,14 @@ class ShardWithoutLeader(_ShardRule):
     precedence = 41
     writes_reason = "no-leader"
     wording = Wording(
-        "{shard} [has|have] no leader",
-        "{shard} had no leader",
+        title="{shard} [has|have] no leader",
+        ended="{shard} had no leader",
         began="{shard} [was|were] without a leader",
         over="{shard} [takes|take] writes again",
     )
     advice = Guidance(
-        "Check that the replicas of {shard} can reach each other, and store writes.",
-        "Look at the votes of {shard} around {since}.",
+        action="Check that the replicas of {shard} can reach each other, and store writes.",
+        check="Look at the votes of {shard} around {since}.",
         event_types="raft",
     )
     opens_when = (
@@ -132,7 +140,8 @@ class ShardWithoutLeader(_ShardRule):
     thresholds = (after_s(3),)
 
     def describe(self, status: ShardStatus) -> str | None:
-        if status.state != "none" or not status.is_stopped:
+        is_leaderless = status.state == "none"
+        if not is_leaderless or not status.is_stopped:
             return None
         leader = "?" if status.last_leader is None else self.cluster.node_text(status.last_leader)
         reason = _NO_LEADER_TEXTS[status.reason].format(leader=leader, term=status.term)
@@ -143,11 +152,12 @@ class ShardWithoutLeader(_ShardRule):
 
 
 class _TimeAtRisk(NamedTuple):
-    """For how long a shard counted as at risk at its last change.
+    """The time that a shard has collected towards a finding.
 
-    Short times add up, because nodes that crash after each start never fail for long.
+    Short times at risk add up, because nodes that crash after each start never fail for long.
 
-    :ivar waited_ms: how much of the wait for a finding had passed at ``changed_ms``.
+    :ivar waited_ms: the collected time at ``changed_ms``.
+    :ivar changed_ms: when the status of the shard last changed.
     :ivar is_at_risk: the shard has been at risk since ``changed_ms``.
     """
 
@@ -156,7 +166,7 @@ class _TimeAtRisk(NamedTuple):
     is_at_risk: bool
 
     def waited_until(self, now_ms: int) -> int:
-        """Return ``waited_ms`` for a later instant. Time without a risk takes back half as much."""
+        """Return the collected time at a later instant. Each second without a risk subtracts half a second."""
         passed_ms = now_ms - self.changed_ms
         if self.is_at_risk:
             return self.waited_ms + passed_ms
@@ -175,14 +185,14 @@ class ShardAtRisk(Rule):
     precedence = 43
     is_outage = True
     wording = Wording(
-        "{shard} probably [takes|take] no writes",
-        "{shard} probably took no writes",
+        title="{shard} probably [takes|take] no writes",
+        ended="{shard} probably took no writes",
         began="{shard} probably stopped taking writes",
         over="{shard} [takes|take] writes again",
     )
     advice = Guidance(
-        "Check whether clients can write to {shard}, and the hosts and disks of [its|their] replicas.",
-        "Look at the logs of the replicas of {shard} around {since}.",
+        action="Check whether clients can write to {shard}, and the hosts and disks of [its|their] replicas.",
+        check="Look at the logs of the replicas of {shard} around {since}.",
     )
     opens_when = (
         "A shard is `at_risk` for `after_s`. Shorter times add up, and each second without a risk subtracts 0.5 s."
@@ -198,14 +208,14 @@ class ShardAtRisk(Rule):
     def prepare_subjects(self) -> None:
         self._times: Subjects[int, _TimeAtRisk] = self.create_subjects("times", tuple[int, _TimeAtRisk])
 
-    def _count_time(self, status: ShardStatus) -> int:
-        """Store and return for how long a shard counts as at risk, given its new status."""
+    def _update_time(self, status: ShardStatus) -> int:
+        """Store and return the time that a shard has collected towards a finding, given its new status."""
         now_ms = self.cluster.time.now_ms
         before = self._times.get(status.shard)
         if before is None and not status.at_risk:
             return 0
         waited_ms = before.waited_until(now_ms) if before else 0
-        # The suspicions that gossip spreads after an outage must not start another one.
+        # After an outage the time starts from zero. Late suspicions would otherwise open another finding at once.
         if not status.at_risk and self.cases.is_problem({"shard": status.shard}):
             waited_ms = 0
         if waited_ms or status.at_risk:
@@ -216,18 +226,19 @@ class ShardAtRisk(Rule):
 
     def process_shard_status(self, status: ShardStatus) -> None:
         subject = {"shard": status.shard}
-        waited_ms = self._count_time(status)
+        waited_ms = self._update_time(status)
         if status.at_risk:
             risk = "may fail to take writes" if status.writes_reason == "failing" else "probably takes no writes"
             detail = f"Shard {status.shard} {risk}. {status.writes_detail}"
             self.cases.report_condition(subject, detail, since_ms=self.cluster.time.now_ms - waited_ms)
             return
+        # As in ``_ShardRule``, this saves the work for thousands of shards without a case.
         if not self.cases:
             return
         if status.writes == "yes":
             self.cases.end_condition(subject)
         elif status.is_stopped and self.cases.is_problem(subject):
-            # The finding of the other rule opens only after some seconds. The outage must not end in between.
+            # The rule for its certain reason opens a finding only after some seconds. The outage must not end before.
             self.cases.report_condition(subject, f"Shard {status.shard} takes no writes. {status.writes_detail}")
         else:
             self.cases.close_case(subject)

@@ -1,15 +1,28 @@
-"""Rules about storage engines whose writes stall. An engine is the storage of one shard on one node."""
+"""Rules about storage engines whose writes stall. An engine is the storage of one shard on one node.
+
+``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
+"""
 
 from collections.abc import Collection, Container
 from typing import TypeVar
 
 from vizd.insight.rule import Guidance, NodeRule, Subjects, Wording, after_s
 from vizd.verdicts.event import Event
+from vizd.verdicts.phrases import duration_text
 
 __all__ = ["StallWithoutCompaction", "WritePressure"]
 
+_STALL_LASTS_MS = 5_000
+"""No event reports the end of a stall. It counts as over when it was not reported again for this time."""
+_FLUSH_LASTS_MS = 10_000
+"""An engine counts as flushing for this time after the start or the end of a flush."""
+_COMPACTION_LASTS_MS = 600_000
+"""A compaction counts as running for this time after its last event. It is long, because progress may be rare."""
+_PRESSURE_LASTS_MS = 60_000
+"""A finding about write pressure needs both a stall and a high pressure within this time."""
+
 _Engine = tuple[int, int | None]
-"""The node and the shard of an engine."""
+"""The node and the shard of an engine. It is a plain tuple, because one is made for each event."""
 _Levels = TypeVar("_Levels", bound=Collection[int])
 
 
@@ -25,30 +38,30 @@ class StallWithoutCompaction(NodeRule):
     precedence = 24
     delays_engine = True
     wording = Wording(
-        "{engine} [has|have] stopped taking writes",
-        "{engine} took no writes",
+        title="{engine} [has|have] stopped taking writes",
+        ended="{engine} took no writes",
         rest="<{reason}|>",
         began="{engine} stopped taking writes",
         over="a flush or compaction began for {engine}",
         lapsed="the last stall of {engine} was reported",
     )
     advice = Guidance(
-        "Check the free space and the errors of the [disk|disks] under {engine}.",
-        "Look for failed flushes and compactions of {engine} around {since}.",
+        action="Check the free space and the errors of the [disk|disks] under {engine}.",
+        check="Look for failed flushes and compactions of {engine} around {since}.",
         event_types="lsm,compaction",
     )
     opens_when = (
         "Writes of an engine stall for `after_s`, and no compaction runs although level 0 has too many files. If level"
-        " 0 has few files, it opens when no flush was reported for 10 s."
+        f" 0 has few files, it opens when no flush was reported for {duration_text(_FLUSH_LASTS_MS)}."
     )
     closes_when = (
-        "A compaction or flush starts; or no stall is reported for 5 s; or the node disconnects, restarts, leaves or"
-        " dies."
+        f"A compaction or flush starts; or no stall is reported for {duration_text(_STALL_LASTS_MS)}; or the node"
+        " disconnects, restarts, leaves or dies."
     )
     limitations = (
         "A running compaction is not known if it began before the log and reports no progress. A compaction counts as"
-        " not running if nothing was reported about it for 10 minutes. The cause of a stall is not known if level 0 has"
-        " few files."
+        f" not running if nothing was reported about it for {duration_text(_COMPACTION_LASTS_MS)}. The cause of a stall"
+        " is not known if level 0 has few files."
     )
     kinds = (
         "Lsm.L0Stall",
@@ -63,11 +76,6 @@ class StallWithoutCompaction(NodeRule):
     named_after_ms = 4_000
     stops_engine = True
 
-    # For how long each of these counts as going on after its last event.
-    STALL_LASTS_MS = 5_000
-    COMPACTION_LASTS_MS = 600_000
-    FLUSH_LASTS_MS = 10_000
-
     def prepare_subjects(self) -> None:
         self._running: Subjects[_Engine, dict[int, int]] = self.create_subjects(
             "running", tuple[_Engine, dict[int, int]]
@@ -76,6 +84,7 @@ class StallWithoutCompaction(NodeRule):
         self._failing: Subjects[_Engine, set[int]] = self.create_subjects("failing", tuple[_Engine, set[int]])
         """The levels whose last compaction has failed. The next one does not count until it makes progress."""
         self._flushed_ms: Subjects[_Engine, int] = self.create_subjects("flushed_ms", tuple[_Engine, int])
+        """When a flush was last reported."""
 
     def process_event(self, event: Event) -> None:
         engine = (event.subject_node, event.shard)
@@ -90,18 +99,22 @@ class StallWithoutCompaction(NodeRule):
         level = event.data["level"]
         running = self._running.get(engine, {})
         failing = self._failing.get(engine, set())
-        if event.kind != "Start":
-            failing.discard(level)
-        elif level in running:
-            # It starts again without having finished, so the previous one has failed.
-            failing.add(level)
-        if event.kind == "Finish":
-            running.pop(level, None)
-        else:
-            running[level] = self.cluster.time.now_ms
+        match event.kind:
+            case "Start":
+                # If it starts again without having finished, the previous one has failed.
+                if level in running:
+                    failing.add(level)
+                running[level] = self.cluster.time.now_ms
+            case "Progress":
+                failing.discard(level)
+                running[level] = self.cluster.time.now_ms
+            case "Finish":
+                failing.discard(level)
+                running.pop(level, None)
         _store_levels(self._running, engine, running)
         _store_levels(self._failing, engine, failing)
-        if event.kind != "Finish" and level not in failing:
+        is_working = level in running and level not in failing
+        if is_working:
             self.cases.end_condition(event.engine_subject)
 
     def _check_stall(self, engine: _Engine, event: Event) -> None:
@@ -125,23 +138,23 @@ class StallWithoutCompaction(NodeRule):
                 detail,
                 values={"reason": reason},
                 witnesses=(event.node,),
-                lapses_after_ms=self.STALL_LASTS_MS,
+                lapses_after_ms=_STALL_LASTS_MS,
             )
 
     def _is_flushing(self, engine: _Engine) -> bool:
         flushed_ms = self._flushed_ms.get(engine)
-        return flushed_ms is not None and self.cluster.time.now_ms - flushed_ms < self.FLUSH_LASTS_MS
+        return flushed_ms is not None and self.cluster.time.now_ms - flushed_ms < _FLUSH_LASTS_MS
 
     def _is_compacting(self, engine: _Engine) -> bool:
         failing = self._failing.get(engine, ())
         for level, reported_ms in self._running.get(engine, {}).items():
-            if level not in failing and self.cluster.time.now_ms - reported_ms < self.COMPACTION_LASTS_MS:
+            if level not in failing and self.cluster.time.now_ms - reported_ms < _COMPACTION_LASTS_MS:
                 return True
         return False
 
     def process_node_end(self, node: int, why: str) -> None:
         super().process_node_end(node, why)
-        # The process may still run, and so may its compactions.
+        # After a disconnect the process may still run, so what is known about its compactions stays.
         if why == "disconnected":
             return
         for by_engine in (self._running, self._failing, self._flushed_ms):
@@ -161,8 +174,8 @@ def _store_levels(by_engine: Subjects[_Engine, _Levels], engine: _Engine, levels
 class WritePressure(NodeRule):
     """An engine gets more writes than it can store: its write pressure stays high, and its writes stall.
 
-    High pressure alone is not a problem. For real nodes it is the share of writes in all operations, and one half
-    already counts as high.
+    High pressure alone is not a problem: NoriKV reports the share of writes in all operations, and already calls one
+    half high.
     """
 
     name = "write-pressure"
@@ -171,37 +184,36 @@ class WritePressure(NodeRule):
     precedence = 25
     delays_engine = True
     wording = Wording(
-        "{engine} [gets|get] more writes than [it|they] can store",
-        "{engine} got more writes than [it|they] could store",
+        title="{engine} [gets|get] more writes than [it|they] can store",
+        ended="{engine} got more writes than [it|they] could store",
         rest="<write pressure is {pressure}|>",
         began="{engine} got more writes than [it|they] could store",
         over="the write pressure of {engine} fell, or [its|their] stalls ended",
     )
     advice = Guidance(
-        "Reduce the writes to {engine}, or give [it|them] more disk bandwidth.",
-        "Look at whether the compactions of {engine} kept up around {since}.",
+        action="Reduce the writes to {engine}, or give [it|them] more disk bandwidth.",
+        check="Look at whether the compactions of {engine} kept up around {since}.",
         event_types="lsm,compaction",
     )
     opens_when = "An engine reports high write pressure for `after_s`, and its writes stall during this time."
     closes_when = (
-        "The reported pressure is not high; or no stall, or no write pressure, is reported for 60 s; or the node"
-        " disconnects, restarts, leaves or dies."
+        "The reported pressure is not high; or no stall, or no write pressure, is reported for"
+        f" {duration_text(_PRESSURE_LASTS_MS)}; or the node disconnects, restarts, leaves or dies."
     )
     limitations = "Changes between two readings are not known."
     kinds = ("Lsm.WritePressureUpdate", "Lsm.L0Stall")
     inputs = ("Lsm.WritePressureUpdate",)
     thresholds = (after_s(30),)
 
-    READING_LASTS_MS = 60_000
-
     def prepare_subjects(self) -> None:
         self._stalled_ms: Subjects[_Engine, int] = self.create_subjects("stalled_ms", tuple[_Engine, int])
+        """When each engine last reported a stall, the most recent last."""
 
     def is_idle(self, kinds: Container[str]) -> bool:
         # A pressure matters only after a stall, and a tenth of the events of a cluster are pressures.
         last_stall_ms = next(reversed(self._stalled_ms.values()), None)
-        has_stalled = last_stall_ms is not None and self.cluster.time.now_ms - last_stall_ms < self.READING_LASTS_MS
-        return not (has_stalled or self.cases or "Lsm.L0Stall" in kinds)
+        has_any_stalled = last_stall_ms is not None and self.cluster.time.now_ms - last_stall_ms < _PRESSURE_LASTS_MS
+        return not (has_any_stalled or self.cases or "Lsm.L0Stall" in kinds)
 
     def process_event(self, event: Event) -> None:
         engine = (event.subject_node, event.shard)
@@ -210,10 +222,13 @@ class WritePressure(NodeRule):
             self._stalled_ms.set_newest(engine, now_ms)
             return
         last_stall_ms = self._stalled_ms.get(engine)
-        has_stalled = last_stall_ms is not None and now_ms - last_stall_ms < self.READING_LASTS_MS
-        if not event.data["high"] or not has_stalled:
+        has_stalled = last_stall_ms is not None and now_ms - last_stall_ms < _PRESSURE_LASTS_MS
+        if event.data["high"] and has_stalled:
+            self._report_pressure(event)
+        else:
             self.cases.end_condition(event.engine_subject)
-            return
+
+    def _report_pressure(self, event: Event) -> None:
         problem = f"Writes to {self.cluster.engine_text(event)} stall repeatedly, and its write pressure stays high"
         ratio = event.data["ratio"]
         # A node can send NaN, which is null in JSON.
@@ -228,5 +243,5 @@ class WritePressure(NodeRule):
             detail,
             values=values,
             witnesses=(event.node,),
-            lapses_after_ms=self.READING_LASTS_MS,
+            lapses_after_ms=_PRESSURE_LASTS_MS,
         )

@@ -1,19 +1,31 @@
-"""A rule about terms that decrease. Raft does not allow this; it happens when a node has lost the data on its disk."""
+"""A rule about terms that decrease. Raft does not allow this; it happens when a node has lost the data on its disk.
+
+``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
+"""
 
 import msgspec
 
 from vizd.eventlog.window import Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording
 from vizd.verdicts.event import Event
+from vizd.verdicts.phrases import duration_text
 
 __all__ = ["TermBack"]
 
 _MAX_REPORTERS = 64
-"""The number of reporters of a shard that are kept; a shard has fewer replicas."""
+"""Limits the memory for the reporters of a shard. A shard has fewer replicas."""
+_LAPSES_AFTER_MS = 600_000
+"""A shard may stay in its term for good. So the finding closes after this time, in which an operator can see it."""
+_PROBLEM = "{shard} went back to an older term"
 
 
 class _Report(msgspec.Struct, array_like=True, frozen=True):
-    """A term that a process has reported, with the time and the position of the report."""
+    """A term that a process has reported.
+
+    :ivar incarnation: identifies the process among those of its node.
+    :ivar at_ms: when the report arrived.
+    :ivar position: the position in the log after its window.
+    """
 
     term: int
     incarnation: int | None
@@ -24,7 +36,7 @@ class _Report(msgspec.Struct, array_like=True, frozen=True):
 class _Shard(msgspec.Struct, array_like=True):
     """The terms of one shard.
 
-    :ivar highest: the highest term that each node's process has reported.
+    :ivar highest: the report with the highest term of each node's last process, by node.
     :ivar elections: the reports of elections in the highest term that had one, by reporter.
     """
 
@@ -49,22 +61,19 @@ class TermBack(Rule):
     symbol = "noleader"
     precedence = 2
     may_lose_data = True
-    wording = Wording(
-        "{shard} went back to an older term",
-        "{shard} went back to an older term",
-        began="{shard} went back to an older term",
-        over="{shard} elected a leader in a new term",
-    )
+    wording = Wording(title=_PROBLEM, ended=_PROBLEM, over="{shard} elected a leader in a new term")
     advice = Guidance(
-        "Stop writes to {shard}, and copy the data of [its|their] replicas before you restart a node.",
-        "Check whether a replica of {shard} was started with empty or restored data before {since}.",
+        action="Stop writes to {shard}, and copy the data of [its|their] replicas before you restart a node.",
+        check="Check whether a replica of {shard} was started with empty or restored data before {since}.",
         event_types="raft",
     )
     opens_when = (
         "A process reports a lower term of a shard than before. Or a leader is elected, although another node reported"
         " an election in a higher term at least `late_s` earlier."
     )
-    closes_when = "A leader is elected in a higher term than all before, or 10 minutes have passed."
+    closes_when = (
+        f"A leader is elected in a higher term than all before, or {duration_text(_LAPSES_AFTER_MS)} have passed."
+    )
     limitations = (
         "No finding opens if the lower term may only be reported late, because the node was disconnected or has lost"
         " events. No finding opens either if the cluster may have been reset, as for `two-leaders`."
@@ -81,19 +90,21 @@ class TermBack(Rule):
         ),
     )
 
-    LAPSES_AFTER_MS = 600_000
-
     def prepare_subjects(self) -> None:
         self._shards: Subjects[int | None, _Shard] = self.create_subjects("shards", tuple[int | None, _Shard])
 
     def process_event(self, event: Event) -> None:
+        # Such an event is late, and its term would be compared with those of the new process.
         if event.is_from_replaced_process:
             return
-        # This has the term of another node, which may be outdated.
+        # A request for a vote that the node has received has the term of the candidate, which may be outdated.
         if event.kind == "VoteReq" and event.data["from"] != event.node:
             return
-        shard = self._shards.get(event.shard) or _Shard()
+        shard = self._shards.get(event.shard)
+        if shard is None:
+            shard = _Shard()
         self._shards.set_newest(event.shard, shard)
+        # A restated event repeats an old term.
         if not event.restated:
             higher = self._find_higher_report(event, shard) or self._find_higher_election(event, shard)
             if higher is not None:
@@ -105,7 +116,7 @@ class TermBack(Rule):
         own = shard.highest.get(event.node)
         if own is None or own.incarnation != self._incarnation(event.node) or event.data["term"] >= own.term:
             return None
-        # A StepDown may name the term that has just ended.
+        # A StepDown may name the term that has just ended, after the node has already reported the next.
         if event.kind == "StepDown" and not self._is_long_ago(own):
             return None
         return own
@@ -115,7 +126,7 @@ class TermBack(Rule):
         elected = shard.newest_election
         if event.kind != "LeaderElected" or elected is None or event.data["term"] >= elected.term:
             return None
-        if self._may_be_late(event, elected) or self._may_be_reset(shard, event):
+        if self._may_be_late(event, elected) or self._may_be_reset(event, shard):
             return None
         return elected
 
@@ -124,8 +135,9 @@ class TermBack(Rule):
         if not self._is_long_ago(elected):
             return True
         # Any delay is possible unless its publisher was connected then, and has lost no events since.
-        coverage = self.cluster.coverage.range_coverage(event.node, elected.at_ms - 1, elected.at_ms)
-        return coverage is None or not self.cluster.has_all_events((event.node,), elected.at_ms)
+        coverage_then = self.cluster.coverage.range_coverage(event.node, elected.at_ms - 1, elected.at_ms)
+        was_unknown_then = coverage_then is None
+        return was_unknown_then or not self.cluster.has_all_events((event.node,), elected.at_ms)
 
     def _report_lower_term(self, event: Event, higher: _Report) -> None:
         reporter = self.cluster.node_text(event.node)
@@ -134,7 +146,7 @@ class TermBack(Rule):
             {"shard": event.shard},
             f"Shard {event.shard} went back from term {higher.term} to {term}, as reported by {reporter}.",
             conclusive=self.cluster.has_all_events((event.node,), higher.at_ms),
-            lapses_after_ms=self.LAPSES_AFTER_MS,
+            lapses_after_ms=_LAPSES_AFTER_MS,
             evidence=(higher.position,),
         )
 
@@ -148,16 +160,19 @@ class TermBack(Rule):
         own = shard.highest.get(event.node)
         if own is None or own.incarnation != report.incarnation or report.term > own.term:
             _add_report(shard.highest, event.node, report)
-        if event.kind != "LeaderElected":
-            return
+        if event.kind == "LeaderElected":
+            self._process_election(event, shard, report)
+
+    def _process_election(self, event: Event, shard: _Shard, report: _Report) -> None:
+        """Store the report of an election. A new highest term, or a reset of the cluster, ends the problem."""
         elected = shard.newest_election
-        if elected is None or report.term > elected.term or self._may_be_reset(shard, event):
+        if elected is None or report.term > elected.term or self._may_be_reset(event, shard):
             shard.elections = {event.node: report}
             self.cases.end_condition({"shard": event.shard})
         elif report.term == elected.term:
             _add_report(shard.elections, event.node, report)
 
-    def _may_be_reset(self, shard: _Shard, event: Event) -> bool:
+    def _may_be_reset(self, event: Event, shard: _Shard) -> bool:
         """Return whether the cluster may have been wiped between the newest election and an event."""
         reporters = {node: report.incarnation for node, report in shard.elections.items()}
         reported_ms = min((report.at_ms for report in shard.elections.values()), default=0)

@@ -1,26 +1,32 @@
-"""A rule about two leaders of a shard in the same term, which Raft does not allow."""
+"""A rule about two leaders of a shard in the same term, which Raft does not allow.
+
+``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
+"""
 
 import msgspec
 
 from vizd.eventlog.window import Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Wording
 from vizd.verdicts.event import Event
+from vizd.verdicts.phrases import duration_text
 
 __all__ = ["TwoLeaders"]
 
 _MAX_TERMS = 8
-"""The number of terms of a shard that are kept. Elections in older terms are only reported after a long delay."""
+"""The terms that are kept for each shard. More would cost memory, and only help if a report is very late."""
 _MAX_REPORTERS = 64
-"""The number of reporters of an election that are kept; a shard has fewer replicas."""
+"""Limits the memory for the reporters of an election. A shard has fewer replicas."""
+_LAPSES_AFTER_MS = 600_000
+"""A shard may stay in its term for good. So the finding closes after this time, in which an operator can see it."""
 
 
 class _Election(msgspec.Struct, array_like=True):
     """The first election in a term that was reported.
 
-    :ivar leader: ``data.node`` of the event.
+    :ivar leader: the number by which the event names the leader.
     :ivar at_ms: when it was reported.
-    :ivar position: the position after that window.
-    :ivar reporters: the nodes that have reported it, each with its incarnation.
+    :ivar position: the position in the log after that window.
+    :ivar reporters: the incarnations of the processes that have reported it, by node; the first reporter first.
     """
 
     leader: int
@@ -32,7 +38,8 @@ class _Election(msgspec.Struct, array_like=True):
 class TwoLeaders(Rule):
     """A shard elects two different leaders in the same term.
 
-    Leaders are compared by the number in the event. That is the number of a node, or a hash, as real nodes send it.
+    Leaders are compared by the number in the event. That is either the number of a member, or a hash that matches no
+    member. A node that sends a hash reports only its own elections, so the hash stands for the reporter.
     """
 
     name = "two-leaders"
@@ -41,19 +48,21 @@ class TwoLeaders(Rule):
     precedence = 1  # It breaks a guarantee, which the failure of a node does not explain.
     may_lose_data = True
     wording = Wording(
-        "{shard} [has|have] elected two leaders<: {leaders}|>",
-        "{shard} had two leaders<: {leaders}|>",
+        title="{shard} [has|have] elected two leaders<: {leaders}|>",
+        ended="{shard} had two leaders<: {leaders}|>",
         began="{shard} elected a second leader in the same term<: {leaders}|>",
         over="{shard} elected a leader in a later term",
     )
     advice = Guidance(
-        "Stop writes to {shard}, and copy the data of [its|their] replicas before you restart a node.",
-        "Check whether a replica of {shard} lost its data before {since}, or whether two clusters publish to this"
-        " daemon.",
+        action="Stop writes to {shard}, and copy the data of [its|their] replicas before you restart a node.",
+        check=(
+            "Check whether a replica of {shard} lost its data before {since},"
+            " or whether two clusters publish to this daemon."
+        ),
         event_types="raft",
     )
     opens_when = "Two different leaders were elected in the same term of a shard."
-    closes_when = "A leader is elected in a later term, or 10 minutes have passed."
+    closes_when = f"A leader is elected in a later term, or {duration_text(_LAPSES_AFTER_MS)} have passed."
     limitations = (
         "No finding opens if the second election is only restated, or if the cluster may have been reset. A reset is"
         " possible if the nodes that reported the first election have restarted, or if they are away and a newer"
@@ -62,33 +71,35 @@ class TwoLeaders(Rule):
     kinds = ("Raft.LeaderElected",)
     inputs = ("Raft.LeaderElected",)
 
-    LAPSES_AFTER_MS = 600_000
-
     def prepare_subjects(self) -> None:
         self._elections: Subjects[int | None, dict[int, _Election]] = self.create_subjects(
             "elections", tuple[int | None, dict[int, _Election]]
         )
+        """By shard, then by term."""
 
     def process_event(self, event: Event) -> None:
+        # Such an event is late, and the cluster may have been wiped since.
         if event.is_from_replaced_process:
             return
-        members = self.cluster.members
         elections = self._elections.get(event.shard, {})
         self._elections.set_newest(event.shard, elections)
-        election = elections.get(event.data["term"])
-        if election is None:
-            election = self._add_election(event, elections)
-        elif election.leader != event.data["node"]:
-            if not members.may_be_reset(election.reporters, election.at_ms, event.node):
-                if not event.restated:
-                    self._report_leaders(event, election)
-                return
+        first = elections.get(event.data["term"])
+        if first is None:
+            self._add_election(event, elections)
+        elif first.leader == event.data["node"]:
+            self._add_reporter(first, event.node)
+        elif self.cluster.members.may_be_reset(first.reporters, first.at_ms, event.node):
             # A cluster that was wiped goes through the same terms again.
-            election = self._add_election(event, elections)
-        if len(election.reporters) < _MAX_REPORTERS:
-            election.reporters[event.node] = members.incarnation(event.node)
+            self._add_election(event, elections)
+        elif not event.restated:
+            # A restated election is old, and could be from before a wipe.
+            self._report_leaders(event, first)
 
-    def _add_election(self, event: Event, elections: dict[int, _Election]) -> _Election:
+    def _add_reporter(self, election: _Election, node: int) -> None:
+        if len(election.reporters) < _MAX_REPORTERS:
+            election.reporters[node] = self.cluster.members.incarnation(node)
+
+    def _add_election(self, event: Event, elections: dict[int, _Election]) -> None:
         """Store an election as the first one of its term. This ends the problems of earlier terms.
 
         :param elections: those of its shard, by term.
@@ -98,11 +109,12 @@ class TwoLeaders(Rule):
             if other_term < term:
                 self.cases.end_condition({"shard": event.shard, "term": other_term})
         time = self.cluster.time
-        election = elections[term] = _Election(leader=event.data["node"], at_ms=time.now_ms, position=time.position)
+        election = _Election(leader=event.data["node"], at_ms=time.now_ms, position=time.position)
+        self._add_reporter(election, event.node)
+        elections[term] = election
         if len(elections) > _MAX_TERMS:
-            oldest_term = next(iter(elections))
-            del elections[oldest_term]
-        return election
+            first_stored_term = next(iter(elections))
+            del elections[first_stored_term]
 
     def _report_leaders(self, event: Event, first: _Election) -> None:
         term = event.data["term"]
@@ -120,12 +132,12 @@ class TwoLeaders(Rule):
             values=values,
             conclusive=self.cluster.has_all_events((first_reporter, event.node), first.at_ms),
             since_ms=first.at_ms,
-            lapses_after_ms=self.LAPSES_AFTER_MS,
+            lapses_after_ms=_LAPSES_AFTER_MS,
             evidence=(first.position,),
         )
 
     def _leader_node(self, leader: int, reporter: int) -> int:
-        # A node that sends a hash reports only its own elections.
+        """Return the number of the node that an event names as the leader."""
         return leader if leader in self.cluster.members else reporter
 
     def _leader_text(self, leader: int, reporter: int) -> str:

@@ -1,4 +1,7 @@
-"""A rule about two processes with the same node number."""
+"""A rule about two processes with the same node number.
+
+``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
+"""
 
 from vizd.eventlog.window import PublisherMark
 from vizd.insight.rule import Guidance, Rule, Threshold, Wording
@@ -9,8 +12,8 @@ __all__ = ["TwoProcesses"]
 class TwoProcesses(Rule):
     """Two processes publish with the same node number.
 
-    The ingest refuses one of the two. While that process retries, the log notes the refusal in a mark every 30 s. So
-    ``quiet_s`` has to be longer than that.
+    The gRPC port refuses one of the two, and records this in the log as a mark. While the process retries, there is at
+    most one such mark in ``RefusedPublishers.MARK_INTERVAL_MS``. The minimum of ``quiet_s`` is just above that.
     """
 
     name = "two-processes"
@@ -19,13 +22,13 @@ class TwoProcesses(Rule):
     precedence = 12
     explains_shards = True
     wording = Wording(
-        "two processes publish as {node}",
-        "two processes published as {node}",
+        title="two processes publish as {node}",
+        ended="two processes published as {node}",
         began="a second process tried to publish as {node}",
     )
     advice = Guidance(
-        "Find the second process that publishes as {node}. Stop it, or give it its own node number.",
-        "Look for the refused process in the daemon's log output around {since}.",
+        action="Find the second process that publishes as {node}. Stop it, or give it its own node number.",
+        check="Look for the refused process in the daemon's log output around {since}.",
     )
     opens_when = (
         "The daemon has refused a process, because a node with the same number and another name is connected, or"
@@ -49,9 +52,12 @@ class TwoProcesses(Rule):
             return
         node = mark.publisher.node
         name = mark.publisher.name
-        owner = self.cluster.node_name(node)
-        if owner is None or owner == name:
+        owner_name = self.cluster.node_name(node)
+        # With the same name, a process is only refused after a newer one has replaced it.
+        if owner_name is None or owner_name == name:
             detail = f"Two processes publish as {name}; the older one was refused."
         else:
-            detail = f"{name} was refused: node number {node} belongs to {owner}, and each node needs its own number."
+            detail = (
+                f"{name} was refused: node number {node} belongs to {owner_name}, and each node needs its own number."
+            )
         self.cases.report_condition({"node": node}, detail, lapses_after_ms=self.threshold_values["quiet_s"] * 1_000)
