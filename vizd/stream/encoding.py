@@ -20,13 +20,16 @@ __all__ = ["JSON", "MESSAGEPACK"]
 _parse_json = msgspec.json.Decoder().decode
 _pack_messagepack = msgspec.msgpack.Encoder().encode
 _COUNT_KEYS = [f"{event_type.count_name}_count" for event_type in TYPES]
-_JSON_SUMMARY = b",".join(b'"%s":%%d' % key.encode() for key in _COUNT_KEYS)
+"""The keys of the ``summary`` of a batch, in the order of the catalogue."""
+_JSON_SUMMARY = ",".join(f'"{key}":%d' for key in _COUNT_KEYS).encode()
 _JSON_DATA_END = b'],"summary":{' + _JSON_SUMMARY + b"}}"
 """What follows the events in ``data``, with a ``%d`` for each count."""
 
 
 @implementer(IEncoder)
 class _Json:
+    """Text frames. The events need no conversion. ``IEncoder`` describes the methods."""
+
     name = "json"
     is_binary = False
 
@@ -42,13 +45,17 @@ class _Json:
     def data_pieces(
         self, start_ms: int, end_ms: int, events: Sequence[bytes], counts: Sequence[int]
     ) -> tuple[bytes, bytes, bytes]:
-        """Return ``data`` in three pieces, so that a caller that adds more copies a long text of events only once."""
+        """Return ``data`` as its start, its events and its end.
+
+        A caller that adds more text can join all at once, which saves a copy of the events.
+        """
         start = b'{"window_start":%d,"window_end":%d,"events":[' % (start_ms, end_ms)
         end = _JSON_DATA_END % tuple(counts)
         return start, b",".join(events), end
 
     def batch(self, data: bytes, extras: dict[str, Any]) -> bytes:
         if extras:
+            # The encoded extras continue the message's object, and their closing brace ends it.
             end = b"," + msgspec.json.encode(extras).removeprefix(b"{")
         else:
             end = b"}"
@@ -57,6 +64,8 @@ class _Json:
 
 @implementer(IEncoder)
 class _MessagePack:
+    """Binary frames. A map is written as its header and then its keys and values, so it can include encoded events."""
+
     name = "messagepack"
     is_binary = True
 
@@ -64,8 +73,8 @@ class _MessagePack:
         return msgpack.packb(fields)
 
     def events(self, fragments: Sequence[bytes]) -> Sequence[bytes]:
-        # One after the other: all values of a window at once would trigger a garbage collection that stops the process
-        # for milliseconds.
+        # A fragment may have several events. They are parsed one by one, because the objects of a whole window would
+        # trigger a garbage collection that stops the process for milliseconds.
         return [_pack_messagepack(_parse_json(event)) for text in fragments for event in split_events(text)]
 
     def data(self, start_ms: int, end_ms: int, events: Sequence[bytes], counts: Sequence[int]) -> bytes:
@@ -87,7 +96,7 @@ class _MessagePack:
 
     def batch(self, data: bytes, extras: dict[str, Any]) -> bytes:
         packer = msgpack.Packer()
-        # The header of a map with fewer than 16 keys is one byte.
+        # The keys and values of the extras, without the header of their map: for fewer than 16 keys, that is one byte.
         extra_pairs = packer.pack(extras)[1:]
         pieces = (
             packer.pack_map_header(2 + len(extras)),

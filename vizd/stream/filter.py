@@ -1,4 +1,4 @@
-"""Select events by type, node and shard.
+"""Filters, with which a client selects events by type, node and shard.
 
 The rules are in ``docs/reference/websocket.md``, "Filters". An empty list matches all events.
 
@@ -19,6 +19,8 @@ __all__ = ["MAX_ID", "Filter", "ids_from_text"]
 MAX_ID = 2**32 - 1
 """Ids of nodes and shards are u32."""
 _MAX_ID_DIGITS = len(str(MAX_ID))
+_MAX_QUOTED_CHARACTERS = 40
+"""An error repeats only this much of what the client has sent, which can be of any length."""
 
 
 class _FacetMatches(dict[Facet, bool]):
@@ -64,11 +66,11 @@ class _TransitionMatches(dict[Facet, bool]):
 class Filter:
     """Which events a client receives.
 
-    Equal filters made by ``of`` are one object, so their readers share results and frames.
+    Equal filters made by ``of`` are one object, so their readers share what it has learned about facets.
 
-    :ivar types: a bit mask of type indexes.
-    :ivar nodes: the ids of nodes.
-    :ivar shards: the ids of shards.
+    :ivar types: a bit mask of type indexes; 0: all types.
+    :ivar nodes: the ids of nodes; empty: all nodes.
+    :ivar shards: the ids of shards; empty: all shards. Events without a shard always pass.
     :ivar matches: whether a facet passes.
     :ivar transition_matches: whether a facet passes and its events are transitions.
     """
@@ -80,6 +82,7 @@ class Filter:
     transition_matches: _TransitionMatches = field(init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
+        # A frozen dataclass refuses a plain assignment.
         object.__setattr__(self, "matches", _FacetMatches(self))
         object.__setattr__(self, "transition_matches", _TransitionMatches(self.matches))
 
@@ -95,7 +98,7 @@ class Filter:
             event_type = TYPES_BY_NAME.get(name.strip().lower())
             if event_type is None:
                 known = ", ".join(known_type.name for known_type in TYPES)
-                raise ValueError(f"types: {name[:40]!r} is not an event type: use {known}")
+                raise ValueError(f"types: {name[:_MAX_QUOTED_CHARACTERS]!r} is not an event type: use {known}")
             mask |= 1 << event_type.index
         limits = mask, frozenset(nodes), frozenset(shards)
         return _interned.setdefault(limits, cls(*limits))
@@ -106,7 +109,7 @@ class Filter:
         return not (self.types or self.nodes or self.shards)
 
     def matches_types(self, types: int) -> bool:
-        """Return whether one of these types, a bit mask, passes; ``False`` if there are none."""
+        """Return whether any type of the bit mask ``types`` passes. For an empty mask, none does."""
         if not self.types:
             return types != 0
         return bool(types & self.types)
@@ -134,7 +137,7 @@ class Filter:
 
 
 _interned: WeakValueDictionary[tuple[int, frozenset[int], frozenset[int]], Filter] = WeakValueDictionary()
-"""The filters in use, by their limits. A filter that is its own key would never be released."""
+"""The filters in use, by their types, nodes and shards. With itself as its key, a filter would never be released."""
 
 
 def ids_from_text(name: str, text: str) -> list[int]:
@@ -152,6 +155,7 @@ def ids_from_text(name: str, text: str) -> list[int]:
         # The length is checked first, because ``int`` refuses thousands of digits with an error of its own.
         is_number = part.isascii() and part.isdigit() and len(digits) <= _MAX_ID_DIGITS
         if not is_number or int(digits) > MAX_ID:
-            raise ValueError(f"{name}: {part[:40]!r} is not an id: use numbers from 0 to {MAX_ID}, separated by commas")
+            quoted = part[:_MAX_QUOTED_CHARACTERS]
+            raise ValueError(f"{name}: {quoted!r} is not an id: use numbers from 0 to {MAX_ID}, separated by commas")
         ids.append(int(digits))
     return ids

@@ -1,6 +1,9 @@
-"""Make each message once for all clients that receive the same one.
+"""Makes the messages to clients, each only once for all clients that receive the same one.
 
-A frame is one encoded message. The first reader that needs a frame makes it, and equal readers get it from a cache.
+    window ─▶ SelectedEvents, a "part": its events that pass a filter ─▶ Frame: one encoded message, of several parts
+
+The functions do these steps. ``FrameCache`` keeps their results: the first reader that needs a frame makes it, and
+equal readers get it from there.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -38,8 +41,9 @@ __all__ = [
 ]
 
 MAX_EVENTS = 10_000
+"""A batch ends with the window that brings it to this many events (``docs/reference/websocket.md``, "Batches")."""
 MAX_BYTES = 1 << 20
-"""A message ends with the window that brings it to one of these limits (``docs/reference/websocket.md``, "Batches")."""
+"""It also ends with the window that brings its events to this size, as JSON."""
 
 _FRAGMENT_OVERHEAD_BYTES = 33 + 8
 """The memory of a ``bytes`` object without its content, and of the pointer to it."""
@@ -66,7 +70,7 @@ class SelectedEvents:
     A batch is joined from such parts. A part does not refer to its window, because it stays in a cache for a while and
     would keep the window in memory after the log has released it.
 
-    :ivar fragments: events as JSON. Those of an older window may be one text, with commas between the events.
+    :ivar fragments: the events as JSON. Without a filter, one fragment may have several, with commas between them.
     :ivar counts: by type, in the order of the catalogue.
     :ivar size_bytes: the size of the fragments.
     :ivar window_bytes: the memory of the whole window.
@@ -146,14 +150,14 @@ def make_message(message: msgspec.Struct, encoder: IEncoder) -> Frame:
     return Frame(encoder.message(message_fields(message)), encoder.is_binary)
 
 
-def make_gap_message(gap: Gap, text: str, encoder: IEncoder) -> Frame:
-    """Return a ``gap`` message of a live stream that continues at this encoded position."""
-    return make_message(messages.Gap(**gap_fields(gap), position=text), encoder)
+def make_gap_message(gap: Gap, position_text: str, encoder: IEncoder) -> Frame:
+    """Return a ``gap`` message of a live stream that continues at this position."""
+    return make_message(messages.Gap(**gap_fields(gap), position=position_text), encoder)
 
 
-def make_position_message(text: str, encoder: IEncoder) -> Frame:
-    """Return a ``position`` message with this encoded position."""
-    return make_message(messages.PositionAt(position=text), encoder)
+def make_position_message(position_text: str, encoder: IEncoder) -> Frame:
+    """Return a ``position`` message."""
+    return make_message(messages.PositionAt(position=position_text), encoder)
 
 
 @dataclass(frozen=True, slots=True)
@@ -171,12 +175,13 @@ class EncodedPage:
 class FrameCache:
     """Makes messages, and caches the newest ones for other readers.
 
-    The parameter ``is_before_state`` of its methods is that of ``position_to_text``.
+    The key of a message has everything on which its bytes depend. ``is_before_state`` is a part of the position in a
+    message: it says that the client still has to receive a state.
 
-    :cvar MAX_KEPT: the items of each cache; 200 different filters in both encodings fit for two ticks.
-    :cvar MAX_KEPT_BYTES: the size of each cache of new events.
-    :cvar MAX_PAST_BYTES: the same for pages behind the head, for snapshots, and for findings and incidents.
-    :cvar MAX_WINDOWS: the windows whose events are cached as MessagePack.
+    :cvar MAX_KEPT: the limit of items in each cache; 200 different filters in both encodings fit for two ticks.
+    :cvar MAX_KEPT_BYTES: the limit of each cache of new events.
+    :cvar MAX_PAST_BYTES: the limit of each other cache: pages behind the head, snapshots, and updates.
+    :cvar MAX_WINDOWS: for how many windows the single events are kept as MessagePack.
     """
 
     MAX_KEPT = 1_024
@@ -194,6 +199,7 @@ class FrameCache:
         self._pages = BoundedCache[tuple[Filter, str, int, bool], EncodedPage](self.MAX_KEPT, self.MAX_PAST_BYTES)
         self._states = BoundedCache[tuple[Any, ...], Frame](self.MAX_KEPT, self.MAX_PAST_BYTES)
         self._updates = BoundedCache[tuple[str, int, str], Frame](self.MAX_KEPT, self.MAX_PAST_BYTES)
+        # By the seq of a window: the MessagePack of its events, by their JSON.
         self._encoded = BoundedCache[int, dict[bytes, bytes]](self.MAX_WINDOWS, self.MAX_KEPT_BYTES)
 
     def selected_events(self, window: Window, event_filter: Filter) -> SelectedEvents | None:
@@ -229,7 +235,7 @@ class FrameCache:
     ) -> Frame:
         """Return one batch of windows that are not in the log yet, from a cache.
 
-        :param through_seq: the seq of the last window.
+        :param through_seq: the seq of the last window that was read, even if none of its events passes the filter.
         """
         key = (event_filter, encoder.name, parts[0].seq, through_seq, "provisional")
         return self._batch(key, parts, encoder, {"provisional": True})
@@ -247,9 +253,9 @@ class FrameCache:
         self,
         windows: Sequence[Window],
         start: Position,
+        end: Position,
         event_filter: Filter,
         encoder: IEncoder,
-        end: Position,
         *,
         is_before_state: bool = False,
     ) -> EncodedPage:
@@ -303,15 +309,17 @@ class FrameCache:
     def summary_message(self, summary: Summary, change: int, encoder: IEncoder) -> Frame:
         """Return a ``summary`` message, from a cache.
 
-        :param change: the number of the summary.
+        :param change: identifies this version of the summary, as ``change`` does for a finding or an incident.
         """
         return self._update("summary", change, encoder, summary.fields)
 
-    def _update(self, kind: str, change: int, encoder: IEncoder, fields: Callable[[], dict[str, Any]]) -> Frame:
-        key = kind, change, encoder.name
+    def _update(
+        self, message_type: str, change: int, encoder: IEncoder, make_fields: Callable[[], dict[str, Any]]
+    ) -> Frame:
+        key = message_type, change, encoder.name
         if key in self._updates:
             return self._updates[key]
-        frame = Frame(encoder.message({"type": kind, **fields()}), encoder.is_binary)
+        frame = Frame(encoder.message({"type": message_type, **make_fields()}), encoder.is_binary)
         return self._updates.store(key, frame, len(frame.payload))
 
     def position_message(self, position: Position, encoder: IEncoder, *, is_before_state: bool = False) -> Frame:
@@ -324,7 +332,7 @@ class FrameCache:
         return position_to_text(self._epoch, position, is_before_state=is_before_state)
 
     def _encode_events(self, part: SelectedEvents, encoder: IEncoder) -> Sequence[bytes]:
-        """Return the events of ``part``, each of which is encoded once, whatever the filters of the readers."""
+        """Return the events of ``part``, encoded. An event that passes several filters is converted only once."""
         if encoder is JSON:
             return part.fragments
         # Only readers without a filter have fragments with several events, and those readers share whole frames.
@@ -332,6 +340,7 @@ class FrameCache:
             return encoder.events(part.fragments)
         encoded = self._encoded.get(part.seq)
         if encoded is None:
+            # The dict is filled afterwards, so the size of the whole window stands in for its own.
             encoded = self._encoded.store(part.seq, {}, part.window_bytes)
         missing = [fragment for fragment in part.fragments if fragment not in encoded]
         encoded.update(zip(missing, encoder.events(missing), strict=True))

@@ -1,11 +1,14 @@
 """Gaps: the parts of the log that a reader does not receive, and how a message describes them."""
 
-from typing import Any
+from typing import Any, Literal
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Gap, Position
 
-__all__ = ["gap_fields", "restart_gap", "skipped_gap", "trimmed_gap"]
+__all__ = ["SkipReason", "gap_fields", "restart_gap", "skipped_gap", "trimmed_gap"]
+
+SkipReason = Literal["slow", "trimmed", "budget", "paused", "corrupt"]
+"""Why a live stream skips windows. ``docs/reference/websocket.md``, "Gaps", explains each reason."""
 
 
 def gap_fields(gap: Gap) -> dict[str, Any]:
@@ -19,16 +22,17 @@ def gap_fields(gap: Gap) -> dict[str, Any]:
     }
 
 
-def skipped_gap(log: ILog, position: Position, next_position: Position, reason: str) -> Gap | None:
+def skipped_gap(log: ILog, position: Position, next_position: Position, reason: SkipReason) -> Gap | None:
     """Return the gap for a live reader that continues at ``next_position``; ``None``: it misses nothing.
 
     :param position: the position of the reader.
     :param next_position: the oldest position, the head, or the position after damaged windows.
     """
+    # A gap ends where the next window starts. That time is at hand only for the oldest window; elsewhere, the end of
+    # the last skipped window stands in for it.
     if next_position.seq == log.oldest.seq:
         to_ms = log.oldest_start_ms
     else:
-        # A gap ends where the next window starts, but at the head there is none yet.
         to_ms = next_position.end_ms
     return Gap.between(position, next_position, to_ms, reason)
 
@@ -36,7 +40,7 @@ def skipped_gap(log: ILog, position: Position, next_position: Position, reason: 
 def trimmed_gap(log: ILog, from_ms: int, to_ms: int | None) -> Gap | None:
     """Return the gap for what was trimmed from a range before it was requested; ``None``: nothing was.
 
-    The size is not known: the log remembers where it was trimmed, not what was before that.
+    Its numbers of windows and events are not known: the log remembers where it was trimmed, not what was before that.
 
     :param to_ms: the end of the range; ``None``: the head.
     """

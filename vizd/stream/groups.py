@@ -21,7 +21,10 @@ from vizd.stream.traffic import SentCounts
 __all__ = ["MAX_BYTES_PER_ITERATION", "ClientGroups", "GroupClient", "GroupMembership"]
 
 MAX_BYTES_PER_ITERATION = 1 << 20
-"""The maximum that is sent to one client before others are served. A group that has more to send is dissolved."""
+"""Once a client was sent this much in one reactor iteration, the others are served. A group that reaches it is
+dissolved, and its clients continue alone."""
+
+_Send = Callable[[Frame], None]
 
 
 class GroupClient(Protocol):
@@ -35,7 +38,7 @@ class GroupClient(Protocol):
 
 
 class GroupMembership:
-    """The membership of one client, until it leaves. Meanwhile its own reader and counts are updated only on demand."""
+    """The membership of one client. Its own reader and counts stand still until ``update_client`` is called."""
 
     __slots__ = ("_group", "_reader", "_sent", "_sent_before", "client")
 
@@ -53,7 +56,7 @@ class GroupMembership:
     def update_client(self) -> None:
         """Bring the client's own reader and counts up to date with the group."""
         self._reader.move_to(self._group.reader)
-        self._sent.add_counts(self._group.sent.difference_to(self._sent_before))
+        self._sent.add_counts(self._group.sent.since(self._sent_before))
         self._sent_before = self._group.sent.copy()
 
     def leave_group(self) -> None:
@@ -72,16 +75,15 @@ class ClientGroup:
     def __init__(self, reader: IReader) -> None:
         self.reader = reader.copy()
         self.sent = SentCounts()
-        self._members: dict[GroupMembership, Callable[[Frame], None]] = {}
-        self._senders: tuple[Callable[[Frame], None], ...] | None = None
+        self._members: dict[GroupMembership, _Send] = {}
+        # A copy of the values of ``_members``; ``None``: they have changed since the last frame.
+        self._senders: tuple[_Send, ...] | None = None
 
     def __len__(self) -> int:
         return len(self._members)
 
-    def add_member(
-        self, reader: IReader, sent: SentCounts, send: Callable[[Frame], None], client: GroupClient
-    ) -> GroupMembership:
-        """Add a client whose reader is at the position of the group. See ``ClientGroups.join_group``."""
+    def add_member(self, reader: IReader, sent: SentCounts, send: _Send, client: GroupClient) -> GroupMembership:
+        """Add a client whose reader is at the position of the group. The parameters are those of ``join_group``."""
         self.reader.merge_reader(reader)
         membership = GroupMembership(self, reader, sent, client)
         self._members[membership] = send
@@ -94,7 +96,7 @@ class ClientGroup:
         self._senders = None
 
     def send_frames(self, now_ms: float) -> None:
-        """Send all available frames to all members."""
+        """Send the available frames to all members. Dissolve the group if they are too many, or it lags too far."""
         sent_bytes = 0
         try:
             while self._members:
@@ -125,7 +127,7 @@ class ClientGroup:
                 # An error of one client must not affect the others.
                 self._report_failure(send, error)
 
-    def _report_failure(self, failed_send: Callable[[Frame], None], error: Exception) -> None:
+    def _report_failure(self, failed_send: _Send, error: Exception) -> None:
         for membership, send in list(self._members.items()):
             if send is failed_send:
                 membership.client.on_send_failed(error)
@@ -136,21 +138,20 @@ class ClientGroup:
 
 
 class ClientGroups:
-    """All groups of one daemon, one for each different reader. Empty groups are removed when another one is made."""
+    """All groups of one daemon, one for each key of a reader. Empty groups are removed when another one is made."""
 
     def __init__(self) -> None:
         self._groups: dict[Hashable, ClientGroup] = {}
+        # An ordered set: a queue in which each group is at most once.
         self._due: OrderedDict[ClientGroup, None] = OrderedDict()
 
-    def join_group(
-        self, reader: IReader, sent: SentCounts, send: Callable[[Frame], None], client: GroupClient
-    ) -> GroupMembership | None:
-        """Add a client to the group of those at the position of ``reader``.
+    def join_group(self, reader: IReader, sent: SentCounts, send: _Send, client: GroupClient) -> GroupMembership | None:
+        """Add a client to the group with the key of its reader. The group is made if there is none.
 
         :param reader: the client's own reader.
         :param sent: the client's own counts, updated by ``GroupMembership.update_client``.
         :param send: sends a frame to the client.
-        :return: the membership; ``None``: the group has not reached this position yet, so the client has to try again.
+        :return: the membership; ``None``: the group is at another position, so the client has to try again later.
         """
         group = self._groups.get(reader.key)
         if group is None or not len(group):

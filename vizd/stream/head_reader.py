@@ -24,23 +24,27 @@ POSITION_INTERVAL_MS = 5_000
 """The interval of ``position`` messages to a client whose filter matches nothing. Without them, its position would
 become so old that it could not resume."""
 MAX_INTERVAL_MS = 5_000
-"""The maximum of ``interval_ms``: the windows of this time are in memory, and clients have a position every 5 s."""
+"""The maximum of ``interval_ms``. The windows of this time are in memory, and it is not above the interval of
+``position`` messages."""
 NEAR_WINDOWS = 20
-"""Up to this distance from the head, a second with windows of 50 ms, a reader takes each window from memory, in the
-reactor iteration in which the log has grown. It shares its frames with the readers at the head."""
+"""Up to this distance from the head, a reader takes its windows from memory, and needs no pages. With the default
+length of windows, it is a second."""
 NEAR_MS = 1_000
-"""The same distance for a reader with an interval, in addition to that interval."""
+"""A reader with an interval is also near the head while it is behind by at most its interval and this time."""
 
 
 @implementer(IReader)
 class HeadReader:
-    """A position near the head of the log, and the messages that follow it. See ``IReader``.
+    """A position near the head of the log, and the messages that follow it.
+
+    ``IReader`` describes the methods that a group uses. ``now_ms`` is always the time by a monotonic clock.
 
     :ivar filter: the current filter.
     :ivar position: the position after the last window that was sent or had no event for the client.
     :ivar interval_ms: at most one batch is sent in each interval of this length, unless a batch reaches its limits; 0:
         no limit. The intervals start at the same times for all readers, so that these share their frames.
-    :ivar is_before_state: a client that reconnects with one of its positions receives the state.
+    :ivar is_before_state: the client still has to receive a state. The positions in the messages say so, in case it
+        reconnects with one of them.
     """
 
     def __init__(
@@ -62,7 +66,9 @@ class HeadReader:
         self._encoder = encoder
         # Before the first interval, so that the first batch is not held back.
         self._batch_sent_ms = -1.0
+        # The last window that was read while it waited to be stored.
         self._provisional_seq = 0
+        # When the client last received a position, and which.
         self._position_sent_ms = 0.0
         self._position_sent_seq = 0
 
@@ -118,7 +124,7 @@ class HeadReader:
 
     @property
     def _last_sent_seq(self) -> int:
-        """The seq of the last window that was sent, in a provisional batch or an ordinary one."""
+        """The seq of the last window that was sent, provisionally or not, or that had no event for the client."""
         return max(self._provisional_seq, self.position.seq)
 
     # Messages.
@@ -137,6 +143,7 @@ class HeadReader:
         if not self.is_near:
             raise TooFarBehind(f"window {self.position.seq + 1} is no longer near the head")
         wait_ms = self.due_in_ms(now_ms)
+        # ``None`` means that there is no window to read; then no batch is made below.
         if wait_ms:
             return self.pull_position(now_ms)
 
@@ -161,18 +168,17 @@ class HeadReader:
         self.record_position_sent(now_ms)
         return self._frames.position_message(self.position, self._encoder, is_before_state=self.is_before_state)
 
-    def record_position_sent(self, now_ms: float | None = None) -> None:
-        """Record that the client has received its position.
-
-        :param now_ms: the next ``position`` message is due ``POSITION_INTERVAL_MS`` later; ``None``: that does not
-            change.
-        """
+    def record_position_sent(self, now_ms: float) -> None:
+        """Record that the client has received its position. No ``position`` message is due for the next interval."""
         self._position_sent_seq = self.position.seq
-        if now_ms is not None:
-            self._position_sent_ms = now_ms
+        self._position_sent_ms = now_ms
+
+    def record_position_known(self) -> None:
+        """Record that the client knows its position, without starting a new interval of ``position`` messages."""
+        self._position_sent_seq = self.position.seq
 
     def _make_batch(self) -> Frame | None:
-        """Return the new windows as one batch; ``None``: they have no event for the client."""
+        """Advance over the new windows, and return them as one batch; ``None``: they have no event for the client."""
         parts = self._select_parts(self._read_stored_window)
         if not parts:
             return None
@@ -181,7 +187,7 @@ class HeadReader:
         )
 
     def _make_provisional_batch(self) -> Frame | None:
-        """Return the windows that wait to be stored as one batch; ``None``: they have no event for the client."""
+        """Do as ``_make_batch``, with the windows that wait to be stored. The position does not change."""
         parts = self._select_parts(self._read_waiting_window)
         if not parts:
             return None

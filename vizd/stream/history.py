@@ -1,6 +1,7 @@
 """A history: a range of the log that a client has requested, oldest window first, beside its live stream.
 
-The cursor does no I/O. Its owner reads the pages that ``next_request`` returns, and passes them to ``add_page``.
+The cursor does no I/O. Its owner reads the page that ``next_request`` describes, and passes it to ``add_page``. Live
+streams that are behind the head make the same requests. Histories over HTTP share the ``ReadSlots``.
 """
 
 from collections import deque
@@ -20,7 +21,7 @@ from vizd.stream.snapshot import ScanStep, Snapshot, StateRequest, ViewRequest
 __all__ = ["PAGE_LIMITS", "HistoryCursor", "PageRequest", "ReadRequest", "ReadSlots", "end_of_range"]
 
 PAGE_LIMITS = PageLimits()
-"""One page is read in each reactor iteration, for all readers behind the head together."""
+"""The limits of a page of a history: the defaults, with which a page takes about a millisecond."""
 
 
 def end_of_range(log: ILog, to_ms: int | None) -> Position:
@@ -33,7 +34,8 @@ def end_of_range(log: ILog, to_ms: int | None) -> Position:
 class ReadSlots:
     """Limits how many histories are read at the same time, by WebSocket and HTTP together.
 
-    :cvar MAX: keeps histories from delaying live streams (``docs/reference/websocket.md``, "History").
+    :cvar MAX: the number of slots. It keeps histories from delaying live streams.
+    :ivar taken: how many are in use.
     """
 
     MAX = 8
@@ -68,16 +70,17 @@ ReadRequest = PageRequest | ViewRequest | ScanStep
 
 
 class _FirstBatch(NamedTuple):
-    """From where a history with a speed measures time: the start of a window, and when it was sent."""
+    """From where a history with a speed measures time: the start of its first window, and when that was sent."""
 
-    start_ms: int
+    window_start_ms: int
     sent_ms: float
 
 
 class HistoryCursor:
     """One requested history, with the log and the filter as they were at the time of the request.
 
-    It sends a gap if the start of the range was trimmed, then the state if requested, then one batch for each window.
+    It sends a gap if the start of the range was trimmed, then the state if requested, then one batch for each window
+    with events that pass the filter, and at last ``history_end``.
 
     :ivar ended: ``history_end`` was made.
     """
@@ -95,7 +98,8 @@ class HistoryCursor:
         state_request: StateRequest = StateRequest.NONE,
     ) -> None:
         """
-        :param slots: one of them must have been taken for this history.
+        :param slots: the caller has taken one for this history. The cursor releases it.
+        :param from_ms: the history has the windows that start at or after this time, and before ``to_ms``.
         :param speed: a multiple of real time, from the first window that is sent; ``None``: as fast as the client
             reads.
         :param state_request: how much of the state is sent first.
@@ -124,7 +128,10 @@ class HistoryCursor:
         return self._position.seq >= self._stop.seq
 
     def next_request(self) -> ReadRequest | None:
-        """Return what the cursor needs to continue; ``None``: nothing, or no slot is free."""
+        """Return what the cursor needs to continue; ``None``: nothing, or no slot is free.
+
+        A history with a speed takes a slot here for its next page, and releases it in ``add_page``.
+        """
         if self.ended or self._gap or self._parts:
             return None
         if self._snapshot:
@@ -135,10 +142,10 @@ class HistoryCursor:
             self._holds_slot = self._slots.take_slot()
             if not self._holds_slot:
                 return None
-        return PageRequest(self._position, self._stop, self._filter.may_match, PAGE_LIMITS)
+        return PageRequest(self._position, stop=self._stop, wanted=self._filter.may_match, limits=PAGE_LIMITS)
 
     def skip_state(self) -> None:
-        """Continue without the state, which is no longer available. A ``gap`` of the history reports why."""
+        """Continue without the state, which is no longer available. If windows are missing, the next page says so."""
         self._snapshot = None
 
     def add_page(self, page: Page) -> None:
@@ -167,12 +174,12 @@ class HistoryCursor:
             return 0 if self._has_read_all else None
         if self._speed is None or self._first_batch is None:
             return 0
-        offset_ms = self._parts[0].start_ms - self._first_batch.start_ms
+        offset_ms = self._parts[0].start_ms - self._first_batch.window_start_ms
         due_ms = self._first_batch.sent_ms + offset_ms / self._speed
         return max(0, due_ms - now_ms)
 
     def pull(self, now_ms: float) -> Frame | None:
-        """Return the next message, if one is due; the last one is ``history_end``."""
+        """Return the next message; ``None``: none is due."""
         if self.due_in_ms(now_ms) != 0:
             return None
         if self._gap:

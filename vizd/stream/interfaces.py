@@ -1,5 +1,8 @@
 """The interfaces of encodings, live streams and shared readers.
 
+Each has two implementations: JSON and MessagePack; a cursor and a reader for clients without a budget, and for clients
+with one. A session uses them without knowing which it has.
+
 ``now_ms`` is always the time by a monotonic clock, in milliseconds.
 """
 
@@ -7,7 +10,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Hashable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from zope.interface import Attribute, Interface
 
@@ -18,11 +21,22 @@ if TYPE_CHECKING:
     from vizd.stream.history import ReadRequest
     from vizd.stream.snapshot import StateRequest
 
-__all__ = ["ICursor", "IEncoder", "IReader", "TooFarBehind"]
+__all__ = ["ICursor", "IEncoder", "IReader", "StreamStart", "TooFarBehind"]
 
 
 class TooFarBehind(Exception):
     """What a reader needs next is no longer in memory. The reader has not moved."""
+
+
+class StreamStart(NamedTuple):
+    """How a live stream starts.
+
+    :ivar position_text: the position for the ``connected`` message; ``None``: a gap or a state will have the first one.
+    :ivar gap: the ``gap`` message that follows ``connected``, if events are missing.
+    """
+
+    position_text: str | None
+    gap: Frame | None = None
 
 
 class IEncoder(Interface):
@@ -59,15 +73,10 @@ class ICursor(Interface):
     position: Position = Attribute("The position after the last message.")
     is_paused: bool = Attribute("Whether the client has paused the stream.")
     gaps: Counter[str] = Attribute("The number of gaps that were sent so far, by reason.")
-    explicit_state_request: StateRequest = Attribute("How much of the state is sent if a message requests it.")
+    explicit_state_request: StateRequest = Attribute("How much of the state a ``filter`` or ``history`` can request.")
 
-    def start_at(text: str | None, now_ms: float) -> tuple[str | None, Frame | None]:
-        """Start at the head, or after the position that the client has sent.
-
-        :param text: that position; ``None``: the client has none.
-        :return: the position for ``connected``, which is ``None`` if a gap or the state comes first; and that gap, if
-            there is one.
-        """
+    def start_at(position_text: str | None, now_ms: float) -> StreamStart:
+        """Start after the position that the client has sent; for ``None``, at the head."""
 
     def set_filter(event_filter: Filter, *, with_state: bool) -> None:
         """Replace the filter, and send the state first if requested."""
@@ -85,7 +94,7 @@ class ICursor(Interface):
         """Return in how many milliseconds ``pull`` may have a message; 0: now; ``None``: not by waiting alone."""
 
     def send_immediately() -> None:
-        """Hold nothing back any more: the daemon is shutting down."""
+        """Stop waiting for a later time to send: the daemon is shutting down."""
 
     def pull(now_ms: float) -> Frame | None:
         """Return the next message; ``None``: there is none, or the stream first needs its ``next_request``."""
@@ -94,7 +103,7 @@ class ICursor(Interface):
         """Return a reader with which the client can join a group; ``None``: it needs messages of its own."""
 
     def next_request() -> ReadRequest | None:
-        """Return what the stream needs to continue; ``None``: nothing."""
+        """Return the read or scan that the stream needs to continue, since it does no I/O; ``None``: it needs none."""
 
     def is_blocked() -> bool:
         """Return whether new windows change nothing for ``pull`` until ``next_request`` has been served."""
@@ -118,14 +127,18 @@ class ICursor(Interface):
         """Return how many windows the client is behind the head."""
 
     def lag_ms() -> int:
-        """Return how long the next window has been in the log, by the log's own time; 0 at the head."""
+        """Return how far the client is behind the head, by the times of the windows; 0 at the head."""
 
     def stats_fields() -> dict[str, Any]:
-        """Return more fields for ``/api/stats``."""
+        """Return the fields for ``/api/stats`` that only this kind of stream has."""
 
 
 class IReader(Interface):
-    """The part of a live stream that is the same for all clients with the same position and options."""
+    """The part of a live stream that is the same for all clients with the same position and options.
+
+    A group of such clients has one reader for all. ``other`` is always a reader with the same ``key``, and therefore
+    of the same class.
+    """
 
     key: Hashable = Attribute("Equal for readers with the same options, at any position.")
 
@@ -133,16 +146,16 @@ class IReader(Interface):
         """Return a copy at the same position."""
 
     def is_at_position_of(other: Any) -> bool:
-        """Return whether ``other``, which has the same key, is at the same position."""
+        """Return whether ``other`` would send the same batches next."""
 
     def merge_reader(other: Any) -> None:
-        """Read from now on also for ``other``, which has the same key and is at the same position."""
+        """Read from now on also for ``other``, which is at the same position."""
 
     def move_to(other: Any) -> None:
-        """Move to the position of ``other``, which has the same key and has read more."""
+        """Move to the position of ``other``, which has read for this reader meanwhile."""
 
     def due_in_ms(now_ms: float) -> float | None:
-        """Return in how many milliseconds ``pull`` may have a batch without a new window; ``None``: never."""
+        """Return in how many milliseconds ``pull`` may have a batch without a new window; ``None``: set no timer."""
 
     def pull(now_ms: float) -> Frame | None:
         """Return the next message; ``None``: there is none.

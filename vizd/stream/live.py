@@ -1,14 +1,14 @@
 """The live stream of a client without a budget, at any position of the log.
 
-The cursor is in one of these states:
+The cursor is in one of these modes:
 
-    state             it sends the state as of its position, if the client does not have it
+    snapshot          it sends the state of the cluster as of its position, if the client needs it
     near the head     its ``HeadReader`` sends each window when it arrives, in frames that equal clients share
     further behind    it reads pages, with ``next_request`` and ``add_page``, until it is near the head
     paused            the client has paused it
 
-See ``ICursor`` for what happens to events that a client does not read. A page that was read and not sent can be dropped
-at any time, because the position does not change before the page is sent.
+Events that the client has not read stay in the log. If they are deleted, or the client exceeds its ``LagLimit``, it
+receives a ``gap``. A page that was read can be dropped at any time, because the position changes only when it is sent.
 """
 
 from collections import Counter
@@ -22,35 +22,35 @@ from vizd.eventlog.window import END, Gap, Page, PageLimits, Position
 from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.frames import EncodedPage, Frame, FrameCache, make_gap_message
-from vizd.stream.gaps import restart_gap, skipped_gap
+from vizd.stream.gaps import SkipReason, restart_gap, skipped_gap
 from vizd.stream.head_reader import HeadReader
 from vizd.stream.history import PageRequest, ReadRequest
-from vizd.stream.interfaces import ICursor, IEncoder
+from vizd.stream.interfaces import ICursor, IEncoder, StreamStart
 from vizd.stream.position import is_before_state, parse_position_of
 from vizd.stream.snapshot import Snapshot, StateRequest
 
 __all__ = ["CATCH_UP_WINDOWS", "MAX_LAG_MS", "LagLimit", "LiveCursor"]
 
 MAX_LAG_MS = 10_000
-"""The default of ``max_lag_ms``."""
+"""How far a client may be behind the head, unless it chooses another ``max_lag_ms``."""
 MAX_STATE_DELAY_MS = 1_000
-"""For how long the live stream waits for a state, by the log's time. Each filter message restarts the state. After this
-time, a part of the live stream is sent first: up to the head or, further behind, one page. So the stream continues
-however often the filter changes."""
+"""Each change of the filter restarts an incomplete state, so frequent changes could stop the live stream. If that has
+waited this long, by the log's time, the state is postponed until the stream has reached the head or sent a page."""
 
 CATCH_UP_WINDOWS = 100
+"""The maximum of windows in a page for a client that is further behind. A page becomes one message."""
 CATCH_UP_BYTES = {"json": 640 << 10, "messagepack": 96 << 10}
+"""The size of such a page without a filter, by encoding. Each takes about 1 ms, and delays live batches no longer than
+that: JSON is only copied, and MessagePack has to be made from it."""
 FILTERED_CATCH_UP_BYTES = {"json": 384 << 10, "messagepack": 128 << 10}
-"""The limits of a page for a client that is further behind, by encoding. Each page takes about 1 ms, which is the
-longest that it delays a live batch. JSON without a filter is only copied, a filter splits it into events, and
-MessagePack is made from it. A page is one message, and does not exceed the limits of one."""
+"""The same with a filter, which has to split the JSON into events."""
 
 
 class LagLimit:
     """How far one client may be behind the head of the log. Beyond that it continues at the head.
 
-    A client that catches up is behind from the start. It may be ``max_lag_ms`` behind the smallest lag that it has had
-    since then.
+    A client that catches up is behind from the start, so only falling back counts: its lag may exceed the smallest
+    that it has had so far by ``max_lag_ms``.
     """
 
     def __init__(self, max_lag_ms: int) -> None:
@@ -79,7 +79,10 @@ class LagLimit:
 
 
 class _StateScope(NamedTuple):
-    """Which part of the state a client is to receive. The fields are those of ``Snapshot``."""
+    """Which part of the state a client is to receive.
+
+    :ivar changed_after_ms: only the keys that have changed since this time; ``None``: all keys.
+    """
 
     state_request: StateRequest
     changed_after_ms: int | None = None
@@ -99,7 +102,7 @@ class _Skip(NamedTuple):
     """The position at which the stream has to continue, and the reason of the gap."""
 
     position: Position
-    reason: str
+    reason: SkipReason
 
 
 @implementer(ICursor)
@@ -122,8 +125,9 @@ class LiveCursor:
     ) -> None:
         """
         :param view: returns the state at the head.
-        :param max_lag_ms: see ``LagLimit``.
-        :param interval_ms: see ``HeadReader``. This time does not count as lag.
+        :param max_lag_ms: how far the client may be behind the head; 0: no limit.
+        :param interval_ms: at most one batch is sent in each interval of this length; 0: no limit. The wait for the
+            next interval does not count as lag.
         """
         self.state_request = state_request
         self.is_paused = False
@@ -137,9 +141,10 @@ class LiveCursor:
         if max_lag_ms:
             max_lag_ms += interval_ms
         self._lag_limit = LagLimit(max_lag_ms)
-        # The state that is being sent, or the one that follows; and the head when the stream started to wait for it.
+        # A state is either being sent or postponed, never both.
         self._snapshot: Snapshot | None = None
         self._postponed: _PostponedState | None = None
+        # The head at the time when live events started to wait for a state.
         self._delayed_since: Position | None = None
         # The result of the last read: a page, or the position after windows that can't be read.
         self._unsent_page: EncodedPage | None = None
@@ -159,24 +164,24 @@ class LiveCursor:
 
     # Requests of the client.
 
-    def start_at(self, text: str | None, now_ms: float) -> tuple[str | None, Frame | None]:
+    def start_at(self, position_text: str | None, now_ms: float) -> StreamStart:
         gap = None
-        if text is None:
+        if position_text is None:
             self._start_state(_StateScope(self.state_request))
         else:
-            gap = self._resume_at(text)
+            gap = self._resume_at(position_text)
         self._reader.record_position_sent(now_ms)
         if gap or self._snapshot:
-            return None, gap
-        return self._frames.position_text(self.position), None
+            return StreamStart(position_text=None, gap=gap)
+        return StreamStart(self._frames.position_text(self.position))
 
-    def _resume_at(self, text: str) -> Frame | None:
+    def _resume_at(self, position_text: str) -> Frame | None:
         """Continue after the position of an earlier connection. Return the ``gap`` frame if events are missing."""
         try:
-            self._reader.position = parse_position_of(self._log, text)
+            self._reader.position = parse_position_of(self._log, position_text)
         except ValueError:
             return self._report_gap(restart_gap(self._log))
-        if is_before_state(text):
+        if is_before_state(position_text):
             self._start_state(_StateScope(self.explicit_state_request))
         gap = None
         if self.position.seq < self._log.oldest.seq:
@@ -185,7 +190,7 @@ class LiveCursor:
         return gap
 
     def set_filter(self, event_filter: Filter, *, with_state: bool) -> None:
-        """See ``ICursor``. A state that is not complete starts again under the new filter."""
+        """Replace the filter. A state that is not complete starts again under the new one."""
         self._reader.filter = event_filter
         self._unsent_page = None
         scope = _StateScope(self.explicit_state_request) if with_state else self._pending_state
@@ -195,7 +200,7 @@ class LiveCursor:
             self._start_state(scope)
 
     def pause(self) -> None:
-        """See ``ICursor``. The state is still sent."""
+        """Pause the live events. A state is still sent, and a postponed one starts now."""
         self.is_paused = True
         self._unsent_page = None
         if self._postponed:
@@ -213,7 +218,7 @@ class LiveCursor:
         return gap
 
     def close(self) -> None:
-        """See ``ICursor``. There is nothing to release."""
+        """Do nothing: this cursor holds nothing that has to be released."""
 
     # Sending.
 
@@ -253,6 +258,7 @@ class LiveCursor:
             frame = self._take_page(self._unsent_page)
 
         if frame is not None:
+            # A gap and a page both have the new position.
             self._reader.record_position_sent(now_ms)
         elif self._reader.is_near:
             frame = self._reader.pull(now_ms)
@@ -295,7 +301,8 @@ class LiveCursor:
             frames=self._frames,
             changed_after_ms=scope.changed_after_ms,
         )
-        # If neither view is of this position, the snapshot requests one, which has to be computed from the log.
+        # Two views are at hand: that of the replaced snapshot, and that of the head. If neither is of this position,
+        # the snapshot requests one, which has to be computed from the log.
         for view in (previous_view, self._view()):
             if view and view.position.seq == self.position.seq:
                 self._snapshot.set_view(view)
@@ -312,7 +319,7 @@ class LiveCursor:
         return frame
 
     def skip_state(self) -> Frame | None:
-        """See ``ICursor``. The stream continues at the head."""
+        """Continue at the head, because the state at the position is no longer available; return the ``gap``."""
         gap = self._skip_to(self._log.head, "trimmed")
         if gap is None:
             self._snapshot = None
@@ -348,14 +355,14 @@ class LiveCursor:
             return None
         bytes_by_encoding = CATCH_UP_BYTES if self.filter.matches_all else FILTERED_CATCH_UP_BYTES
         limits = PageLimits(windows=CATCH_UP_WINDOWS, memory_bytes=bytes_by_encoding[self._encoder.name])
-        return PageRequest(self.position, END, self.filter.may_match, limits)
+        return PageRequest(self.position, stop=END, wanted=self.filter.may_match, limits=limits)
 
     def is_blocked(self) -> bool:
-        """See ``ICursor``. Never, because new windows can exceed the limit of the lag."""
+        """Return ``False``: even while a page is being read, a new window can make a ``slow`` gap due."""
         return False
 
     def add_page(self, page: Page) -> None:
-        # The next ``pull`` reports the gap, and reading continues after it. It notices trimmed windows by itself.
+        # The next ``pull`` reports the gap. It sees by itself that windows were trimmed, but has to be told of damage.
         if page.gap:
             self._after_damage = page.position if page.gap.reason == "corrupt" else None
             return
@@ -379,6 +386,7 @@ class LiveCursor:
         return True
 
     def _set_page(self, page: EncodedPage) -> None:
+        # A page without events for the client needs no message.
         if page.frame is None:
             self._reader.position = page.position
             self._record_lag()
@@ -404,7 +412,8 @@ class LiveCursor:
         next_window = None
         if self.position.seq >= self._log.tail.seq:
             next_window = self._log.window_after(self.position)
-        # The position is only an estimate: after a jump of the clock, the next window has ended much later.
+        # The next window has waited since its end. If it is not in memory, the time of the position stands in for
+        # that, although it is much earlier after a jump of the clock.
         if next_window is not None:
             waiting_since_ms = next_window.end_ms
         else:
@@ -429,7 +438,7 @@ class LiveCursor:
             return _Skip(self._after_damage, "corrupt")
         return None
 
-    def _skip_to(self, position: Position, reason: str) -> Frame | None:
+    def _skip_to(self, position: Position, reason: SkipReason) -> Frame | None:
         """Continue at ``position``. Return the ``gap`` frame if events are missing."""
         gap = skipped_gap(self._log, self.position, position, reason)
         self._reader.position = position
@@ -437,9 +446,10 @@ class LiveCursor:
         self._after_damage = None
         if gap is None:
             return None
+        # Trimmed windows are reported even if they had no events (``docs/reference/websocket.md``, "Gaps").
         if gap.events or reason == "trimmed":
             return self._report_gap(gap)
-        # The snapshot is as of the previous position, for which the log may have no state.
+        # The state starts again at the new position, because the log may no longer have it for the old one.
         if self._snapshot:
             self._start_state(self._pending_state)
         return None
@@ -447,11 +457,11 @@ class LiveCursor:
     def _report_gap(self, gap: Gap) -> Frame:
         """Count a gap that ends at the position, start the state that follows it, and return its frame."""
         self.gaps[gap.reason] += 1
-        self._reader.record_position_sent()
+        self._reader.record_position_known()
         self._delayed_since = None
         self._start_state(self._state_after(gap))
-        text = self._frames.position_text(self.position, is_before_state=self._snapshot is not None)
-        return make_gap_message(gap, text, self._encoder)
+        position_text = self._frames.position_text(self.position, is_before_state=self._snapshot is not None)
+        return make_gap_message(gap, position_text, self._encoder)
 
     def _state_after(self, gap: Gap) -> _StateScope:
         # A state that was requested before the gap is still sent.

@@ -6,12 +6,14 @@ The text contains these fields:
     8 bytes   seq
     8 bytes   number of events up to here, so that the size of a gap is known after its windows were deleted
     8 bytes   end of the window in ms; 0 before the first window
-    6 bytes   only for a client with a budget: phases and gauges after this time, in ms, were still to be sent
-    4 bytes   CRC-32 of these, so that a text with a wrong character is not taken for another position; its initial
-              value also says whether the state as of the position was still to be sent
+    6 bytes   optional, for a client with a budget: phases and gauges after this time, in ms, were still to be sent
+    4 bytes   CRC-32 of these, so that a text with a wrong character is not taken for another position
 
-They are encoded in base64 with the URL-safe alphabet: 48 or 56 characters, of the 64 that
-``docs/reference/websocket.md``, "Positions", allows.
+One more bit says whether the state as of the position was still to be sent. It takes no room: it is the initial value
+of the CRC, and the parser tries both values.
+
+The bytes are encoded in base64 with the URL-safe alphabet. That makes 48 or 56 characters; clients have to accept up to
+64 (``docs/reference/websocket.md``, "Positions").
 """
 
 import base64
@@ -82,7 +84,7 @@ def is_before_state(text: str) -> bool:
 
 
 def unsent_after_ms(text: str) -> int | None:
-    """Return the ``unsent_after_ms`` with which this position was encoded.
+    """Return the time after which phases and gauges were still to be sent at this position; ``None``: none were.
 
     :raises ValueError: it is malformed.
     """
@@ -113,14 +115,14 @@ def _decode(text: str) -> _Decoded:
     unsent_ms = int.from_bytes(unsent_field) if unsent_field else None
     return _Decoded(
         epoch=epoch,
-        position=Position(seq, total_events, end_ms or None),
+        position=Position(seq, total_events, end_ms=end_ms or None),
         is_before_state=checksum == before_state_checksum,
         unsent_after_ms=unsent_ms,
     )
 
 
 def is_after_head(log: ILog, text: str) -> bool:
-    """Return whether this is a position of ``log`` that it has not reached yet."""
+    """Return whether this is a position of ``log`` that the log has not reached yet; ``False`` for any other text."""
     try:
         return position_from_text(log.epoch, text).seq > log.head.seq
     except ValueError:
@@ -141,10 +143,10 @@ def parse_position_of(log: ILog, text: str) -> Position:
 
 
 def _contradicts_log(position: Position, log: ILog) -> bool:
-    """Return whether the log has had another window with the seq of ``position``.
+    """Return whether the log's window with the seq of ``position`` is another than the client has received.
 
-    A log that was restored from a copy has used the seqs after the copy twice. So the number of events up to the
-    position and the end of its window have to match, too.
+    A log that was restored from a backup uses the seqs after the backup a second time. So the number of events up to
+    the position and the end of its window have to match, too.
     """
     stored = log.position_after(position.seq)
     if stored is not None and stored != position:

@@ -1,27 +1,26 @@
 """Adds to the summary what is only true of the present: whether the daemon is stale, and which silences hold.
 
-The folds compute their results from stored windows, so they can't notice that no more windows arrive. Stored summaries
-contain neither fact, because an answer about an earlier time says what was known about the cluster then.
+A daemon is stale if it has stored no window for some seconds. The folds, which compute their results from stored
+windows, can't notice that. A silence is a time of planned work without notifications. Stored summaries contain neither
+fact, because an answer about an earlier time only says what was known about the cluster then.
 """
 
 from dataclasses import dataclass, field, fields
 
 from vizd.incidents.incident import Summary
-from vizd.messages import incidents as declared
+from vizd.messages import incidents as messages
 from vizd.state.silences import Silence, Silences
 from vizd.verdicts.cluster import Cluster
 
 __all__ = ["Present", "PresentSummary"]
-
-_NOT_KNOWN = "The state of the cluster is not known."
 
 
 @dataclass(frozen=True, slots=True)
 class PresentSummary(Summary):
     """A summary with the fields that only the present has."""
 
-    stale: declared.Stale | None = None
-    silences: list[declared.Silence] = field(default_factory=list)
+    stale: messages.Stale | None = None
+    silences: list[messages.Silence] = field(default_factory=list)
 
 
 class Present:
@@ -31,13 +30,13 @@ class Present:
     """
 
     def __init__(self, silences: Silences, cluster: Cluster) -> None:
-        self.stale: declared.Stale | None = None
+        self.stale: messages.Stale | None = None
         self._silences = silences
         self._cluster = cluster
 
     @property
     def stale_until_ms(self) -> int:
-        """The time of the last check that has found the daemon stale; 0 if it is not."""
+        """Until when the daemon is known to be stale: the time of the last check. 0 if it is not stale."""
         if self.stale is None:
             return 0
         return self.stale["since_ms"] + self.stale["duration_ms"]
@@ -58,11 +57,13 @@ class Present:
         summary = newest
         if self.stale is not None:
             summary = _not_known(newest, self.stale)
+        # Not ``asdict``, which would also copy the values.
         values = {summary_field.name: getattr(summary, summary_field.name) for summary_field in fields(Summary)}
         silences = [self._describe(silence) for silence in self.silences]
         return PresentSummary(**values, stale=self.stale, silences=silences)
 
-    def _describe(self, silence: Silence) -> declared.Silence:
+    def _describe(self, silence: Silence) -> messages.Silence:
+        """Return a silence as the summary shows it, with its nodes in words."""
         about = ""
         if silence.nodes:
             about = self._cluster.members.labels.text(silence.nodes)
@@ -75,16 +76,18 @@ class Present:
         }
 
 
-def _not_known(last: Summary, stale: declared.Stale) -> Summary:
-    """Return a summary that claims nothing about the cluster, also to clients that do not know the field ``stale``.
+def _not_known(last: Summary, stale: messages.Stale) -> Summary:
+    """Return the summary of a stale daemon, which claims nothing about the cluster.
 
-    They take a summary without a severity, in which no node is known to be up, as "not known". A critical problem
-    stays critical, because nothing has shown that it is over.
+    Older clients ignore the field ``stale``. They show "not known" for a summary without a severity and without a node
+    that is up. Only a critical problem keeps its severity, because nothing has shown that it is over.
+
+    :param last: the summary as of the last stored window.
     """
     severity = last.severity if last.severity == "critical" else None
     return Summary(
         severity=severity,
-        title=_NOT_KNOWN,
+        title="The state of the cluster is not known.",
         rest=stale["text"],
         also=f"Before that: {last.title} {last.rest}".rstrip(),
         short="State not known",

@@ -5,7 +5,7 @@ schema. Unknown keys are ignored, so that newer clients work with older daemons.
 """
 
 import math
-from typing import Annotated, Any, get_args
+from typing import Annotated, Any, Literal, get_args
 
 import msgpack
 import msgspec
@@ -28,21 +28,25 @@ _Id = Annotated[int, msgspec.Meta(ge=0, le=MAX_ID)]
 
 _MAX_MS = 2**64 - 1
 """Times are u64."""
+_MAX_QUOTED_CHARACTERS = 40
+"""An error repeats only this much of what the client has sent, which can be of any length."""
+
+_ErrorCode = Literal["malformed", "unknown_type", "invalid", "busy"]
 
 
 class InvalidMessage(ValueError):
-    """An invalid message.
+    """A message that is answered with an ``error``: it is invalid or, with the code ``busy``, can't be served now.
 
     ``code`` is for programs. The text is for people: it says what is invalid, where, and what is valid.
     """
 
-    def __init__(self, code: str, text: str) -> None:
+    def __init__(self, code: _ErrorCode, text: str) -> None:
         super().__init__(text)
         self.code = code
 
 
 class _Message(msgspec.Struct, tag_field="type"):
-    pass
+    """A message of a client. Its key ``type`` has the tag of its class."""
 
 
 class FilterMessage(_Message, tag="filter"):
@@ -105,10 +109,10 @@ def parse_message(payload: bytes, is_binary: bool) -> ClientMessage:
         value_name = _VALUE_NAMES.get(type(fields), "a value")
         raise InvalidMessage("malformed", f'a message is a map such as {{"type":"ping"}}, not {value_name}')
 
-    kind = fields.get("type")
-    if kind not in _TYPES:
-        if isinstance(kind, str):
-            problem = f"unknown type {kind[:40]!r}"
+    message_type = fields.get("type")
+    if message_type not in _TYPES:
+        if isinstance(message_type, str):
+            problem = f"unknown type {message_type[:_MAX_QUOTED_CHARACTERS]!r}"
         else:
             problem = "type is missing or not a string"
         raise InvalidMessage("unknown_type", f"{problem}: use one of {', '.join(_TYPES)}")
@@ -116,9 +120,9 @@ def parse_message(payload: bytes, is_binary: bool) -> ClientMessage:
     try:
         message = msgspec.convert(fields, ClientMessage)
     except (msgspec.ValidationError, RecursionError) as why:
-        raise InvalidMessage("invalid", f"{kind}: {why}") from None
+        raise InvalidMessage("invalid", f"{message_type}: {why}") from None
     if isinstance(message, HistoryMessage):
-        _check_history(message)
+        return _checked_history(message)
     return message
 
 
@@ -149,20 +153,20 @@ def _unpack(payload: bytes) -> Any:
     return msgpack.unpackb(payload)
 
 
-def _check_history(message: HistoryMessage) -> None:
-    """Check the range and the speed, and replace the times by integers."""
-    message.from_ms = _whole_ms("from_ms", message.from_ms)
-    message.to_ms = _whole_ms("to_ms", message.to_ms)
-    if message.from_ms > message.to_ms:
-        raise InvalidMessage("invalid", f"history: from_ms {message.from_ms} is after to_ms {message.to_ms}")
+def _checked_history(message: HistoryMessage) -> HistoryMessage:
+    """Check the range and the speed, and return the message with integers as its times."""
+    from_ms = _whole_ms("from_ms", message.from_ms)
+    to_ms = _whole_ms("to_ms", message.to_ms)
+    if from_ms > to_ms:
+        raise InvalidMessage("invalid", f"history: from_ms {from_ms} is after to_ms {to_ms}")
     if message.speed is not None and not 0 < message.speed < math.inf:
         raise InvalidMessage("invalid", f"history: speed is {message.speed}: use a number above 0, 1 for real time")
+    return msgspec.structs.replace(message, from_ms=from_ms, to_ms=to_ms)
 
 
 def _whole_ms(name: str, value: float) -> int:
     # NaN fails each comparison, so it does not reach ``int``.
     if 0 <= value <= _MAX_MS and value == int(value):
         return int(value)
-    raise InvalidMessage(
-        "invalid", f"history: {name} is {str(value)[:40]}: use whole milliseconds since the Unix epoch"
-    )
+    quoted = str(value)[:_MAX_QUOTED_CHARACTERS]
+    raise InvalidMessage("invalid", f"history: {name} is {quoted}: use whole milliseconds since the Unix epoch")

@@ -2,7 +2,7 @@
 
     receive(message) ─▶ ┌─────────┐ ─▶ pull() -> frame, or ``None``
                         │ Session │
-    head of the log  ─▶ └─────────┘ ◀─ cursors / complete_request(): pages of the log
+    head of the log  ─▶ └─────────┘ ◀─ complete_request(): the pages of the log that its cursors have requested
 
 A session has no queue of events. What the client has not read stays in the log, and ``pull`` is called only while the
 socket accepts a frame. Replies to messages of the client are queued. Their number is bounded, because the owner of the
@@ -82,19 +82,19 @@ class Session:
         :param position: the position that the client has sent, to continue after it.
         :param is_paused: start as after a ``pause``.
         """
-        start_position, gap = self._live.start_at(position, monotonic_ms)
-        self.send_message(replace(greeting, position=start_position))
-        if gap:
-            self._replies.append(gap)
+        start = self._live.start_at(position, monotonic_ms)
+        self.send_message(replace(greeting, position=start.position_text))
+        if start.gap:
+            self._replies.append(start.gap)
         if is_paused:
             self._live.pause()
 
     def send_message(self, message: FromDaemon) -> None:
-        """Send a message that is not a batch."""
+        """Queue a message that is not a batch, for ``pull``."""
         self._replies.append(make_message(message, self._encoder))
 
     def send_error(self, code: str, text: str) -> None:
-        """Send an ``error``."""
+        """Queue an ``error``, with a code for programs and a text for people."""
         self.send_message(Error(message=text, code=code))
 
     def receive(self, payload: bytes, is_binary: bool, wall_ms: int) -> None:
@@ -126,7 +126,7 @@ class Session:
 
     def _set_filter(self, message: FilterMessage) -> None:
         try:
-            event_filter = Filter.of(message.types or (), message.nodes or (), message.shards or ())
+            event_filter = Filter.of(types=message.types or (), nodes=message.nodes or (), shards=message.shards or ())
         except ValueError as why:
             raise InvalidMessage("invalid", f"filter: {why}") from None
         # Setting a filter restarts a state that is being sent, so a message that changes nothing is ignored.
@@ -134,6 +134,7 @@ class Session:
             self._live.set_filter(event_filter, with_state=bool(message.state))
 
     def _start_history(self, message: HistoryMessage) -> None:
+        # A client has one history at a time. Cancelling it first frees its slot for the new one.
         self.cancel_history()
         if not self._slots.take_slot():
             raise InvalidMessage("busy", f"history: {self._slots.MAX} histories are being read: try again in a moment")
@@ -171,7 +172,7 @@ class Session:
     def pull(self, monotonic_ms: float) -> Frame | None:
         """Return the next frame to send: replies first, then updates, the live stream, the history.
 
-        ``None``: there is none now, see ``due_in_ms`` and ``cursors``.
+        ``None``: there is none now. ``due_in_ms`` says when to ask again, and ``cursors`` may need a read first.
         """
         frame = None
         if self._replies:
@@ -191,8 +192,8 @@ class Session:
     def join_group(self, groups: ClientGroups, send: Callable[[Frame], None], client: GroupClient) -> bool:
         """Join a group of equal clients if the client needs no messages of its own; return whether it has joined.
 
-        Call ``leave_group`` before the next ``receive``, ``pull`` or ``close``, and if ``has_updates`` also when there
-        is a new finding, incident or summary.
+        The group then calls ``send`` with each frame. Call ``leave_group`` before the next ``receive``, ``pull`` or
+        ``close``. A group sends no updates, so a client that ``has_updates`` must also leave it when there is one.
         """
         if self._replies or self._history:
             return False
@@ -220,7 +221,7 @@ class Session:
 
     @property
     def is_blocked(self) -> bool:
-        """Whether an append to the log can't make a live frame due before ``complete_request`` is called."""
+        """Whether the live stream waits for ``complete_request``, so that new windows need not wake the client."""
         return not self._history and self._live.is_blocked()
 
     @property
@@ -236,7 +237,7 @@ class Session:
         return (self._live,)
 
     def use_cached_page(self, request: ReadRequest) -> bool:
-        """Use what another client has read for the same request; return whether it was available."""
+        """Serve a request of the live stream with a page that another client has read; return whether there was one."""
         if not isinstance(request, PageRequest) or self._live.next_request() != request:
             return False
         return self._live.use_cached_page()
@@ -272,9 +273,13 @@ class Session:
     @property
     def sent(self) -> SentCounts:
         """What the client was sent so far."""
+        self._update_from_group()
+        return self._sent
+
+    def _update_from_group(self) -> None:
+        """Bring the position and the counts up to date. They stand still while the client is in a group."""
         if self._membership:
             self._membership.update_client()
-        return self._sent
 
     @property
     def encoding(self) -> str:
@@ -283,8 +288,8 @@ class Session:
 
     def stats_fields(self) -> dict[str, Any]:
         """Return the fields for ``/api/stats``."""
-        # First, because this also updates the position of a client in a group.
-        sent = self.sent
+        self._update_from_group()
+        sent = self._sent
         return {
             "encoding": self._encoder.name,
             "filter": self._live.filter.stats_fields(),
@@ -300,8 +305,7 @@ class Session:
 
     def lag_ms(self) -> int:
         """Return how long the next window for the client has been in the log; 0 at the head."""
-        if self._membership:
-            self._membership.update_client()
+        self._update_from_group()
         return self._live.lag_ms()
 
     def add_traffic_to(self, traffic: Traffic) -> None:

@@ -4,7 +4,8 @@
                    ─▶ steps that scan some entries of the view
     pull()         ─▶ batches; the last one has the position
 
-A view is immutable, so the client may read as slowly as it likes. See ``docs/reference/websocket.md``, "State".
+The state is the newest event of each key. A view of it never changes, so the client may read as slowly as it likes.
+``docs/reference/websocket.md``, "State", describes the messages.
 """
 
 import enum
@@ -22,7 +23,7 @@ from vizd.stream.state_scan import OrderedStateScan
 __all__ = ["BATCH_EVENTS", "ScanStep", "Snapshot", "StateRequest", "ViewRequest"]
 
 BATCH_EVENTS = 1_000
-"""The maximum of one message (``docs/reference/websocket.md``, "State")."""
+"""The maximum number of events in one batch of a state, as the manual promises."""
 
 
 class StateRequest(enum.Enum):
@@ -30,7 +31,7 @@ class StateRequest(enum.Enum):
 
     NONE = "false"
     NEWEST = "true"
-    """The newest events, up to a limit."""
+    """Up to ``max_events``: transitions before phases before gauges, and newer before older."""
     ALL = "all"
     ONCE = "once"
     """As ``NEWEST``, but after a gap only the keys that have changed in it."""
@@ -42,7 +43,7 @@ class StateRequest(enum.Enum):
 
     @property
     def explicit(self) -> "StateRequest":
-        """The value for a client that requests the state explicitly: ``ALL`` or ``NEWEST``."""
+        """What a client that has connected with this value receives if it later asks for the state."""
         if self is StateRequest.ALL:
             return StateRequest.ALL
         return StateRequest.NEWEST
@@ -58,7 +59,7 @@ _MAX_EVENTS = {
 
 @dataclass(frozen=True, slots=True)
 class ViewRequest:
-    """A request for the state at ``position``."""
+    """A request to compute the state at ``position``, and to pass it to ``snapshot.set_view``."""
 
     snapshot: "Snapshot"
     position: Position
@@ -66,7 +67,7 @@ class ViewRequest:
 
 @dataclass(frozen=True, slots=True)
 class ScanStep:
-    """A request for time to scan some entries of a state."""
+    """A request to call ``scanner.scan_entries`` when the reactor has time."""
 
     scanner: "Scanner"
 
@@ -121,15 +122,15 @@ class Snapshot:
         self._scan = OrderedStateScan(view, self._filter, self.state_request.max_events, self.changed_after_ms)
 
     def scan_entries(self) -> None:
-        """Scan the next entries, until there is a batch or the step is complete."""
+        """Do one step of the scan. It ends early once a batch is due."""
         if self._scan is not None:
-            self._scan.scan_entries(BATCH_EVENTS + 1)
+            self._scan.scan_entries(enough=BATCH_EVENTS + 1)
 
     def is_due(self) -> bool:
         """Return whether ``pull`` has a message or ends the snapshot."""
         if self.ended or self._scan is None:
             return False
-        # The last batch has further fields. One more event shows that this is not the last.
+        # The last batch has further fields, so a full batch waits until one more event shows that it is not the last.
         return self._scan.can_take(BATCH_EVENTS + 1)
 
     def pull(self, *, in_history: bool = False) -> Frame | None:
@@ -142,7 +143,8 @@ class Snapshot:
         if scan is None or not self.is_due():
             return None
         facets, fragments = scan.take_events(BATCH_EVENTS)
-        self.ended = scan.is_complete and not len(scan)
+        self.ended = scan.is_exhausted
+        # An empty state has no batch that could have its position.
         if not facets:
             if in_history:
                 return None

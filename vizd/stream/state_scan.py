@@ -16,7 +16,7 @@ from vizd.stream.filter import Filter
 __all__ = ["OrderedStateScan", "StateScan"]
 
 ENTRIES_PER_STEP = 4_096
-"""Entries of a view in one step: about 0.4 ms."""
+"""A step ends once it has read this many events of a view, in about 0.4 ms."""
 
 
 class StateScan:
@@ -24,7 +24,7 @@ class StateScan:
 
     :ivar fragments: the events that were found and not taken yet, as JSON.
     :ivar facets: the facet of each of these events.
-    :ivar ends_ms: the time of each of these events, as in ``Slice``.
+    :ivar ends_ms: the time of each of these events: the end of its window, or of an earlier one that ended later.
     :ivar is_complete: the scan will find no further events.
     :ivar is_truncated: the state of the cluster has more events than the scan finds.
     """
@@ -48,8 +48,13 @@ class StateScan:
         """Return how many events were found and not taken yet."""
         return len(self.facets)
 
+    @property
+    def is_exhausted(self) -> bool:
+        """Whether all events were found and taken."""
+        return self.is_complete and not self.facets
+
     def scan_entries(self, enough: int) -> None:
-        """Scan the next entries, until ``enough`` events can be taken or the step is complete."""
+        """Do one step: scan until ``enough`` events can be taken, but not much more than ``ENTRIES_PER_STEP``."""
         scanned_count = 0
         while scanned_count < ENTRIES_PER_STEP and len(self) < enough and not self.is_complete:
             entries = next(self._slices, None)
@@ -62,6 +67,7 @@ class StateScan:
 
     def _add_slice(self, entries: Slice) -> None:
         if self._newer_than_ms is not None:
+            # ``limit.__lt__(end_ms)`` is ``limit < end_ms``.
             are_newer = list(map(self._newer_than_ms.__lt__, entries.ends_ms))
             entries = _select(entries, are_newer)
         if not self._filter.matches_all:
@@ -97,7 +103,7 @@ class StateScan:
 class OrderedStateScan(StateScan):
     """A scan that finds the same events in the order of their windows, the oldest first.
 
-    If the view has more events than the scan may find, it first finds the newest ones and then puts them in order.
+    If the view may have more events than ``max_events``, the scan first finds all that it keeps, and then sorts them.
     Otherwise it reads the view in this order, so that a state of any size needs little memory.
     """
 
@@ -123,6 +129,7 @@ class OrderedStateScan(StateScan):
 
     def _put_in_order(self) -> None:
         """Sort the events by time. They were found class by class, the newest first in each class."""
+        # The index at which each class starts, and the end of the last one.
         class_bounds = [bisect_left(self.facets, rank, key=_class_rank) for rank in range(len(KEYED_CLASSES) + 1)]
         order: list[int] = []
         for start, end in pairwise(class_bounds):

@@ -39,8 +39,8 @@ class SentCounts:
         self.events += other.events
         self.size_bytes += other.size_bytes
 
-    def difference_to(self, earlier: "SentCounts") -> "SentCounts":
-        """Return what was sent since the counts were ``earlier``."""
+    def since(self, earlier: "SentCounts") -> "SentCounts":
+        """Return what was sent since ``earlier`` was copied from these counts."""
         return SentCounts(
             frames=self.frames - earlier.frames,
             batches=self.batches - earlier.batches,

@@ -1,7 +1,8 @@
 """What clients receive about problems in the cluster: findings, incidents and the summary.
 
-A client first receives all that are open, then each change. There is no queue: if something changes several times while
-the client does not read, only the newest version is sent.
+A client first receives all that are open, then each change. Changes are not queued. They are numbered, and a client
+only remembers the last number that it was sent. So if something changes several times while the client does not read,
+only the newest version is sent.
 """
 
 from collections import deque
@@ -29,11 +30,12 @@ class LatestSummary:
         self._incidents = incidents
         self._present = present
         self._summary: Summary | None = None
+        # What the summary was made from. It is only compared.
         self._seen_inputs: object = None
         self._change_count = 0
 
     def newest(self) -> Summary:
-        """Return the summary."""
+        """Return the summary, made again if its inputs have changed."""
         inputs = (self._incidents.update_count, self._present.stale, self._present.silences)
         if self._summary is None or inputs != self._seen_inputs:
             self._seen_inputs = inputs
@@ -45,6 +47,7 @@ class LatestSummary:
 
     def change_count(self) -> int:
         """Return the number of the newest summary. It increases when the summary changes."""
+        # A change is only noticed when the summary is made.
         self.newest()
         return self._change_count
 
@@ -59,17 +62,19 @@ class _Versioned(Protocol):
     def change(self) -> int: ...
 
 
-T = TypeVar("T", bound=_Versioned)
-S = TypeVar("S", bound=_Versioned, covariant=True)
+_Item_co = TypeVar("_Item_co", bound=_Versioned, covariant=True)
+_Item = TypeVar("_Item", bound=_Versioned)
 
 
-class _Source(Protocol[S]):
+class _Source(Protocol[_Item_co]):
     """``Insight`` or ``Incidents``."""
 
     @property
-    def change_count(self) -> int: ...
+    def change_count(self) -> int:
+        """The number of the newest change."""
 
-    def changed_since(self, change: int) -> Iterator[S]: ...
+    def changed_since(self, change: int) -> Iterator[_Item_co]:
+        """Return the newest version of each item that has changed since then, in the order of the changes."""
 
 
 class _Updates(Protocol):
@@ -82,10 +87,12 @@ class _Updates(Protocol):
         """Return the next message; ``None``: there is none."""
 
 
-class _ItemUpdates(Generic[T]):
+class _ItemUpdates(Generic[_Item]):
     """The findings or the incidents for one client, in the order of their changes."""
 
-    def __init__(self, source: _Source[T], open_items: Iterable[T], make_frame: Callable[[T], Frame]) -> None:
+    def __init__(
+        self, source: _Source[_Item], open_items: Iterable[_Item], make_frame: Callable[[_Item], Frame]
+    ) -> None:
         self._source = source
         self._make_frame = make_frame
         # This queue is bounded, because the number of open findings and incidents is.
@@ -101,6 +108,7 @@ class _ItemUpdates(Generic[T]):
         if not self.is_due():
             return None
         item = next(self._source.changed_since(self._sent_change), None)
+        # The source no longer has the items that have changed.
         if item is None:
             self._sent_change = self._source.change_count
             return None
@@ -169,7 +177,8 @@ class ClusterUpdates:
     def for_client(self, encoder: IEncoder, *, findings: bool, incidents: bool) -> ClientUpdates | None:
         """Return the updates for a client; ``None``: it has requested none.
 
-        :param incidents: the incidents and the summary.
+        :param findings: the client has requested the findings.
+        :param incidents: the client has requested the incidents, which come with the summary.
         """
         if not (findings or incidents):
             return None

@@ -25,7 +25,7 @@ from vizd.eventlog.segment import Segment
 from vizd.events.catalogue import TYPES, EventClass
 from vizd.state.newest.keys import Keys
 from vizd.stream import state_scan
-from vizd.stream.budget import conflated_stream, initial_state
+from vizd.stream.budget import conflated_stream, initial_state, remaining_state
 from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.source import ConflationSource
 from vizd.stream.encoding import JSON, MESSAGEPACK
@@ -507,7 +507,7 @@ class RandomClientTests(SynchronousTestCase):
         seal_early(self.patch)
         self.patch(Segment, "MAX_AGE_MS", 300)
         self.patch(state_scan, "ENTRIES_PER_STEP", 4)
-        self.patch(initial_state, "PREPARED_EVENTS", 5)
+        self.patch(remaining_state, "PREPARED_EVENTS", 5)
         self.patch(initial_state, "BATCH_EVENTS", 5)
         self.patch(conflated_stream, "KEPT_BATCHES", 3)
         self.patch(conflated_stream, "MAX_EVENTS", 12)

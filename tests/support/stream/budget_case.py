@@ -1,5 +1,6 @@
 """Clients with a budget, and a log that a test appends to."""
 
+import json
 from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
@@ -10,7 +11,7 @@ from vizd.eventlog.memory import MemoryLog
 from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.source import ConflationSource
 from vizd.stream.encoding import JSON
-from vizd.stream.frames import FrameCache
+from vizd.stream.frames import Frame, FrameCache
 
 _HEAT, _ = window_event("SlotHeat")
 _SUSPECT, _ = window_event("Swim.Suspect")
@@ -20,6 +21,11 @@ def heats(slots: Any, ts: int = 1) -> list[WindowEvent]:
     """Return gauges with these keys."""
     text = '{"ts":%d,"node":1,"event":{"type":"SlotHeat","data":{"node":0,"level":0,"slot":%d,"heat":0.5,"k":0}}}'
     return [(_HEAT, (text % (ts, slot)).encode()) for slot in slots]
+
+
+def suspects(count: int) -> list[WindowEvent]:
+    """Return transitions of ``count`` nodes."""
+    return [window_event("Swim.Suspect", node=number) for number in range(count)]
 
 
 def swims(count: int, first: int = 0) -> list[WindowEvent]:
@@ -78,6 +84,13 @@ class StreamCase(SynchronousTestCase):
             for each, client in zip(heard, clients, strict=True):
                 each += client.hear_all()
         return heard
+
+
+def message(frame: Frame | None) -> dict[str, Any]:
+    """Return the content of a frame in JSON."""
+    assert frame is not None
+    parsed: dict[str, Any] = json.loads(frame.payload)
+    return parsed
 
 
 def batches(heard: list[dict[str, Any]]) -> list[dict[str, Any]]:

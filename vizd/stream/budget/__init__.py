@@ -6,9 +6,10 @@ values, it receives the newest of each key as soon as the budget allows. Merging
 
     cursor              one client, in all its states; start here
     catch_up_reader     behind the head: transitions and counts
-    initial_state       at the head: the state
+    initial_state       at the head: the start of the state
     conflated_stream    then: the batches that equal clients share; ``conflation`` has the events that wait
     budget_reader       the place of a client in that stream
+    remaining_state     beside that stream: the rest of the state
 
 A client changes streams with each filter, pause and connection. ``unsent_state`` and ``client_budget`` carry over what
 it still has to receive, and what it was sent recently.

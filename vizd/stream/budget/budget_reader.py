@@ -27,9 +27,9 @@ _seq = attrgetter("seq")
 
 @implementer(IReader)
 class BudgetReader:
-    """A place in a conflated stream, and the messages that follow it. See ``IReader``.
+    """A place in a conflated stream, and the messages that follow it.
 
-    Its cursor joins and leaves the stream for it.
+    ``IReader`` describes the methods that a group uses. The cursor joins and leaves the stream for the reader.
 
     :ivar stream: the stream that it reads.
     :ivar position: the last position that was sent.
@@ -46,6 +46,10 @@ class BudgetReader:
         unsent: UnsentState,
         position_sent_ms: float,
     ) -> None:
+        """
+        :param join_point: as returned by ``stream.add_reader``.
+        :param unsent: encodes the positions for the client.
+        """
         self.stream = stream
         self.position = join_point.position
         self.position_sent_ms = position_sent_ms
@@ -53,8 +57,8 @@ class BudgetReader:
         self._source = source
         self._encoder = encoder
         self._unsent = unsent
-        self._next_number = join_point.number
-        # It is kept only while the batches may have events from before it.
+        self._next_number = join_point.batch_number
+        # The join point is kept only while the batches may have events from before it.
         self._join_point = join_point if stream.has_unsent_events else None
         # The reader's own part of the next batch and its frame, while they wait for the client's budget.
         self._delayed: tuple[ConflatedBatch, Frame] | None = None
@@ -72,7 +76,7 @@ class BudgetReader:
 
     def copy(self) -> "BudgetReader":
         reader = copy(self)
-        # The client's own record changes after it has left the group.
+        # A group may outlast the client whose reader it copies, and that client's ``UnsentState`` may change.
         reader._unsent = copy(self._unsent)
         return reader
 
@@ -80,7 +84,7 @@ class BudgetReader:
         return self._next_number == other._next_number
 
     def merge_reader(self, other: "BudgetReader") -> None:
-        """See ``IReader``. No event between the two positions is for these clients."""
+        # Both have read the same batches, so no event between their positions is for these clients.
         self.position = max(self.position, other.position, key=_seq)
         if self.waiting_since is None:
             self.waiting_since = other.waiting_since
@@ -95,7 +99,7 @@ class BudgetReader:
         self.waiting_since = other.waiting_since
 
     def due_in_ms(self, now_ms: float) -> None:
-        """See ``IReader``. ``BudgetWaker`` wakes these readers."""
+        """Return ``None``: these readers need no timer, because ``BudgetWaker`` wakes them."""
 
     def pull(self, now_ms: float) -> Frame | None:
         return self.pull_batch(now_ms) or self.pull_position(now_ms)
@@ -127,6 +131,7 @@ class BudgetReader:
     def pull_batch(self, now_ms: float, budget: ClientBudget | None = None) -> Frame | None:
         """Return the next batch, and advance; ``None``: there is none yet, or ``budget`` delays it.
 
+        :param budget: the batch is charged to it; ``None`` for a group, whose budget the stream enforces.
         :raises TooFarBehind: the stream no longer has this batch.
         """
         self.stream.read_windows(now_ms)
@@ -154,7 +159,7 @@ class BudgetReader:
         return None
 
     def _select_own_part(self, batch: ConflatedBatch) -> tuple[ConflatedBatch, Frame | None]:
-        """Return what of a batch is for this reader, and its frame; ``None``: nothing is."""
+        """Return the part of a batch that is for this reader, and its frame, which is ``None`` if the part is empty."""
         if self._join_point:
             batch = batch.without_events_before(self._join_point)
         if batch.is_empty:
@@ -168,8 +173,8 @@ class BudgetReader:
         if batch.frame and (batch.is_provisional or not has_own_position):
             return batch.frame
 
-        text = unsent.position_text(batch.position, batch.values_since)
-        frame = batch.frames_by_position.get(text)
+        position_text = unsent.position_text(batch.position, batch.values_since)
+        frame = batch.frames_by_position.get(position_text)
         if frame is None:
             frame = self._source.make_batch(
                 start_ms=batch.start_ms,
@@ -177,11 +182,11 @@ class BudgetReader:
                 events=batch.events,
                 counts=batch.counts,
                 encoder=self._encoder,
-                position_text=text,
+                position_text=position_text,
             )
         # All readers without unsent values of their own have the same text, so a batch keeps at most one such frame.
         if not unsent.has_values:
-            batch.frames_by_position[text] = frame
+            batch.frames_by_position[position_text] = frame
         return frame
 
     def pull_position(self, now_ms: float) -> Frame | None:
@@ -192,5 +197,5 @@ class BudgetReader:
             return None
         self.position = self.stream.position
         self.position_sent_ms = now_ms
-        text = self._unsent.position_text(self.position, self.waiting_since)
-        return make_position_message(text, self._encoder)
+        position_text = self._unsent.position_text(self.position, self.waiting_since)
+        return make_position_message(position_text, self._encoder)

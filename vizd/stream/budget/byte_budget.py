@@ -1,102 +1,113 @@
 """How many bytes a client with a budget may be sent now.
 
-Two rules apply (``docs/reference/websocket.md``, "Budgets"):
+Two limits apply (``docs/reference/websocket.md``, "Budgets"):
 
-- Over any two seconds, no more than the budget is sent. This is measured where the bytes arrive, so there is a margin.
-- Transitions are sent even if they exceed the budget. This is a debt: nothing else is sent until it is paid.
+- The span: in any two seconds, no more than the budget of two seconds is sent.
+- The credit: it grows with time up to a small maximum, and each message uses it up. This keeps the stream even, which
+  could otherwise send the bytes of a whole span at once and then stand still.
 
-An idle stream accumulates little credit. Bytes that are sent at once are missing for the rest of the two seconds, and
-the stream would become uneven.
+Transitions are sent whatever the limits. The credit then becomes a debt, and nothing else is sent until it is paid.
 """
 
 from collections import deque
 from copy import copy
+from typing import NamedTuple
 
 __all__ = ["MAX_KBPS", "MIN_KBPS", "REMEMBERED_MS", "ByteBudget", "max_credit_bytes"]
 
 MIN_KBPS = 1
-"""Below about 8, only transitions are sent: a batch takes 350 bytes without its events."""
+"""The smallest budget. Below about 8, only transitions are sent: a batch takes 350 bytes without its events."""
 MAX_KBPS = 10_000_000
-"""10 Gbit/s. A client that needs no limit has no budget."""
+"""The largest budget, 10 Gbit/s. A client that needs no limit has no budget."""
 
 _SPAN_MS = 2_000
 _MARGIN_MS = 300
-"""Added to the two seconds, since batches may arrive closer together than they were sent: a busy machine delays one
-batch, and not the next."""
-_CREDITED_SHARE = 0.85
-"""The share of the budget that is credited, so that the credit of an idle stream does not exhaust the two seconds."""
-_MAX_CREDIT_MS = 200
-_MAX_CREDIT_BYTES = 2_400
-"""The maximum credit of an idle stream is the larger of these two, but not more than the budget of one second. With a
-small budget, that is enough for one useful batch."""
+"""The span is measured at the client, where batches may arrive closer together than they were sent: a busy machine
+delays one batch, and not the next."""
 _ENTRY_MS = 10
-"""What is spent within this time is one entry, so there are at most 231 entries."""
+"""Messages within this time are recorded as one entry, so that a burst needs little memory."""
 REMEMBERED_MS = _SPAN_MS + _MARGIN_MS + _ENTRY_MS
-"""For how long bytes that were sent count towards the two seconds."""
+"""For how long a message counts against the span. In this package, "recently" means within this time."""
+
+_CREDITED_SHARE = 0.85
+"""The credit grows at this share of the budget, so that a stream that uses it as it grows stays within the span."""
+_MAX_CREDIT_MS = 200
+"""An idle stream saves up the budget of this time."""
+_USEFUL_CREDIT_BYTES = 2_400
+"""Enough for one useful batch. If that is more, an idle stream saves up this much, but at most a second's budget."""
 
 
 def max_credit_bytes(kbps: float) -> float:
-    """Return the maximum credit of an idle stream with this budget, in bytes."""
+    """Return how many bytes an idle stream with this budget can save up."""
     bytes_per_ms = kbps / 8
-    useful_bytes = min(_MAX_CREDIT_BYTES, bytes_per_ms * 1_000)
+    useful_bytes = min(_USEFUL_CREDIT_BYTES, bytes_per_ms * 1_000)
     return max(bytes_per_ms * _MAX_CREDIT_MS, useful_bytes)
 
 
+class _Entry(NamedTuple):
+    """What was sent in the ``_ENTRY_MS`` from ``start_ms`` on."""
+
+    start_ms: float
+    size_bytes: int
+
+
 class ByteBudget:
-    """The budget of one stream, and what was sent recently."""
+    """A budget, its credit, and what was sent recently. ``now_ms`` is always the time by a monotonic clock."""
 
     def __init__(self, kbps: float, now_ms: float) -> None:
         """
         :param kbps: kilobits (of 1000 bits) a second of WebSocket payload.
-        :param now_ms: by the monotonic clock, here and below.
         """
         self._bytes_per_ms = kbps / 8
-        self._credit_bytes = max_credit_bytes(kbps)
-        self._max_credit_bytes = self._credit_bytes
+        self._max_credit_bytes = max_credit_bytes(kbps)
+        self._credit_bytes = self._max_credit_bytes
         self._as_of_ms = now_ms
-        # The entries of the last two seconds, each with its start and its bytes; and the sum of these bytes.
-        self._recent_sends: deque[tuple[float, int]] = deque()
+        self._recent_entries: deque[_Entry] = deque()
         self._recent_bytes = 0
 
     def copy(self) -> "ByteBudget":
-        """Return a copy with the same credit or debt."""
+        """Return an independent copy."""
         budget = copy(self)
-        budget._recent_sends = self._recent_sends.copy()
+        budget._recent_entries = self._recent_entries.copy()
         return budget
 
     def set_kbps(self, kbps: float) -> None:
-        """Change the budget; debts remain."""
+        """Change the budget. A debt remains, and the time since the last use is credited at the new rate."""
         self._bytes_per_ms = kbps / 8
         self._max_credit_bytes = max_credit_bytes(kbps)
 
     def available_bytes(self, now_ms: float) -> int:
-        """Return how many bytes may be sent now; 0 or less: none."""
-        return min(self.bytes_left_in_span(now_ms), int(self._credit_bytes))
+        """Return how many bytes both limits allow now; 0 or less: none."""
+        self._advance_to(now_ms)
+        left_in_span = self._bytes_per_ms * _SPAN_MS - self._recent_bytes
+        return int(min(left_in_span, self._credit_bytes))
 
     def bytes_left_in_span(self, now_ms: float) -> int:
-        """Return how many bytes fit beside those of the last two seconds, whatever the credit."""
+        """Return how many bytes the span allows now, whatever the credit."""
         self._advance_to(now_ms)
         return int(self._bytes_per_ms * _SPAN_MS - self._recent_bytes)
 
     def has_recent_sends(self, now_ms: float) -> bool:
-        """Return whether something was sent in the last two seconds."""
+        """Return whether something was sent in the last ``REMEMBERED_MS``."""
         self._advance_to(now_ms)
-        return bool(self._recent_sends)
+        return bool(self._recent_entries)
 
     def is_unused(self, now_ms: float) -> bool:
-        """Return whether nothing was sent in the last two seconds, and there is no debt."""
-        return not self.has_recent_sends(now_ms) and self._credit_bytes >= 0
+        """Return whether nothing was sent recently, and there is no debt."""
+        self._advance_to(now_ms)
+        return not self._recent_entries and self._credit_bytes >= 0
 
     def spend(self, size_bytes: int, now_ms: float) -> None:
         """Record that ``size_bytes`` are sent, whether the budget allows them or not."""
         self._advance_to(now_ms)
         self._credit_bytes -= size_bytes
         self._recent_bytes += size_bytes
-        if self._recent_sends and now_ms - self._recent_sends[-1][0] < _ENTRY_MS:
-            start_ms, entry_bytes = self._recent_sends.pop()
-            self._recent_sends.append((start_ms, entry_bytes + size_bytes))
+        entries = self._recent_entries
+        if entries and now_ms - entries[-1].start_ms < _ENTRY_MS:
+            newest = entries[-1]
+            entries[-1] = _Entry(newest.start_ms, newest.size_bytes + size_bytes)
         else:
-            self._recent_sends.append((now_ms, size_bytes))
+            entries.append(_Entry(now_ms, size_bytes))
 
     def _advance_to(self, now_ms: float) -> None:
         """Add the credit for the time since the last call, and drop the entries that no longer count."""
@@ -104,6 +115,6 @@ class ByteBudget:
         self._as_of_ms = now_ms
         gained_bytes = _CREDITED_SHARE * self._bytes_per_ms * elapsed_ms
         self._credit_bytes = min(self._max_credit_bytes, self._credit_bytes + gained_bytes)
-        while self._recent_sends and now_ms - self._recent_sends[0][0] > REMEMBERED_MS:
-            _, entry_bytes = self._recent_sends.popleft()
-            self._recent_bytes -= entry_bytes
+        entries = self._recent_entries
+        while entries and now_ms - entries[0].start_ms > REMEMBERED_MS:
+            self._recent_bytes -= entries.popleft().size_bytes

@@ -18,9 +18,11 @@ __all__ = ["CatchUpReader"]
 
 
 class CatchUpReader:
-    """Joins the steps behind the head into batches. The cursor supplies the steps, and keeps the position.
+    """Joins steps into batches. A ``CatchUpStep`` has the counts and the transitions of the next few windows.
 
-    :ivar steps: the next ones, which start at the position of the cursor. They can be dropped and made again.
+    The cursor supplies the steps, and keeps the position.
+
+    :ivar steps: the next steps from the position of the cursor on. The cursor may drop them, and supply them again.
     :ivar unreported_since: events after this position were counted and not reported yet; ``None``: all were reported.
     """
 
@@ -32,7 +34,10 @@ class CatchUpReader:
         self._source = source
         self._encoder = encoder
         self.steps: deque[CatchUpStep] = deque()
-        self.reset()
+        self.unreported_since: Position | None = None
+        # The unreported events by type, and the start of the first window that was examined for them.
+        self._counts: Sequence[int] = [0] * len(TYPES)
+        self._counts_from_ms: int | None = None
 
     def reset(self) -> None:
         """Drop the steps and all counts, to continue at another position."""
@@ -40,12 +45,12 @@ class CatchUpReader:
         self._reset_counts()
 
     def _reset_counts(self) -> None:
-        self._counts: Sequence[int] = [0] * len(TYPES)
-        self._counts_from_ms: int | None = None
-        self.unreported_since: Position | None = None
+        self.unreported_since = None
+        self._counts = [0] * len(TYPES)
+        self._counts_from_ms = None
 
     def read_message(self, start: Position) -> tuple[Position, Frame | None]:
-        """Read the steps up to the end of one message.
+        """Remove steps until their transitions fill a message, or none is left.
 
         :param start: the position before them.
         :return: the position after the steps that were read, and a message if they have transitions.
@@ -78,7 +83,7 @@ class CatchUpReader:
         return position, frame
 
     def pull_counts(self, position: Position, max_bytes: float) -> Frame | None:
-        """Return a batch with the counts up to ``position``; ``None``: all were reported, or it is too large."""
+        """Return a batch with the counts up to ``position``; ``None``: there are none, or it exceeds ``max_bytes``."""
         if self.unreported_since is None:
             return None
         frame = self._make_batch([], position)

@@ -1,8 +1,8 @@
 """The budget of one client, over all streams that it reads and the state beside them.
 
 A conflated stream enforces the budget for a client that receives nothing else. That is not enough while the client
-receives the state, and for two seconds after it came from another stream. In these times each frame is recorded here,
-and has to fit beside the other frames of the last two seconds.
+also receives the state, or shortly after it came from another stream. In these times each frame is recorded here, and
+has to fit beside those that were sent recently: within ``REMEMBERED_MS``, a little over two seconds.
 """
 
 import math
@@ -13,7 +13,7 @@ from vizd.stream.budget.conflated_stream import STATE_BUDGET_SHARE, ConflatedStr
 __all__ = ["ClientBudget"]
 
 MIN_STATE_KBPS = 4
-"""With less than this beside the stream, sending the rest of a state would never finish."""
+"""If the share of the budget for the state is less than this, the rest of a state is not sent: it would never end."""
 
 
 class ClientBudget:
@@ -21,7 +21,8 @@ class ClientBudget:
 
     :ivar allows_remaining_state: the budget is large enough to send phases and gauges beside the stream.
     :ivar min_state_batch_bytes: the smallest useful size of a batch beside the stream.
-    :ivar previous_stream_budget: the budget with which a new stream starts; ``None``: it has read no stream yet.
+    :ivar previous_stream_budget: the budget of the stream that the client has left last. A stream that is made for the
+        client continues with it. ``None``: it has left none.
     :ivar is_enforced_by_stream: the client receives only its stream, so its frames need not be recorded.
     """
 
@@ -31,12 +32,15 @@ class ClientBudget:
         self.min_state_batch_bytes = min_batch_bytes(state_kbps)
         self.previous_stream_budget: ByteBudget | None = None
         self.is_enforced_by_stream = False
+        # Frames beside the stream are charged to both budgets, those of the stream only to the total.
         self._state = ByteBudget(state_kbps, now_ms)
         self._total = ByteBudget(kbps, now_ms)
+        # Until this time, the stream alone could exceed the budget.
         self._record_until_ms = now_ms
 
     def max_frame_bytes(self, now_ms: float) -> float:
-        """Return the size of the largest frame that need not wait. After two seconds without a frame, none waits."""
+        """Return the size of the largest frame that need not wait."""
+        # A frame that is larger than the whole budget must not wait for ever.
         if not self._total.has_recent_sends(now_ms):
             return math.inf
         return self._total.bytes_left_in_span(now_ms)
@@ -48,7 +52,7 @@ class ClientBudget:
         return min(self._state.available_bytes(now_ms), self._total.bytes_left_in_span(now_ms))
 
     def is_state_unused(self, now_ms: float) -> bool:
-        """Return whether nothing was sent beside the stream in the last two seconds."""
+        """Return whether nothing was sent beside the stream recently, and its share has no debt."""
         return self._state.is_unused(now_ms)
 
     def spend_on_state(self, size_bytes: int, now_ms: float) -> None:
@@ -65,7 +69,7 @@ class ClientBudget:
     # The stream.
 
     def join_stream(self, stream: ConflatedStream, now_ms: float) -> None:
-        """Reserve a share of the stream's budget, until ``release_share`` or ``leave_stream``."""
+        """Reserve a share of the stream's budget, until ``release_share_if_idle`` or ``leave_stream``."""
         stream.reserve_share()
         # The stream does not know what the client has received before it.
         if self._total.has_recent_sends(now_ms):
@@ -76,13 +80,13 @@ class ClientBudget:
         if self.is_enforced_by_stream:
             return True
         if can_wait and size_bytes > self.max_frame_bytes(now_ms):
-            # The frame is sent within two seconds, and then is closer to the next batches than the stream assumes.
+            # The frame may wait for ``REMEMBERED_MS``, and then counts as long again. The stream knows nothing of that.
             self._record_until_ms = now_ms + 2 * REMEMBERED_MS
             return False
         self._total.spend(size_bytes, now_ms)
         return True
 
-    def release_share(self, stream: ConflatedStream, now_ms: float) -> None:
+    def release_share_if_idle(self, stream: ConflatedStream, now_ms: float) -> None:
         """Leave the whole budget to the stream, if the client was sent nothing else recently."""
         if self.is_enforced_by_stream or now_ms < self._record_until_ms:
             return
@@ -91,8 +95,9 @@ class ClientBudget:
             stream.release_share()
 
     def leave_stream(self, stream: ConflatedStream) -> None:
-        """Take over what the stream has sent recently."""
+        """Release the share if it is still reserved, and take over what the stream has sent recently."""
         if self.is_enforced_by_stream:
+            # The frames of the stream were not recorded here.
             self._total = stream.copy_budget()
         else:
             stream.release_share()

@@ -1,7 +1,7 @@
 """One batch of a conflated stream, and the part of it that is meant for a reader that has joined late.
 
-A stream keeps events until the budget allows them, so a batch can have and count events from before a reader joined.
-The client of that reader may have them already. Its join point says what to leave out.
+A stream keeps events until the budget allows them. So a batch can contain events from before a reader joined, or
+include them in its counts. The client of that reader may have them already. Its join point says what to leave out.
 """
 
 from collections.abc import Sequence
@@ -18,14 +18,15 @@ __all__ = ["ConflatedBatch", "JoinPoint"]
 class ConflatedBatch:
     """One batch, and what it is made of.
 
-    :ivar frame: the batch as a message; ``None``: the reader has to make it.
+    :ivar frame: the batch as a message; ``None``: something was left out for one reader, which makes its own.
     :ivar transitions: encoded for the clients of the stream.
-    :ivar others: phases, gauges and logs, encoded, in order of arrival.
+    :ivar others: phases, gauges and logs, encoded, in order of arrival. Each has its place: the number of events
+        before it in the log.
     :ivar counts: the number of events since the previous batch, by type.
     :ivar start_ms: the start of the first window since the previous batch.
     :ivar position: the position after the last window.
     :ivar is_provisional: the windows are not in the log yet, and the message has no position.
-    :ivar waiting_since: all events that still wait came after this position.
+    :ivar waiting_since: all events that still wait in the stream after this batch came after this position.
     :ivar has_waiting_values: some of them are phases or gauges.
     :ivar frames_by_position: the same message with other texts of its position, for all readers that need them.
     """
@@ -53,7 +54,7 @@ class ConflatedBatch:
 
     @property
     def is_empty(self) -> bool:
-        """Whether it neither has nor counts an event."""
+        """Whether it neither contains nor counts an event. Transitions are always counted in their own batch."""
         return not self.others and not any(self.counts)
 
     @property
@@ -63,20 +64,21 @@ class ConflatedBatch:
 
     def without_events_before(self, join_point: "JoinPoint") -> "ConflatedBatch":
         """Return the batch for a reader: it neither has nor counts events from before the reader joined."""
+        # A provisional batch may repeat events, because they are all sent again when they are stored.
         if self.is_provisional:
             return self
-        joined = join_point.position
-        others = [(place, event) for place, event in self.others if place >= joined.total_events]
+        joined_at = join_point.position
+        others = [(place, event) for place, event in self.others if place >= joined_at.total_events]
         counts = [count - earlier for count, earlier in zip(self.counts, join_point.counts, strict=True)]
         is_unchanged = len(others) == len(self.others) and not any(join_point.counts)
         frame = self.frame if is_unchanged else None
-        waiting_since = joined if self.waiting_since.seq < joined.seq else self.waiting_since
+        waiting_since = joined_at if self.waiting_since.seq < joined_at.seq else self.waiting_since
         return replace(
             self,
             frame=frame,
             others=others,
             counts=counts,
-            start_ms=max(self.start_ms, joined.end_ms or 0),
+            start_ms=max(self.start_ms, joined_at.end_ms or 0),
             waiting_since=waiting_since,
         )
 
@@ -85,17 +87,18 @@ class ConflatedBatch:
 class JoinPoint:
     """Where a reader has joined a stream.
 
-    :ivar number: the number of its first batch.
+    :ivar batch_number: the number of the reader's first batch.
     :ivar counts: the events that the next batch counts and that came before the reader joined, by type.
     :ivar position: the position of the stream at that time.
     """
 
-    number: int
+    batch_number: int
     counts: Sequence[int]
     position: Position
 
     def after_batch(self, batch: ConflatedBatch) -> "JoinPoint | None":
         """Return the join point for the next batches; ``None``: they have no events from before it."""
+        # A provisional batch neither sends nor counts the stored events that wait.
         if batch.is_provisional:
             return self
         if batch.waiting_since.seq >= self.position.seq:

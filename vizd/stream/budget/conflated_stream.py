@@ -1,8 +1,9 @@
 """Live streams for clients with a budget. Clients with the same filter, encoding, budget and interval share one.
 
-A stream follows the head of the log and makes batches that fit the budget, see ``Conflation``. A batch is made once,
-and each reader takes one after the other. The stream keeps some batches for readers whose socket is full for a moment.
-A reader that is further behind has to leave, and joins again at the head.
+A stream follows the head of the log and makes batches that fit the budget. Events that do not fit wait in a
+``Conflation``, which keeps only the newest of each key. A batch is made once, and each reader takes the batches in
+order. The stream keeps some for readers whose socket is full for a moment. A reader that is further behind has to
+leave, and joins again at the head.
 
 Invariants (``docs/reference/websocket.md``, "Budgets"): each event is counted, and each transition is sent.
 """
@@ -32,17 +33,18 @@ __all__ = [
 ]
 
 MIN_BATCH_BYTES = 2_000
-"""A batch without transitions waits until it can be this large, or hold all waiting events: it takes 350 bytes without
-any events."""
+"""A batch without transitions waits until it can be this large, or hold all waiting events. Smaller ones would waste
+the budget, since a batch takes 350 bytes without its events."""
 MIN_BATCH_CREDIT_SHARE = 0.7
 """``MIN_BATCH_BYTES`` is limited to this share of the maximum credit. The credit has to reach it even while the state
 is sent beside the stream."""
 MAX_MEASURED_EVENTS = 16
-"""Up to this number of waiting events, their sizes are added up to see whether all of them fit."""
+"""Up to this many waiting events are measured, to see whether all fit in a small batch. More would hardly fit."""
 KEPT_BATCHES = 64
+"""How many of the newest batches are kept for slow readers: about three seconds, with one for each window."""
 KEPT_BYTES = 1 << 20
-"""Limits of the newest batches, which are kept for slow readers. The last batch is always kept. The bytes are those
-of the messages. A batch also holds its events, and at most one copy of its message with another position."""
+"""The limit of the messages of these batches; the newest is kept whatever its size. A batch also holds its events, and
+at most one copy of its message with another position."""
 CHECK_INTERVAL_MS = 50
 """While the log does not grow, the stream checks this often whether waiting events fit, however many readers there
 are."""
@@ -52,12 +54,9 @@ position after the counted events."""
 STATE_BUDGET_SHARE = 0.25
 """The share of the budget for the state that a reader still receives beside the stream. The stream uses the rest."""
 MAX_WAITING_KEYS = 500_000
-"""For all streams together, about 100 MB. Each has an equal share, but at least ``MIN_WAITING_KEYS``."""
+"""How many phases and gauges may wait in all streams together, about 100 MB. Each stream has an equal share."""
 MIN_WAITING_KEYS = 500
-
-_LONGEST_MS = 10**12
-_LONGEST_COUNTS = [10**6] * len(TYPES)
-"""A time and counts with the most digits that they have, to measure once how large a batch is without its events."""
+"""The smallest share of a stream, however many there are."""
 
 
 def min_batch_bytes(kbps: float) -> int:
@@ -66,13 +65,15 @@ def min_batch_bytes(kbps: float) -> int:
 
 
 def _measure_empty_batch(source: ConflationSource, encoder: IEncoder) -> int:
-    """Return the size of a batch without its events, in bytes."""
-    position = Position(0, 0, _LONGEST_MS)
+    """Return the size of a batch without its events, in bytes, with as many digits as its numbers can have."""
+    long_time_ms = 10**12
+    long_counts = [10**6] * len(TYPES)
+    position = Position(seq=0, total_events=0, end_ms=long_time_ms)
     frame = source.make_batch(
-        start_ms=_LONGEST_MS,
+        start_ms=long_time_ms,
         position=position,
         events=[],
-        counts=_LONGEST_COUNTS,
+        counts=long_counts,
         encoder=encoder,
         position_text=source.frames.position_text(position),
     )
@@ -84,8 +85,8 @@ class _UnsentEvents:
 
     :ivar start_ms: the start of the first window since the last batch; ``None``: none had events.
     :ivar position: the position after the last window that was read.
-    :ivar waiting_since: all waiting events came after this position. Events do not have their positions, so it
-        advances in steps: to one remembered position, as soon as no event before that one waits.
+    :ivar waiting_since: all waiting events came after this position. An event does not know its position, so this is
+        only a bound. A later candidate is remembered, and takes its place as soon as no event before that one waits.
     :ivar is_provisional: the windows wait to be stored, because the log stalls.
     """
 
@@ -111,14 +112,17 @@ class _UnsentEvents:
         return sum(map(len, self.conflation.transitions))
 
     def move_to(self, position: Position) -> None:
-        """Continue with the window before ``position``. Its events are added afterwards."""
+        """Advance over the next window, which ends at ``position``. Call this before its events are added."""
         if not len(self.conflation):
             self.waiting_since = self.position
             self._next_waiting_since = position
         self.position = position
 
     def end_batch(self, sent_count: int) -> None:
-        """Start new counts after a batch has reported the old ones, and advance ``waiting_since``."""
+        """Start new counts after a batch has reported the old ones, and advance ``waiting_since``.
+
+        :param sent_count: the number of phases, gauges and logs in that batch.
+        """
         self._events_since_check += self.conflation.events + sent_count
         self.conflation.reset_counts()
         self.start_ms = None
@@ -127,7 +131,7 @@ class _UnsentEvents:
             self.waiting_since = self.position
             return
 
-        # The check reads all waiting events. Done this seldom, it costs one step for each event that passes.
+        # ``oldest_place`` reads all waiting events. So it is called only after as many have been counted or sent.
         if self._events_since_check < waiting_count:
             return
         self._events_since_check = 0
@@ -158,10 +162,10 @@ class ConflatedStream:
         on_left: Callable[["ConflatedStream"], None],
     ) -> None:
         """
-        :param interval_ms: see ``HeadReader``.
+        :param interval_ms: at most one batch is made in each interval of this length; 0: no limit.
         :param now_ms: by the monotonic clock, here and below.
         :param previous_budget: what the first reader was sent recently; ``None``: nothing.
-        :param max_waiting_keys: returns the present limit.
+        :param max_waiting_keys: returns how many phases and gauges may wait, which depends on the number of streams.
         :param on_left: called when the last reader has left.
         """
         self.reader_count = 0
@@ -201,7 +205,7 @@ class ConflatedStream:
 
     @property
     def is_waiting(self) -> bool:
-        """Whether something waits until the budget or the interval allows it, in the stream or beside it."""
+        """Whether events wait for the budget or the interval, or a reader may have some to send beside the stream."""
         for unsent in (self._unsent, self._provisional):
             if unsent.conflation.transitions or len(unsent.conflation):
                 return True
@@ -221,7 +225,7 @@ class ConflatedStream:
         if self._unsent.conflation.transitions:
             self._make_batch(self._unsent, now_ms)
         self.reader_count += 1
-        return JoinPoint(self._next_number, self._unsent.conflation.counts, self.position)
+        return JoinPoint(batch_number=self._next_number, counts=self._unsent.conflation.counts, position=self.position)
 
     def remove_reader(self) -> None:
         """Remove a reader."""
@@ -230,7 +234,7 @@ class ConflatedStream:
             self._on_left(self)
 
     def copy_budget(self) -> ByteBudget:
-        """Return a whole budget, without a reserved share, with what a leaving reader was sent recently."""
+        """Return a copy of the budget for a reader that leaves, at the full rate even if a share is reserved."""
         budget = self._budget.copy()
         budget.set_kbps(self._kbps)
         return budget
@@ -265,8 +269,8 @@ class ConflatedStream:
     # The log.
 
     def has_windows_to_read(self) -> bool:
-        """Return whether there are windows to read: new ones or, while the log stalls, waiting ones."""
-        return self.position.seq < self._source.log.head.seq or self._next_waiting_window() is not None
+        """Return whether there are windows to read: new ones or, while the log stalls, provisional ones."""
+        return self.position.seq < self._source.log.head.seq or self._next_provisional_window() is not None
 
     def read_windows(self, now_ms: float) -> None:
         """Read the new windows, and make batches of events that can't wait or that the budget allows."""
@@ -288,14 +292,14 @@ class ConflatedStream:
             # Provisional events that still wait are dropped. They are read again from the log.
             self._provisional = _UnsentEvents(log.head, is_provisional=True)
         else:
-            self._read_waiting_windows(now_ms)
+            self._read_provisional_windows(now_ms)
 
-    def _read_waiting_windows(self, now_ms: float) -> None:
-        while window := self._next_waiting_window():
+    def _read_provisional_windows(self, now_ms: float) -> None:
+        while window := self._next_provisional_window():
             self._add_window(self._provisional, window, now_ms)
         self._make_batch_if_useful(self._provisional, now_ms)
 
-    def _next_waiting_window(self) -> Window | None:
+    def _next_provisional_window(self) -> Window | None:
         """Return the next window that waits to be stored, while the log stalls."""
         last_read_seq = max(self._provisional.position.seq, self.position.seq)
         return self._source.stalling.waiting_window_after(last_read_seq)
@@ -330,7 +334,7 @@ class ConflatedStream:
         if has_batch_in_interval:
             return
         conflation = unsent.conflation
-        # Transitions do not wait for the budget.
+        # Transitions do not wait for the budget. The length of a conflation counts only its other events.
         if conflation.transitions or (len(conflation) and self._allows_useful_batch(conflation, now_ms)):
             self._make_batch(unsent, now_ms)
 
@@ -393,11 +397,12 @@ class ConflatedStream:
     def _take_others(self, conflation: Conflation, transitions: Sequence[bytes], now_ms: float) -> list[PlacedEvent]:
         """Remove the phases, gauges and logs that fit in a batch beside these transitions, and return them encoded."""
         encoder = self._encoder
-        transition_bytes = sum(map(len, transitions)) + len(transitions)
+        comma_bytes = len(transitions)
+        transition_bytes = sum(map(len, transitions)) + comma_bytes
         room_bytes = self._budget.available_bytes(now_ms) - self._empty_batch_bytes - transition_bytes
         return conflation.take_events(
             available_bytes=min(room_bytes, MAX_BYTES),
-            max_available_bytes=self._min_batch_bytes - self._empty_batch_bytes,
+            max_event_bytes=self._min_batch_bytes - self._empty_batch_bytes,
             max_events=MAX_EVENTS - len(transitions),
             encode=lambda event: encoder.events([event])[0],
         )
@@ -429,12 +434,12 @@ class ConflatedStreams:
 
     @property
     def has_waiting_events(self) -> bool:
-        """Whether any stream has something to send as soon as its budget allows it."""
+        """Whether any stream, or a reader beside it, may have something to send as soon as its budget allows it."""
         return any(stream.is_waiting for stream in self._streams.values())
 
     @property
     def max_waiting_keys(self) -> int:
-        """The limit of each stream."""
+        """How many phases and gauges may wait in each stream."""
         equal_share = MAX_WAITING_KEYS // max(1, len(self._streams))
         return max(MIN_WAITING_KEYS, equal_share)
 
@@ -447,7 +452,9 @@ class ConflatedStreams:
         previous_budget: ByteBudget | None = None,
         interval_ms: int = 0,
     ) -> ConflatedStream:
-        """Return the stream for these values. The caller has to join it at once.
+        """Return the stream with these options, made if necessary.
+
+        The caller has to call its ``add_reader`` at once, because a stream is only removed when a reader leaves.
 
         :param previous_budget: what the reader was sent recently by other streams. A new stream takes it into account.
         """

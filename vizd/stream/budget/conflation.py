@@ -1,6 +1,6 @@
 """The events that wait until a budget allows them.
 
-    transitions    all of them, for a short time
+    transitions    all of them, until the next batch
     phases         the newest of each key
     gauges         the newest of each key
     logs           the newest ``MAX_LOGS``
@@ -21,23 +21,23 @@ from vizd.stream.budget.window_digest import PlacedEvent, WindowDigest
 __all__ = ["Conflation"]
 
 MAX_LOGS = 500
-"""The maximum number of waiting log events. A newer one replaces the oldest."""
+"""Log events have no keys that would limit their number. Beyond this many, a newer one replaces the oldest."""
 
 
-def _select_waiting(
-    waiting: Mapping[bytes, PlacedEvent], newer: Mapping[bytes, PlacedEvent], max_others: int
+def _admit(
+    newer: Mapping[bytes, PlacedEvent], waiting: Mapping[bytes, PlacedEvent], max_new_keys: int
 ) -> Mapping[bytes, PlacedEvent]:
-    """Return what may wait of ``newer``: keys that wait already, and up to ``max_others`` others."""
-    if len(newer) <= max_others:
+    """Return the events of ``newer`` that may wait: those whose keys wait already, and up to ``max_new_keys`` more."""
+    if len(newer) <= max_new_keys:
         return newer
     updated_keys = newer.keys() & waiting.keys()
     new_keys = (key for key in newer if key not in waiting)
-    admitted_keys = islice(new_keys, max(0, max_others))
+    admitted_keys = islice(new_keys, max(0, max_new_keys))
     return {key: newer[key] for key in chain(updated_keys, admitted_keys)}
 
 
 class Conflation:
-    """The waiting events of one stream.
+    """The waiting events of one stream. Each is kept with its place: the number of events before it in the log.
 
     :ivar events: how many have passed the filter since the last batch.
     :ivar counts: the same by type, in the order of the catalogue.
@@ -50,6 +50,7 @@ class Conflation:
         self.transitions: list[bytes] = []
         self._phases: dict[bytes, PlacedEvent] = {}
         self._gauges: dict[bytes, PlacedEvent] = {}
+        # Logs are kept by place, so that all three queues are dicts, and are served alike.
         self._logs: dict[int, PlacedEvent] = {}
         self._queues: Sequence[dict[Any, PlacedEvent]] = (self._phases, self._gauges, self._logs)
         self._first_queue = 0
@@ -72,8 +73,8 @@ class Conflation:
     def add_digest(self, digest: WindowDigest, max_keys: int) -> None:
         """Add the events of the next window. This runs for each stream and window.
 
-        :param max_keys: how many keys may wait. Further ones are only counted, and may wait when they change again. A
-            phase may wait as long as it can replace a gauge.
+        :param max_keys: how many phases and gauges may wait. Beyond that, a new phase displaces a gauge. Other events
+            with new keys are only counted.
         """
         self.events += digest.events
         # A new list, because join points refer to the old one.
@@ -83,15 +84,15 @@ class Conflation:
         phases = self._phases
         gauges = self._gauges
         old_phase_count = len(phases)
-        phases.update(_select_waiting(phases, digest.phases, max_keys - old_phase_count))
+        phases.update(_admit(digest.phases, waiting=phases, max_new_keys=max_keys - old_phase_count))
 
-        # A new phase replaces the gauge that came last, since there may be a flood of gauges.
+        # Each phase above the limit displaces the last gauge, so a flood of gauges can't keep phases out.
         new_phase_count = len(phases) - old_phase_count
         excess_keys = len(phases) + len(gauges) - max_keys
         for _ in range(min(excess_keys, new_phase_count, len(gauges))):
             gauges.popitem()
         free_keys = max_keys - len(phases) - len(gauges)
-        gauges.update(_select_waiting(gauges, digest.gauges, free_keys))
+        gauges.update(_admit(digest.gauges, waiting=gauges, max_new_keys=free_keys))
 
         for placed_event in digest.logs:
             place, _ = placed_event
@@ -105,12 +106,15 @@ class Conflation:
         return sum(len(event) + 1 for queue in self._queues for _, event in queue.values())
 
     def take_events(
-        self, available_bytes: int, max_available_bytes: int, max_events: int, encode: Callable[[bytes], bytes]
+        self, available_bytes: int, max_event_bytes: int, max_events: int, encode: Callable[[bytes], bytes]
     ) -> list[PlacedEvent]:
         """Remove as many waiting events as fit, and return them encoded, in order of arrival.
 
-        :param available_bytes: an event needs one byte more than its size, for the comma in JSON.
-        :param max_available_bytes: the most that ``available_bytes`` can ever be. A larger event is dropped.
+        Each call starts with another of the three queues. An event counts one byte more than its size, for its comma.
+
+        :param available_bytes: the room for all events together.
+        :param max_event_bytes: a larger event is dropped, because it could block its queue for ever.
+        :param encode: converts an event from JSON to the encoding of the stream.
         """
         taken: list[PlacedEvent] = []
         for offset in range(len(self._queues)):
@@ -119,8 +123,7 @@ class Conflation:
             for key, (place, event) in queue.items():
                 encoded = encode(event)
                 size_bytes = len(encoded) + 1
-                # It would block its queue for ever.
-                if size_bytes > max_available_bytes:
+                if size_bytes > max_event_bytes:
                     done_keys.append(key)
                     continue
                 if size_bytes > available_bytes or len(taken) >= max_events:
@@ -135,7 +138,7 @@ class Conflation:
         return sorted(taken)
 
     def reset_counts(self) -> None:
-        """Start new counts after a batch has reported the old ones. Waiting events stay."""
+        """Forget the counts and the transitions, which a batch has reported. Phases, gauges and logs stay."""
         self.events = 0
         self.counts = [0] * len(TYPES)
         self.transitions = []

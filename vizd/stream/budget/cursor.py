@@ -1,17 +1,17 @@
 """The live stream of a client with a budget.
 
-The cursor is in one of these states:
+The cursor is in one of these modes:
 
     behind         it sends the transitions after its position, and counts all other events
-    at the head    it sends the counts, then the state, as far as the budget allows; see ``initial_state``
-    joined         it reads the conflated stream that it shares with equal clients, and sends the rest of the state
+    at the head    it sends the counts, then the ``InitialState``
+    joined         it reads the conflated stream that it shares with equal clients, and sends the ``RemainingState``
     paused         the client has paused it
 
 A cursor that is too far behind its conflated stream leaves it, and catches up in the same way. ``UnsentState``
 records what it has counted and not sent, and ``ClientBudget`` what it has sent.
 
-Invariants: each event is counted, and each transition is sent. A ``gap`` is sent only if transitions are missing: they
-were trimmed or damaged, or the client chose to skip them.
+Invariants: each event is counted, and each transition is sent, except in a ``gap``. A slow client gets no gap as long
+as the log has its windows.
 """
 
 from collections import Counter
@@ -25,23 +25,24 @@ from vizd.stream.budget.budget_reader import BudgetReader
 from vizd.stream.budget.catch_up_reader import CatchUpReader
 from vizd.stream.budget.client_budget import ClientBudget
 from vizd.stream.budget.conflated_stream import CHECK_INTERVAL_MS, ConflatedStreams
-from vizd.stream.budget.initial_state import InitialState, RemainingState
+from vizd.stream.budget.initial_state import InitialState
+from vizd.stream.budget.remaining_state import RemainingState
 from vizd.stream.budget.source import CatchUpStep
 from vizd.stream.budget.unsent_state import UnsentState
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, make_gap_message
-from vizd.stream.gaps import restart_gap, skipped_gap
+from vizd.stream.gaps import SkipReason, restart_gap, skipped_gap
 from vizd.stream.head_reader import NEAR_WINDOWS
 from vizd.stream.history import PageRequest
-from vizd.stream.interfaces import ICursor, IEncoder, TooFarBehind
+from vizd.stream.interfaces import ICursor, IEncoder, StreamStart, TooFarBehind
 from vizd.stream.live import CATCH_UP_WINDOWS
 from vizd.stream.position import parse_position_of
 from vizd.stream.snapshot import ScanStep, StateRequest
 
 __all__ = ["BudgetCursor"]
 
-PAGE_LIMITS = PageLimits(CATCH_UP_WINDOWS, memory_bytes=384 << 10)
-"""The limits of a page behind the head. Only the transitions of a page are sent."""
+PAGE_LIMITS = PageLimits(windows=CATCH_UP_WINDOWS, memory_bytes=384 << 10)
+"""The limits of a page behind the head. They do not depend on the encoding, since only its transitions are sent."""
 
 
 @implementer(ICursor)
@@ -63,7 +64,7 @@ class BudgetCursor:
         interval_ms: int = 0,
     ) -> None:
         """
-        :param interval_ms: see ``HeadReader``.
+        :param interval_ms: at most one batch is made in each interval of this length; 0: no limit.
         """
         self.filter = event_filter
         self.kbps = kbps
@@ -75,10 +76,11 @@ class BudgetCursor:
         self._source = streams.source
         self._encoder = encoder
         self._interval_ms = interval_ms
+        # While the cursor has a ``_stream_reader``, that has the current position.
         self._position = log.head
         self._position_sent_ms = 0.0
         self._is_shutting_down = False
-        # ``start_at`` replaces it when the time is known.
+        # ``start_at`` replaces this budget when the time is known.
         self._budget = ClientBudget(kbps, now_ms=0)
         self._unsent = UnsentState(log.epoch, is_in_positions=state_request is StateRequest.NONE)
         self._request_state()
@@ -100,25 +102,25 @@ class BudgetCursor:
 
     # Requests of the client.
 
-    def start_at(self, text: str | None, now_ms: float) -> tuple[str | None, Frame | None]:
+    def start_at(self, position_text: str | None, now_ms: float) -> StreamStart:
         self._position_sent_ms = now_ms
         self._budget = ClientBudget(self.kbps, now_ms)
-        if text is not None:
-            gap = self._resume_at(text)
+        if position_text is not None:
+            gap = self._resume_at(position_text)
             if gap:
-                return None, gap
-            return text, None
+                return StreamStart(position_text=None, gap=gap)
+            return StreamStart(position_text)
         if self._unsent.needs_whole_state:
-            return None, None
-        return self._unsent.position_text(self.position), None
+            return StreamStart(position_text=None)
+        return StreamStart(self._unsent.position_text(self.position))
 
-    def _resume_at(self, text: str) -> Frame | None:
+    def _resume_at(self, position_text: str) -> Frame | None:
         """Continue after the position of an earlier connection. Return the ``gap`` frame if events are missing."""
         try:
-            self._position = parse_position_of(self._log, text)
+            self._position = parse_position_of(self._log, position_text)
         except ValueError:
             return self._report_gap(restart_gap(self._log))
-        self._unsent.restore(text)
+        self._unsent.restore(position_text)
         self._unsent.use_snapshots_until(self.position)
         if self._is_position_trimmed:
             return self._skip_to(self._log.oldest, "budget")
@@ -130,7 +132,7 @@ class BudgetCursor:
         if with_state or self._unsent.needs_remaining_state:
             self._unsent.needs_whole_state = True
         self._initial_state = None
-        # Events that were not reported yet are counted again.
+        # Events that were counted and not reported are read again, and counted under the new filter.
         self._position = self._catch_up_reader.unreported_since or self.position
         self._unsent.use_snapshots_until(self.position)
         self._catch_up_reader.reset()
@@ -145,7 +147,7 @@ class BudgetCursor:
         if not self.is_paused:
             return None
         self.is_paused = False
-        # That state is as of the position of the pause, and the stream continues at another one.
+        # An incomplete state is as of the position of the pause. It starts again where the stream reaches the head.
         self._initial_state = None
         self._request_state()
         if not catch_up:
@@ -168,7 +170,7 @@ class BudgetCursor:
         return 0 if self._is_due() else None
 
     def send_immediately(self) -> None:
-        """See ``ICursor``. The budget still holds: the client receives what waits for it when it reconnects."""
+        """Stop waiting for the budget, without exceeding it. The client receives the rest when it reconnects."""
         self._is_shutting_down = True
 
     def _is_due(self) -> bool:
@@ -210,7 +212,7 @@ class BudgetCursor:
             return self._remaining_state.next_request()
         if self.is_paused or self._stream_reader or not self._needs_page:
             return None
-        return PageRequest(self.position, END, self.filter.may_match, PAGE_LIMITS)
+        return PageRequest(self.position, stop=END, wanted=self.filter.may_match, limits=PAGE_LIMITS)
 
     def is_blocked(self) -> bool:
         return self._stream_reader is None and self.next_request() is not None
@@ -219,20 +221,21 @@ class BudgetCursor:
         if page.gap is None:
             self._catch_up_reader.steps += self._source.make_steps(self.position, page, self.filter)
         elif page.gap.reason == "corrupt":
-            # The next ``pull`` reports the gap. It notices trimmed windows by itself.
+            # The next ``pull`` reports the gap. It sees by itself that windows were trimmed, but not damage.
             self._after_damage = page.position
 
     def use_cached_page(self) -> bool:
-        """See ``ICursor``. Clients with a budget share steps instead, and request no page if there are any."""
+        """Return ``False``: these clients share ``CatchUpStep`` objects, and request a page only if there are none."""
         return False
 
     def skip_state(self) -> None:
-        """See ``ICursor``. Does nothing, because the state is always that of the head."""
+        """Do nothing: this cursor sends only the state at the head, which is always available."""
 
     # Behind the head.
 
     @property
     def _is_position_trimmed(self) -> bool:
+        """Whether the log has deleted the next window. Clients with a budget know that gap by the reason ``budget``."""
         return self.position.seq < self._log.oldest.seq
 
     @property
@@ -242,12 +245,13 @@ class BudgetCursor:
 
     @property
     def _needs_page(self) -> bool:
-        """Whether it can only continue behind the head with a ``PageRequest``."""
+        """Whether the next windows have to be read from the log, because no step over them is at hand."""
         if self._catch_up_reader.steps or self._is_near:
             return False
         return self._source.cached_step(self.position, self.filter) is None
 
     def _pull_behind_head(self, now_ms: float) -> Frame | None:
+        """Return the next message on the way to the head. Once there, start the state or join the stream."""
         if self._is_position_trimmed:
             return self._skip_to(self._log.oldest, "budget")
         if self._after_damage and self._after_damage.seq > self.position.seq:
@@ -285,7 +289,7 @@ class BudgetCursor:
             return self._source.make_steps(self.position, page, self.filter)
 
         steps: list[CatchUpStep] = []
-        # As many as a page may check windows, so that this takes no longer than a read.
+        # With the limit of a page, this takes no longer than a read.
         while len(steps) < PAGE_LIMITS.scanned:
             step = self._source.cached_step(position, self.filter)
             if step is None:
@@ -297,7 +301,7 @@ class BudgetCursor:
     # The state at the head.
 
     def _request_state(self) -> None:
-        """Send the state at the head, unless the client has connected without it."""
+        """Record that the state is to be sent at the head, unless the client has connected with ``state=false``."""
         if self.state_request is not StateRequest.NONE:
             self._unsent.needs_whole_state = True
 
@@ -319,7 +323,7 @@ class BudgetCursor:
         return frame
 
     def _start_remaining_state(self) -> None:
-        """Send the unsent phases and gauges beside the stream, or drop them if the budget is too small for that."""
+        """Start to send the unsent phases and gauges, if any, or drop them if the budget is too small for that."""
         if not (self._unsent.has_values and self._budget.allows_remaining_state):
             self._unsent.clear()
             return
@@ -393,7 +397,7 @@ class BudgetCursor:
             if self._remaining_state.ended:
                 self._remaining_state = None
         else:
-            self._budget.release_share(reader.stream, now_ms)
+            self._budget.release_share_if_idle(reader.stream, now_ms)
         return frame or reader.pull_position(now_ms)
 
     # Lag.
@@ -418,7 +422,7 @@ class BudgetCursor:
 
     # Gaps.
 
-    def _skip_to(self, position: Position, reason: str) -> Frame | None:
+    def _skip_to(self, position: Position, reason: SkipReason) -> Frame | None:
         """Continue at ``position``. Return the ``gap`` frame if events are missing."""
         # The gap includes events that were counted but not reported.
         gap_start = self._catch_up_reader.unreported_since or self.position
@@ -426,6 +430,7 @@ class BudgetCursor:
         self._position = position
         self._after_damage = None
         self._catch_up_reader.reset()
+        # Trimmed windows are reported even if they had no events (``docs/reference/websocket.md``, "Gaps").
         if gap and (gap.events or reason == "budget"):
             return self._report_gap(gap)
         return None
@@ -435,5 +440,5 @@ class BudgetCursor:
         self.gaps[gap.reason] += 1
         self._request_state()
         self._unsent.use_snapshots_until(self.position)
-        text = self._unsent.gap_position_text(self.position)
-        return make_gap_message(gap, text, self._encoder)
+        position_text = self._unsent.gap_position_text(self.position)
+        return make_gap_message(gap, position_text, self._encoder)

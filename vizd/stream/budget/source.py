@@ -1,4 +1,4 @@
-"""What all clients with a budget share: the log, the state, and what was already extracted from each window.
+"""What all clients with a budget share: the log, the state, the form of a batch, and what was found in each window.
 
 A window is examined once for each filter, whatever the budgets. The result is a ``WindowDigest`` for the streams at the
 head, or a ``CatchUpStep`` for the clients behind it.
@@ -21,12 +21,25 @@ from vizd.util.bounded import BoundedCache
 
 __all__ = ["CatchUpStep", "ConflationSource"]
 
+_MAX_DIGESTS = 512
+"""Enough for 200 different filters and two ticks."""
+_MAX_DIGEST_BYTES = 16 << 20
+_MAX_CLASSIFIED_WINDOWS = 16
+"""Enough for the windows of a tick with a full inbox."""
+_MAX_CLASSIFIED_BYTES = 48 << 20
+_MAX_STEPS = 24_000
+"""The steps that readers have made behind the head: a minute for 20 filters, in 15 MB without the transitions."""
+_MAX_LIVE_STEPS = 4_000
+"""The steps that streams have left behind: 10 s for 20 filters, in 2.5 MB without the transitions."""
+_MAX_STEP_BYTES = 4 << 20
+"""The transitions in each of these two caches."""
+
 
 class CatchUpStep(NamedTuple):
-    """What a reader behind the head needs of the next windows. Only the last of them can have events for it.
+    """One window as a reader behind the head needs it. It may also skip earlier windows without events for the reader.
 
-    :ivar position: the position after these windows.
-    :ivar start_ms: the start of the last one; ``None``: it has no events of the filter's types.
+    :ivar position: the position after the window.
+    :ivar start_ms: the start of the window; it can be ``None`` if no event passes the filter.
     :ivar counts: the number of events that pass the filter, by type.
     :ivar transitions: the transitions among these events, as JSON.
     """
@@ -37,7 +50,7 @@ class CatchUpStep(NamedTuple):
     transitions: Sequence[bytes] = ()
 
 
-def _step_of(window: Window, event_filter: Filter) -> CatchUpStep:
+def _make_step(window: Window, event_filter: Filter) -> CatchUpStep:
     if not event_filter.matches_types(window.types):
         return CatchUpStep(window.position)
     counts: Sequence[int]
@@ -50,27 +63,15 @@ def _step_of(window: Window, event_filter: Filter) -> CatchUpStep:
 
 
 class ConflationSource:
-    """The log, the state and the digests that the streams share.
+    """The source of all conflated streams of a daemon, with its caches of digests and steps.
 
     :ivar log: the log that they follow.
-    :ivar stalling: its ``IStalling``.
+    :ivar stalling: has the windows that wait to be stored while the log stalls.
     :ivar view: returns the state at the head.
     :ivar are_newest: returns for each event, given by its facet and its JSON, whether the state at the head has nothing
         newer of its key.
-    :ivar frames: shared with clients without a budget.
-    :cvar MAX_DIGESTS: how many are cached, with ``MAX_DIGEST_BYTES``; 200 different filters fit for two ticks.
-    :cvar MAX_WINDOWS: how many are cached by class, with ``MAX_WINDOW_BYTES``: those of a tick with a full inbox.
-    :cvar MAX_STEPS: how many of ``CatchUpStep`` are cached, with ``MAX_STEP_BYTES``: a minute for 20 filters, in 15 MB.
-    :cvar MAX_LIVE_STEPS: how many of those are kept that streams leave behind: 10 s for 20 filters, in 2.5 MB.
+    :ivar frames: the cache of the clients without a budget; the streams use it to encode positions.
     """
-
-    MAX_DIGESTS = 512
-    MAX_DIGEST_BYTES = 16 << 20
-    MAX_WINDOWS = 16
-    MAX_WINDOW_BYTES = 48 << 20
-    MAX_STEPS = 24_000
-    MAX_STEP_BYTES = 4 << 20
-    MAX_LIVE_STEPS = 4_000
 
     def __init__(
         self,
@@ -85,10 +86,12 @@ class ConflationSource:
         self.stalling = as_stalling(log)
         self.are_newest = are_newest
         self._keys = Keys()
-        self._classes = BoundedCache[int, WindowClasses](self.MAX_WINDOWS, self.MAX_WINDOW_BYTES)
-        self._steps = BoundedCache[tuple[Filter, int], CatchUpStep](self.MAX_STEPS, self.MAX_STEP_BYTES)
-        self._live_steps = BoundedCache[tuple[Filter, int], CatchUpStep](self.MAX_LIVE_STEPS, self.MAX_STEP_BYTES)
-        self._digests = BoundedCache[tuple[Filter, int], WindowDigest | None](self.MAX_DIGESTS, self.MAX_DIGEST_BYTES)
+        # By the seq of the window.
+        self._classes = BoundedCache[int, WindowClasses](_MAX_CLASSIFIED_WINDOWS, _MAX_CLASSIFIED_BYTES)
+        self._digests = BoundedCache[tuple[Filter, int], WindowDigest | None](_MAX_DIGESTS, _MAX_DIGEST_BYTES)
+        # By the seq of the position before the step.
+        self._steps = BoundedCache[tuple[Filter, int], CatchUpStep](_MAX_STEPS, _MAX_STEP_BYTES)
+        self._live_steps = BoundedCache[tuple[Filter, int], CatchUpStep](_MAX_LIVE_STEPS, _MAX_STEP_BYTES)
 
     def get_digest(self, window: Window, event_filter: Filter) -> WindowDigest | None:
         """Return the events of ``window`` that pass ``event_filter``, from a cache; ``None``: there are none."""
@@ -110,7 +113,7 @@ class ConflationSource:
         return digest if digest.events else None
 
     def cached_step(self, start: Position, event_filter: Filter) -> CatchUpStep | None:
-        """Return the step that another reader has made from ``start`` on; ``None``: there is none.
+        """Return the step from ``start`` on, if another reader or a stream has made it.
 
         Clients that connect at the same time catch up over the same windows. If each had to read them, the log of a
         busy cluster would grow faster than they advance.
@@ -121,15 +124,16 @@ class ConflationSource:
     def store_live_step(self, window: Window, event_filter: Filter, digest: WindowDigest | None) -> None:
         """Keep the step over a window that a stream has read.
 
-        A new client is behind by the time it has its state. With these steps it joins the stream without a read, for
-        which an overloaded daemon has little time.
+        The log grows while a new client receives its state. With these steps, the client catches up without reading
+        pages, for which an overloaded daemon has little time.
         """
         if digest is None:
             step = CatchUpStep(window.position)
         else:
             step = CatchUpStep(window.position, window.start_ms, digest.counts, digest.transitions)
         size_bytes = sum(map(len, step.transitions))
-        self._live_steps.store((event_filter, window.seq - 1), step, size_bytes)
+        start_seq = window.seq - 1
+        self._live_steps.store((event_filter, start_seq), step, size_bytes)
 
     def make_steps(self, start: Position, page: Page, event_filter: Filter) -> list[CatchUpStep]:
         """Return the steps from ``start`` to the end of a page, and cache them."""
@@ -138,9 +142,10 @@ class ConflationSource:
             step = self.cached_step(start, event_filter)
             # A page leaves out windows that can't match, so a cached step may end before this window.
             if step is None or step.position.seq != window.seq:
-                step = self._store_step(start, event_filter, _step_of(window, event_filter))
+                step = self._store_step(start, event_filter, _make_step(window, event_filter))
             steps.append(step)
             start = step.position
+        # The page may end with such windows, too.
         if start.seq < page.position.seq:
             steps.append(self._store_step(start, event_filter, CatchUpStep(page.position)))
         return steps

@@ -1,7 +1,8 @@
 """What a client with a budget still has to receive of the state: all of it, its rest, or the keys that have changed.
 
-A conflated stream sends a client only the events that came after the client joined it. Earlier phases and gauges that
-were counted and not sent are recorded here as one time. ``RemainingState`` takes them from the state at the head.
+A conflated stream sends a client only the events that came after the client joined it. The client may lack earlier
+values (phases and gauges), which were counted and not sent. Only the time from which it lacks them is recorded here.
+``RemainingState`` then takes the newer values from the state at the head.
 
 A client with ``state=false`` receives no state when it resumes. So its positions also say what is unsent, and the next
 connection continues with it, at any daemon of the log.
@@ -15,18 +16,18 @@ from vizd.stream.position import is_before_state, position_to_text, unsent_after
 __all__ = ["UnsentState"]
 
 MAX_REMEMBERED = 5_000
-"""How many events are remembered as sent. Further ones are sent again if the client changes to another stream."""
+"""Once this many values are remembered as sent, no more are added. Those are repeated if the client changes streams."""
 
 
 class UnsentState:
     """What one client still has to receive of the state. It lasts as long as the connection.
 
-    :ivar is_in_positions: the positions of the client say what is unsent.
+    :ivar is_in_positions: the positions that the client receives say what is unsent; true with ``state=false``.
     :ivar needs_whole_state: the client needs the state with its transitions.
     :ivar needs_remaining_state: the client has the transitions of the state, and needs its phases and gauges.
     :ivar after_ms: the client needs the phases and gauges of windows that ended later; ``None``: it needs none.
-    :ivar snapshot_until_ms: the client may have the events of windows that ended by this time, so only a snapshot may
-        contain them.
+    :ivar snapshot_until_ms: the client may already have the events of windows that ended by this time. They are sent
+        only in snapshot batches, because other batches never repeat an event.
     :ivar sent: the phases and gauges that were sent beside the stream, as JSON. They are not sent again.
     """
 
@@ -59,7 +60,7 @@ class UnsentState:
         return min(position_ms, self.after_ms)
 
     def use_snapshots_until(self, position: Position) -> None:
-        """Record that the client has received or skipped events up to ``position``."""
+        """Send events up to ``position`` only in snapshots from now on: the client has received or skipped them."""
         self.snapshot_until_ms = max(self.snapshot_until_ms, position.end_ms or 0)
 
     def add_sent(self, events: Iterable[bytes]) -> None:
@@ -88,13 +89,16 @@ class UnsentState:
         return position_to_text(self._epoch, position, is_before_state=needs_state, unsent_after_ms=after_ms)
 
     def gap_position_text(self, position: Position) -> str:
-        """Encode the position of a ``gap``. It says to each client whether the state follows."""
+        """Encode the position of a ``gap``. Even without ``is_in_positions``, it says whether the state follows."""
         if self.needs_whole_state:
             return position_to_text(self._epoch, position, is_before_state=True)
         return self.position_text(position)
 
     def restore(self, position_text: str) -> None:
-        """Continue with what was unsent when the client received this position."""
+        """Continue with what was unsent when the client received this position.
+
+        :raises ValueError: it is malformed.
+        """
         if is_before_state(position_text):
             self.needs_whole_state = True
         self.after_ms = unsent_after_ms(position_text)

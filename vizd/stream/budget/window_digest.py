@@ -1,4 +1,6 @@
-"""The digest of a window: its events that pass a filter, sorted by class, with only the newest event of each key.
+"""The digest of a window: what a conflated stream needs of the events that pass its filter.
+
+That is their counts, all transitions and logs, and the newest phase or gauge of each key.
 
     window ─▶ WindowClasses, once for all filters ─▶ WindowDigest, once for each filter, whatever the budgets
 
@@ -28,13 +30,13 @@ _ENTRY_BYTES = 250
 """The approximate memory of one entry: a key, its place in a dict, and a pair."""
 
 PlacedEvent = tuple[int, bytes]
-"""The place of an event, which is the number of events before it in the log, and the event as JSON. Such pairs sort
-in the order of arrival. It is a plain tuple because that is the quickest to make."""
+"""The place of an event, which is the number of events before it in the log, and the event itself. Such pairs sort in
+the order of arrival. It is a plain tuple because that is the quickest to make."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class WindowDigest:
-    """The events of one window that pass one filter, in order of arrival.
+    """The events of one window that pass one filter, as JSON. Each class is in order of arrival.
 
     :ivar events: how many have passed the filter.
     :ivar counts: the same by type, in the order of the catalogue.
@@ -77,17 +79,19 @@ class WindowClasses:
         self._window = window
         self._transition_indexes = set(window.indexes_of(_TRANSITIONS))
         self._log_indexes = set(window.indexes_of(_LOGS))
-        self._phases = _KeyedEvents(window, _PHASES, keys)
-        self._gauges = _KeyedEvents(window, _GAUGES, keys)
+        self._first_place = window.position.total_events - len(window.facets)
+        self._phases = _KeyedEvents(window, self._first_place, _PHASES, keys)
+        self._gauges = _KeyedEvents(window, self._first_place, _GAUGES, keys)
 
     def digest(self, event_filter: Filter) -> WindowDigest:
         """Return the events that pass."""
         window = self._window
         indexes = self._passing_indexes(event_filter)
         kinds = window.kinds
+        # ``kinds`` has one byte for each event. Only those of the events that pass are counted.
         if len(indexes) < len(kinds):
             kinds = bytes(map(kinds.__getitem__, indexes))
-        first_place = window.position.total_events - len(window.facets)
+        first_place = self._first_place
         return WindowDigest(
             events=len(indexes),
             counts=count_kinds_by_type(kinds),
@@ -109,11 +113,11 @@ class WindowClasses:
             groups = [indexes for nodes, indexes in by_nodes.items() if not event_filter.nodes.isdisjoint(nodes)]
         elif event_filter.types:
             is_of_types = window.kinds.translate(kinds_of_types(event_filter.types))
-            return list(compress(count(), is_of_types))
+            return list(_true_indexes(is_of_types))
         else:
             return range(len(window.facets))
 
-        # The groups satisfy one limit of the filter, which may have further ones.
+        # The groups were chosen by shard or by node alone, so the whole filter still has to be applied.
         candidates = sorted(chain.from_iterable(groups))
         matches = event_filter.matches
         facets = window.facets
@@ -123,7 +127,7 @@ class WindowClasses:
     def _indexes_by_nodes(self) -> dict[tuple[int, ...], list[int]]:
         indexes = defaultdict[tuple[int, ...], list[int]](list)
         start = 0
-        # Events arrive node by node, so there are few runs.
+        # Events arrive node by node, so long runs of them have the same nodes.
         for nodes, run in groupby(map(attrgetter("nodes"), self._window.facets)):
             end = start + len(list(run))
             indexes[nodes] += range(start, end)
@@ -141,8 +145,9 @@ class WindowClasses:
 class _KeyedEvents:
     """The phases or the gauges of a window that can be the newest of their key, whatever the filter."""
 
-    def __init__(self, window: Window, kinds: bytes, keys: Keys) -> None:
+    def __init__(self, window: Window, first_place: int, kinds: bytes, keys: Keys) -> None:
         """
+        :param first_place: the place of the window's first event.
         :param kinds: ``_PHASES`` or ``_GAUGES``.
         """
         facets = window.facets
@@ -150,7 +155,8 @@ class _KeyedEvents:
         is_of_class = window.kinds.translate(kinds)
 
         # For most kinds the facet determines the key, so only the last event of each facet matters.
-        last_index_by_facet = dict(zip(compress(facets, is_of_class), compress(count(), is_of_class), strict=False))
+        # In a dict, a later index replaces an earlier one.
+        last_index_by_facet = dict(zip(compress(facets, is_of_class), _true_indexes(is_of_class), strict=False))
         self._key_by_index: dict[int, bytes] = {}
         for facet, index in last_index_by_facet.items():
             key = keys[facet]
@@ -162,7 +168,6 @@ class _KeyedEvents:
             if is_of_class[index]:
                 self._key_by_index[index] = keys.key_of(facets[index], fragments[index])
 
-        first_place = window.position.total_events - len(facets)
         self._event_by_index = {index: (first_place + index, fragments[index]) for index in self._key_by_index}
 
     def select_newest(self, indexes: Iterable[int]) -> dict[bytes, PlacedEvent]:
@@ -171,10 +176,15 @@ class _KeyedEvents:
         keys = map(self._key_by_index.__getitem__, selected)
         events = map(self._event_by_index.__getitem__, selected)
         newest = dict(zip(keys, events, strict=True))
-        # A key that was set again is still where its first event was in the dict.
+        # A key that occurs twice keeps its first position in the dict. Sorting by event restores the order of arrival.
         if len(newest) < len(selected):
             return dict(sorted(newest.items(), key=itemgetter(1)))
         return newest
+
+
+def _true_indexes(flags: bytes) -> Iterable[int]:
+    """Return the indexes of the bytes that are not 0."""
+    return compress(count(), flags)
 
 
 def _among(wanted: Collection[int], indexes: Iterable[int]) -> Iterable[int]:
