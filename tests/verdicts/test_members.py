@@ -1,4 +1,4 @@
-"""Tests of ``vizd.verdicts.members`` and ``node_verdict``: the verdict about each node, and who is a member."""
+"""Tests of ``vizd.verdicts.members``, its sources of evidence and ``node_verdict``: the verdicts about nodes."""
 
 from tests.support.folds.scripted_cluster import HOUR_MS, ScriptedCluster, ScriptedTests
 from vizd.eventlog.window import INTERRUPTED

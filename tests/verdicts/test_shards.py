@@ -1,4 +1,4 @@
-"""Tests of ``vizd.verdicts.shards``, ``quorum``, ``leaders`` and ``replicas``: the verdict about each shard."""
+"""Tests of ``vizd.verdicts.shards`` and the modules that it uses: the verdict about each shard."""
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from vizd.insight.thresholds import Thresholds, parse_thresholds

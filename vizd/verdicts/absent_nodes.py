@@ -1,8 +1,8 @@
 """Whether a node that sends no data has probably failed, or has only lost its connection to the daemon.
 
-The daemon sees the same in both cases, but the other nodes do not: their Swim suspects a node that fails. So it speaks
-for an absent node if Swim stays silent about it, provided that some node is there to probe it and to tell the daemon.
-Such a node is a witness.
+The daemon sees the same in both cases, but the other nodes do not. They probe each other with the protocol Swim, and
+suspect a node that fails. So an absent node is probably alive if nobody suspects it. That needs a witness: a node that
+is there to probe it, and to tell the daemon.
 
 The result changes no verdict about a node. It decides whether the shards that need the node are at risk.
 """
@@ -20,12 +20,13 @@ __all__ = ["AbsentNodes"]
 _SWIM_NOTICES_MS = 10_000
 """Swim suspects a node that has failed within this time. In the recordings, it took up to 6 s."""
 _REPORTED_STATES = ("suspect", "dead", "left")
+"""The states in which there already is evidence against a node."""
 
 
 class AbsentNodes:
     """Decides which members are ``probably_down``, and which are ``Member.is_still_reached``.
 
-    An absent node is neither while Swim has not had the time to notice a failure, or the node to connect again.
+    An absent node is neither of the two while Swim may yet notice its failure, or while it may yet connect again.
 
     :ivar probably_down: the members that send no data, and for which nothing speaks.
     """
@@ -37,7 +38,7 @@ class AbsentNodes:
         self._members = members
         self._reports = reports
         self._probed_since_ms: dict[int, int] = {}
-        """The absent nodes that a witness would report if they failed, each with since when."""
+        """For each absent node that a witness would report if it failed: since when that is so."""
 
     def judge(self) -> set[int]:
         """Judge all members, after their statuses are updated. Return those for which the result has changed."""
@@ -45,8 +46,9 @@ class AbsentNodes:
         self._classify()
         changed = down_before ^ self.probably_down
         for node, member in self._members.items():
-            if self.is_outdated(node):
-                member.is_still_reached = not member.is_still_reached
+            is_still_reached = self._is_still_reached(node)
+            if is_still_reached != member.is_still_reached:
+                member.is_still_reached = is_still_reached
                 changed.add(node)
         return changed
 
@@ -96,8 +98,9 @@ class AbsentNodes:
         # The Swim of NoriKV does not probe a node again that it has confirmed.
         if self._is_confirmed_by_running_process(member):
             return False
-        # An older keyframe does not have this time.
+        # A member from an older keyframe can be alive without having this time.
         vouched_ms = member.vouched_ms or 0
+        # The witness knows the member if that was alive during the witness's process.
         if member.away_ms is None or vouched_ms >= witness.process_ms:
             return True
         # A process that has restarted knows only the nodes that have run for some seconds since. So after all nodes

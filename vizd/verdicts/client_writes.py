@@ -1,6 +1,7 @@
 """Whether the writes of clients fail on a node, by the counters of the node itself.
 
-These are the best evidence of what users notice, so they outrank the claim of a leader. They do not name the shards.
+These counters are the best evidence of what users notice, so they outrank a node's claim to lead a shard. They do not
+say to which shards the writes went.
 
 A watcher reads the counters and publishes them as Requests events, here called reports. A report with failed writes
 starts a series of ``Failures``. A node is failing if such a series lasts.
@@ -24,30 +25,30 @@ FAILED = "failed"
 UNANSWERED = "unanswered"
 NOT_LEADER = "not-leader"
 
-_PERCENT = 10
-"""Writes fail if this share of them does. A client that waits for a timeout sends few of those that hang: in a
-recording they were 20 % while half of the shards took no writes."""
+_FAILING_PERCENT = 10
+"""A series of failures needs this share of the writes. It is low because a client that waits for a timeout sends few
+of those that hang: in a recording they were 20 % while half of the shards took no writes."""
 _MIN_REPORTS = 3
-"""Fewer reports with failures are single events, however far they are apart."""
+"""A series lasts only with this many reports of failures. Fewer are single events, however far they are apart."""
 _MIN_DURATION_MS = 5_000
 """Failures for a shorter time belong to an election."""
 _RECOVERED_MS = 7_000
-"""Failures have ended after successes for this time. A client with a timeout of 5 s fails again before."""
+"""A series ends after only successes for this time. A client with a timeout of 5 s would have failed again by then."""
 _MIN_RECOVERED_MS = 3_000
-"""Failures that have followed each other closely have ended sooner, but not before this time."""
+"""A series whose failures have followed each other closely ends sooner, but not before this time."""
 _MOVED_MS = 12_000
-"""They have also ended if the node has no write for this time, while others have. Timeouts of 10 s are usual."""
+"""A series also ends if the node has no write for this time, while others have. Timeouts of 10 s are usual."""
 _IDLE_MS = 60_000
-"""They have also ended if no node has a write for this time."""
+"""The same if no other node has successful writes, so that nothing shows that the clients have moved on."""
 _KEPT_MS = 20_000
-"""The share of failed writes is that of the reports in this time."""
+"""The share of failed writes is computed from the reports of this time."""
 _MAX_REPORTS = 40
-"""Limits the kept reports of a node that sends them faster than a watcher, which sends one a second."""
+"""At most this many reports are kept beside the newest. A watcher, which sends one a second, stays below that."""
 _SETTLING_MS = 3_000
 """The answer "not leader" is judged after this time. By then the other nodes have reported the repeated request, and
 the node has reported a shard that the request has opened."""
 _SERVED_MS = 2 * _SETTLING_MS
-"""The successes of other nodes count from as long before that answer as after it."""
+"""The successes of other nodes in this time may be those repeated requests: as long before the answer as after it."""
 
 
 class _Report(msgspec.Struct, array_like=True, frozen=True):
@@ -72,7 +73,8 @@ class Failures(msgspec.Struct, array_like=True, frozen=True):
     :ivar last_ms: the time of the last one.
     :ivar count: their number.
     :ivar succeeding_ms: since when writes have only succeeded; ``None`` if none has since the last failure.
-    :ivar reports: the recent ones, also those without failures. ``not_leader`` counts what no other node has served.
+    :ivar reports: the reports of the last ``_KEPT_MS``, also those without failures. Their ``not_leader`` counts only
+        the writes that no other node can have served.
     """
 
     since_ms: int
@@ -88,7 +90,7 @@ class Failures(msgspec.Struct, array_like=True, frozen=True):
 
     @property
     def percent(self) -> int:
-        """The share of the recent writes that have not succeeded."""
+        """The share of the writes in ``reports`` that have not succeeded."""
         return self._percent_of(sum(report.lost for report in self.reports))
 
     @property
@@ -115,7 +117,7 @@ class Failures(msgspec.Struct, array_like=True, frozen=True):
 
     @property
     def recovery_ms(self) -> int:
-        """The time of successes that ends it: twice the longest pause between its recent failures."""
+        """The time of successes that ends it: twice the longest pause between its failures, within fixed limits."""
         times_ms = [report.at_ms for report in self.reports if report.lost]
         if not self.is_lasting or len(times_ms) < _MIN_REPORTS:
             return _RECOVERED_MS
@@ -132,7 +134,7 @@ class NodeWrites(msgspec.Struct, array_like=True):
     """The evidence about the writes of one node.
 
     :ivar recent: its reports of the last ``_SERVED_MS``.
-    :ivar waiting: those that are not judged yet.
+    :ivar waiting: its reports that are not judged yet.
     :ivar changed_ms: when it last opened a shard, or started or ceased to lead one.
     :ivar failures: the current series; ``None`` if there is none.
     """
@@ -208,12 +210,15 @@ class ClientWrites:
             self._end_idle_failures(writes, have_others_writes=other_successes > 0)
         outcomes_before = self._outcomes()
         self._find_failing()
-        return {node for node, _ in self._outcomes() ^ outcomes_before}
+        outcomes = self._outcomes()
+        nodes = outcomes.keys() | outcomes_before.keys()
+        return {node for node in nodes if outcomes.get(node) != outcomes_before.get(node)}
 
-    def _outcomes(self) -> set[tuple[int, str]]:
-        return {(node, failures.outcome) for node, failures in self.failing.items()}
+    def _outcomes(self) -> dict[int, str]:
+        return {node: failures.outcome for node, failures in self.failing.items()}
 
     def _remove_old(self) -> None:
+        """Remove the reports that are no longer recent, and all evidence about nodes that are away."""
         oldest_ms = self._time.now_ms - _SERVED_MS
         for node, writes in list(self._nodes.items()):
             writes.recent = tuple(report for report in writes.recent if report.at_ms >= oldest_ms)
@@ -279,11 +284,11 @@ class ClientWrites:
 
 
 def has_operations(event: Event) -> bool:
-    """Return whether a Requests event counts writes and reads apart. Those of earlier watchers do not."""
+    """Return whether a Requests event counts writes and reads apart. Those of older versions of the watcher do not."""
     data = event.data
     if "writes_succeeded" not in data:
         return False
-    # An earlier watcher leaves these fields out, and the daemon then stores them as 0.
+    # The daemon may also have stored the missing fields as 0. Then they do not add up to the totals.
     outcomes = ("succeeded", "not_leader", "failed")
     return all(data[outcome] == data[f"writes_{outcome}"] + data[f"reads_{outcome}"] for outcome in outcomes)
 
@@ -293,6 +298,7 @@ def _count_unserved(writes: NodeWrites, report: _Report, served_by_others: int |
 
     Only these are failures, because a client that gets this answer asks the leader instead.
     """
+    # A node that has not reported may have served them all.
     if served_by_others is None:
         return 0
     # The first request to a shard opens it, and is refused.
@@ -322,10 +328,10 @@ def _continue_series(failures: Failures | None, report: _Report) -> Failures | N
         return None
 
     if report.lost and not was_lasting:
-        # Single failures must not prolong a series that a burst has started.
-        is_single = 100 * report.lost < report.succeeded
-        has_ended = is_single or failures.percent < _PERCENT
+        # Single failures, fewer than one in 100 successes, must not prolong a series that a burst has started.
+        are_single = 100 * report.lost < report.succeeded
+        has_ended = are_single or failures.percent < _FAILING_PERCENT
     else:
-        # A lower limit, so that a series does not end and start again and again at a share near ``_PERCENT``.
-        has_ended = failures.percent < _PERCENT // 2
+        # Half the limit, so that a series does not end and start again and again at a share near it.
+        has_ended = failures.percent < _FAILING_PERCENT // 2
     return None if has_ended else failures

@@ -1,14 +1,15 @@
 """The fold that makes the verdicts: it processes each window of the log, in order.
 
-It passes the marks and events of a window to ``Members``, ``ClientWrites`` and ``Shards`` as evidence, and then has
-them judge what has changed. Rules and incidents read the time, the members and the shards from it.
+A window has events, and marks: notes on what happened to the streams of the publishers. Both become evidence in
+``Members``, ``ClientWrites`` and ``Shards``, which then judge what has changed. Rules and incidents read the time, the
+members and the shards from this fold.
 """
 
 from collections.abc import Iterable, Mapping
 from typing import Any
 
 from vizd.eventlog.window import Position, PublisherMark, Window
-from vizd.events.catalogue import KINDS
+from vizd.events.facet import kind_table
 from vizd.state.coverage import COMPLETE, Coverage
 from vizd.state.timeline.fold import Timeline
 from vizd.verdicts.client_writes import ClientWrites
@@ -16,14 +17,17 @@ from vizd.verdicts.event import Event, LogTime, group_by_mark, read_event
 from vizd.verdicts.members import Members
 from vizd.verdicts.shards import Shards
 from vizd.verdicts.status import Statuses
+from vizd.verdicts.stream_marks import ProcessChange, StreamMarks
+from vizd.verdicts.swim_events import SwimEvents
+from vizd.verdicts.watch_events import WatchEvents
 
 __all__ = ["Cluster"]
 
 _DECODED_TYPES = ("Swim", "Raft", "Requests", "Watch")
 """Of all other events the verdicts need only the kind, the node and the shard, which are known without decoding."""
-_IS_DECODED = bytes(kind.type.name in _DECODED_TYPES for kind in KINDS).ljust(256, b"\0")
-"""The table for ``Window.indexes_of``: 1 at the index of each kind of these types."""
+_DECODED_KINDS = kind_table(lambda kind: kind.type.name in _DECODED_TYPES)
 _ROLE_CHANGES = ("Leads", "Follows", "LeaderElected", "StepDown")
+"""The kinds that show that a node has opened a shard, or has started or ceased to lead one."""
 
 
 class Cluster:
@@ -34,8 +38,8 @@ class Cluster:
     :ivar statuses: the verdicts about nodes and shards, which ``members`` and ``shards`` make.
     :ivar client_writes: on which nodes the writes of clients fail.
     :ivar events: the events of the current window that were decoded, by their index.
-    :ivar process_changes: ``restarted`` or ``disconnected``, by the index of the mark that shows it.
-    :ivar replaced_marks: the indexes of the marks of processes that a newer one had replaced.
+    :ivar process_changes: the restarts and disconnects in that window, by the index of the mark that shows each.
+    :ivar replaced_marks: the indexes of its marks whose process a newer one had replaced.
     """
 
     def __init__(
@@ -48,7 +52,7 @@ class Cluster:
     ) -> None:
         """
         :param election_ms: the longest time that an election takes.
-        :param forget_after_ms: a node that is away for this time is not a member any more.
+        :param forget_after_ms: a node that is away for this time is not a member any more, unless it is missed.
         :param replication_factor: the number of replicas of each shard; ``None``: it is inferred.
         """
         self.coverage = coverage
@@ -67,14 +71,17 @@ class Cluster:
             election_ms=election_ms,
         )
         self.events: dict[int, Event] = {}
-        self.process_changes: dict[int, str] = {}
+        self.process_changes: dict[int, ProcessChange] = {}
         self.replaced_marks: set[int] = set()
+        self._stream_marks = StreamMarks(self.time, self.members)
+        self._swim_events = SwimEvents(self.time, self.members)
+        self._watch_events = WatchEvents(self.time, self.members)
 
     def fold(self, window: Window) -> None:
         """Process the next window of the log: first all its evidence, then the verdicts."""
         self.clear_changes()
         self.time.advance(window)
-        for mark_index, mark, event_indexes in group_by_mark(window, window.indexes_of(_IS_DECODED)):
+        for mark_index, mark, event_indexes in group_by_mark(window, window.indexes_of(_DECODED_KINDS)):
             if mark is not None and mark.is_of_node:
                 self._process_mark(mark_index, mark)
             is_replaced = mark_index in self.replaced_marks
@@ -86,7 +93,7 @@ class Cluster:
         self.settle()
 
     def _process_mark(self, mark_index: int, mark: PublisherMark) -> None:
-        change = self.members.process_mark(mark)
+        change = self._stream_marks.process_mark(mark)
         if change is not None:
             self.process_changes[mark_index] = change
         if change == "restarted":
@@ -97,16 +104,16 @@ class Cluster:
     def _process_event(self, event: Event) -> None:
         type_name = event.facet.kind.type.name
         if type_name == "Swim":
-            self.members.process_swim_event(event)
+            self._swim_events.process_event(event)
         elif type_name == "Raft":
             self.shards.process_raft_event(event)
-        # Requests and Watch events describe a running process.
+        # Requests and Watch events say what a process does now, which is no longer true of a replaced one.
         elif event.is_from_replaced_process:
             return
         elif type_name == "Requests":
             self.client_writes.process_requests(event)
         else:
-            self.members.process_watch_event(event)
+            self._watch_events.process_event(event)
             self.shards.process_watch_event(event)
         if event.kind in _ROLE_CHANGES:
             self.client_writes.process_role_change(event.node)
@@ -132,7 +139,9 @@ class Cluster:
         self.members.reports.trim(before_ms)
 
     def rewind(self, position: Position, at_ms: int) -> None:
-        """Make an earlier position the present. From then on, only answers may be requested.
+        """Make an earlier position the present, as an incident file needs it.
+
+        Only the time and the statuses go back, not the evidence. So no window may be folded afterwards.
 
         :param at_ms: the latest end of a window before ``position``.
         """
@@ -143,7 +152,7 @@ class Cluster:
     # Answers.
 
     def node_text(self, node: int) -> str:
-        """Return the name of a node; a text with its number if it has no name, or another member has the same."""
+        """Return the full name of a node; a text with its number if it has none, or another member has the same."""
         label = self.members.labels[node]
         # Only a label that would equal another one ends with "#" and the number of its node.
         if "#" in label:
@@ -158,12 +167,12 @@ class Cluster:
         return f"shard {event.shard} on {name}"
 
     def node_name(self, node: int) -> str | None:
-        """Return the name of a node, or ``None`` if it has never published."""
+        """Return the name of a node, also of one that is no member any more; ``None`` if it is not known."""
         member = self.members.get(node)
         return member.name if member else self.coverage.name_of(node)
 
     def subject_with_name(self, subject: Mapping[str, Any]) -> dict[str, Any]:
-        """Return ``subject`` with the name of the node after its number."""
+        """Return a copy of the subject of a finding, with the key ``name`` after ``node`` if it has that key."""
         named: dict[str, Any] = {}
         for key, value in subject.items():
             named[key] = value

@@ -1,7 +1,10 @@
 """Whether each node stores writes, judged from its fsyncs.
 
 An fsync is reported when it ends. A disk that hangs therefore reports nothing, and so does a node whose clients have
-stopped. This module tells the two apart as far as the events allow. ``docs/reference/verdicts.md`` has the table.
+stopped. This module tells the two apart by two comparisons (``docs/reference/verdicts.md``, "Disks"):
+
+- With the leaders: a follower has to store what its leaders store. Otherwise it has *missed* writes.
+- With its own past: if a steady *run* of fsyncs ends, the node has a *pause*, and ``judge_pauses`` looks for a reason.
 """
 
 from bisect import bisect_left
@@ -26,24 +29,25 @@ IDLE = "idle"
 """It has been quiet for so long that its clients are taken to have stopped."""
 
 _NODE_MISSED_SECONDS = 6
-"""The fsyncs of a node have stopped if it has none in this many seconds in which its leaders have some. By then,
-a node that sends nothing at all is silent."""
+"""The fsyncs of a node have stopped if it has none in this many seconds in which its leaders have some. A node that
+sends nothing at all is marked as silent sooner, so its disk is not blamed."""
 _MAX_PAUSE_MS = 4_000
 """Fsyncs that follow each other within this time are one run."""
 _STEADY_MS = 8_000
 """The end of a shorter run means nothing. Clients that write in bursts have many of them."""
 _QUIET_AFTER_MS = 5_500
-"""Longer than ``SILENCE_MS``, so that a node that sends nothing at all is silent first."""
+"""The shortest pause. It is above ``SILENCE_MS``, so that a node that sends nothing at all is silent first."""
 _MISSING_FSYNCS = 20
-"""A node is quiet only after the time in which it had this many fsyncs before. Writes that arrive at random leave such
-a pause once in 500 million."""
+"""A pause also has to be so long that the earlier rate would have brought this many fsyncs. Writes that arrive at
+random leave such a pause once in 500 million."""
 _RATE_S = 30
-"""The earlier rate is that of this time, or of the whole run."""
+"""The earlier rate is measured over this time at the end of the run, or over the whole run if that is shorter."""
 _MAX_FSYNC_LAG_MS = 30_000
-"""A node whose messages lag has that much longer to report an fsync. A longer lag is taken to be a clock that was set
-back."""
+"""A node whose messages lag has that much longer to report an fsync, up to this limit: a clock that was set back looks
+like a lag, too."""
 _IDLE_AFTER_MS = 60_000
-"""A node is ``QUIET`` for this time. Without a limit, a cluster without clients would stay in doubt for ever."""
+"""A ``QUIET`` node becomes ``IDLE`` this long after its last fsync, and its shards count as taking writes again. So a
+cluster without clients does not stay in doubt, but neither does one whose disks have all hung at once."""
 _TOGETHER_MS = 15_000
 """A failure that starts within this time of the last fsync may be its reason. Some are noticed only after 10 s."""
 
@@ -53,7 +57,7 @@ class NodeFsyncs(msgspec.Struct, array_like=True):
 
     :ivar fsync_ms: when it last had one.
     :ivar counted_s: the last second in which it had one, or missed one.
-    :ivar missed: the number of seconds since then in which the leader of one of its shards had one.
+    :ivar missed: in how many seconds since its last fsync the leader of one of its shards had one.
     :ivar run_ms: when its last run of fsyncs started; ``None`` if it is not known how that run has ended.
     :ivar rate: the fsyncs per second in that run; ``None`` until the run has ended.
     :ivar pause: ``QUIET``, ``BLOCKED`` or ``IDLE``; empty while its fsyncs are as usual.
@@ -68,10 +72,10 @@ class NodeFsyncs(msgspec.Struct, array_like=True):
 
 
 class Surroundings(NamedTuple):
-    """What the shards know about quiet nodes. It is costly, so it is only asked for while there are some.
+    """What ``Shards`` knows about the reasons of a pause. It is costly, so these are functions, called only then.
 
     :ivar failures_ms: returns when each ongoing failure of a node or a shard started.
-    :ivar peers: returns the nodes that had stored the same shards as a node in its run, given the start of the run.
+    :ivar peers: takes a node and the start of its run, and returns the replicas of the shards that it wrote in the run.
     """
 
     failures_ms: Callable[[], list[int]]
@@ -79,7 +83,7 @@ class Surroundings(NamedTuple):
 
 
 class Disks(dict[int, NodeFsyncs]):
-    """The fsyncs of each node that has reported some."""
+    """The fsyncs of each node that has reported some, by the number of the node."""
 
     def __init__(self, time: LogTime, members: Members, timeline: Timeline) -> None:
         super().__init__()
@@ -96,7 +100,7 @@ class Disks(dict[int, NodeFsyncs]):
         return node in self and self[node].missed >= _NODE_MISSED_SECONDS
 
     def is_quiet(self, node: int, fsync_s: int) -> bool:
-        """Return whether one replica of a node is ``QUIET``.
+        """Return whether a node is ``QUIET``, and one of its replicas had writes until then.
 
         :param fsync_s: the second of the last fsync of that replica.
         """
@@ -108,7 +112,7 @@ class Disks(dict[int, NodeFsyncs]):
         return fsync_s >= run_s
 
     def writing_nodes(self) -> set[int]:
-        """Return the nodes that have had fsyncs throughout the last seconds. One that has just resumed is none."""
+        """Return the nodes whose run of fsyncs goes on, and started at least ``_MAX_PAUSE_MS`` ago."""
         recent_ms = self._time.now_ms - _MAX_PAUSE_MS
         return {
             node for node, disk in self.items() if disk.run_ms is not None and disk.run_ms <= recent_ms <= disk.fsync_ms
@@ -117,7 +121,7 @@ class Disks(dict[int, NodeFsyncs]):
     # Evidence.
 
     def count_fsync(self, node: int) -> bool:
-        """Count an fsync. Return whether this changes what the shards of the node can rely on."""
+        """Count an fsync, which ends all doubts about the disk. Return whether it had stopped or was ``QUIET``."""
         now_ms = self._time.now_ms
         before = self.get(node)
         was_doubted = before is not None and (self.has_stopped(node) or before.pause == QUIET)
@@ -154,12 +158,14 @@ class Disks(dict[int, NodeFsyncs]):
         now_ms = self._time.now_ms
         leader_lag_ms = min(members[leader].lag_ms, _MAX_FSYNC_LAG_MS)
         follower_lag_ms = min(members[follower].lag_ms, _MAX_FSYNC_LAG_MS)
+        # If the leader's messages lag, the follower may have reported the same write first. If the follower's lag, and
+        # the leader has only just started to write, its fsync may be yet to come.
         may_have_stored_it = now_ms - self[follower].fsync_ms < leader_lag_ms
         may_be_on_its_way = now_ms - (self[leader].run_ms or 0) < follower_lag_ms
         return not (may_have_stored_it or may_be_on_its_way)
 
     def process_node(self, node: int) -> None:
-        """Process changed evidence about a node."""
+        """Drop what no longer says anything about the disk of a node, after the evidence about the node has changed."""
         disk = self.get(node)
         member = self._members.get(node)
         if disk is None or member is None:
@@ -179,6 +185,7 @@ class Disks(dict[int, NodeFsyncs]):
     def judge_pauses(self, surroundings: Surroundings) -> list[int]:
         """Judge the nodes without recent fsyncs. Call it once a second. Return those whose state has changed."""
         paused = {node for node, disk in self.items() if disk.pause or self._has_paused(node, disk)}
+        # The usual case is that no node has paused. An idle one stays so until its next fsync.
         if all(self[node].pause == IDLE for node in paused):
             return []
         before = {node: self._state(node) for node in paused}
@@ -191,6 +198,7 @@ class Disks(dict[int, NodeFsyncs]):
 
         quiet = [node for node in paused if self[node].pause == QUIET]
         if quiet and self._have_stopped_alone(quiet, surroundings):
+            # They count as if their leaders had shown it.
             for node in quiet:
                 self[node].missed = _NODE_MISSED_SECONDS
         return sorted(node for node in paused if self._state(node) != before[node])
@@ -206,9 +214,10 @@ class Disks(dict[int, NodeFsyncs]):
         pause_ms = self._observed_pause_ms(node, disk)
         if pause_ms < _QUIET_AFTER_MS:
             return False
+        # Computed once for each run, because it reads the timeline.
         if disk.rate is None:
             disk.rate = self._rate(node, disk.run_ms, disk.fsync_ms)
-        # The rate is per second.
+        # The rate is per second, and the pause in milliseconds.
         return disk.rate * pause_ms >= _MISSING_FSYNCS * 1_000
 
     def _observed_pause_ms(self, node: int, disk: NodeFsyncs) -> int:
@@ -223,9 +232,11 @@ class Disks(dict[int, NodeFsyncs]):
         from_s = max(from_ms // 1_000, to_s - _RATE_S)
         reading = StorageReading()
         if node in self._timeline.nodes:
-            for _, record in self._timeline.nodes[node].readings.read(from_s, to_s, 1):
+            for _, record in self._timeline.nodes[node].readings.read(from_s, to_s, step_s=1):
                 reading.add_packed(record)
-        return sum(reading.bins.values()) / (to_s - from_s)
+        # The bins count the fsyncs by their duration.
+        fsync_count = sum(reading.bins.values())
+        return fsync_count / (to_s - from_s)
 
     def _judge_pause(self, disk: NodeFsyncs, failures_ms: Sequence[int]) -> str:
         """Return the state of a node whose steady fsyncs have ended.
@@ -235,9 +246,9 @@ class Disks(dict[int, NodeFsyncs]):
         if disk.pause == IDLE:
             return IDLE
         # The node has gone on writing after earlier failures, so they are not the reason.
-        first = bisect_left(failures_ms, disk.fsync_ms - _TOGETHER_MS)
-        if first < len(failures_ms):
-            has_started_together = failures_ms[first] <= disk.fsync_ms + _TOGETHER_MS
+        first_index = bisect_left(failures_ms, disk.fsync_ms - _TOGETHER_MS)
+        if first_index < len(failures_ms):
+            has_started_together = failures_ms[first_index] <= disk.fsync_ms + _TOGETHER_MS
             # One failure often turns into another, as when a partitioned node is killed. That is no recovery.
             if has_started_together or disk.pause == BLOCKED:
                 return BLOCKED

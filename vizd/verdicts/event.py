@@ -18,17 +18,17 @@ __all__ = ["NEVER_MS", "Event", "LogTime", "group_by_mark", "read_event"]
 NEVER_MS = 2**63
 """Later than every time of the log."""
 _PAUSE_MS = 5_000
-"""A daemon that runs makes a window in each second. If the log advances by more than this, it did not run."""
+"""A running daemon makes a window in each second. If two windows are further apart than this, it did not run."""
 _decode = msgspec.json.Decoder().decode
 
 
 class LogTime(msgspec.Struct, array_like=True):
-    """The time of the log, as of the current window.
+    """The time of the log as of the current window, and whether the daemon keeps up. Its users share one object.
 
     :ivar now_ms: the latest end of a window.
     :ivar window_start_ms: the start of the current window.
     :ivar position: the position after the current window.
-    :ivar second: the second in which the current window starts.
+    :ivar second: the second of Unix time in which the current window starts.
     :ivar previous_second: that of the previous window.
     :ivar listening_ms: since when the daemon has run without a pause. Earlier time is not evidence about the cluster.
     :ivar late_ms: how late the daemon reads the messages of most nodes; 0 if it is in time.
@@ -61,7 +61,7 @@ class LogTime(msgspec.Struct, array_like=True):
         self.second = window.start_ms // 1_000
 
     def restore(self, stored: "LogTime") -> None:
-        """Take the values of a keyframe."""
+        """Take the values of a keyframe. This object is changed in place, because others refer to it."""
         for name in self.__struct_fields__:
             setattr(self, name, getattr(stored, name))
 
@@ -90,7 +90,7 @@ class Event(NamedTuple):
 
     @property
     def subject_node(self) -> int:
-        """The node that the event is about; for a Raft or Shard event, its publisher."""
+        """The node that the event is about. A Raft or Shard event is about a shard, so it is its publisher."""
         return self.facet.nodes[0]
 
     @property
@@ -104,13 +104,13 @@ class Event(NamedTuple):
 def read_event(window: Window, index: int, mark: PublisherMark | None, *, is_replaced: bool) -> Event:
     """Decode an event of a window.
 
-    :param mark: that of its message.
+    :param mark: the mark that accounts for the event; ``None``: no mark does.
     :param is_replaced: a newer process has replaced its publisher.
     """
     facet = window.facets[index]
     decoded = _decode(window.fragments[index])
     data = decoded["event"]["data"]
-    # In the JSON, a kind is either its name, or an object with its name and its own fields.
+    # In the JSON, a kind is either its name, or an object with its name and its own fields, which join the data.
     kind = data.get("kind")
     if isinstance(kind, dict):
         data |= kind
@@ -125,9 +125,9 @@ def group_by_mark(
 ) -> Iterator[tuple[int, PublisherMark | None, Sequence[int]]]:
     """Yield the index of each mark of a window, the mark, and those of ``event_indexes`` that are its events.
 
-    Events after the last mark are yielded with ``None``.
+    Events that no mark accounts for come last, with ``None`` and an index that no mark has.
 
-    :param event_indexes: in order.
+    :param event_indexes: the indexes of some events of the window, ascending.
     """
     accounted_events = 0
     start = 0

@@ -1,4 +1,4 @@
-"""Which election of a shard counts.
+"""The elections of a shard: reads them from events, and decides which one counts.
 
 A higher term outranks a lower one, but a term belongs to the process that won it. Terms start again if a cluster was
 wiped or does not store them. So a later election in a lower term counts as soon as that process is not talking.
@@ -9,12 +9,13 @@ counts.
 
 import msgspec
 
+from vizd.verdicts.event import Event
 from vizd.verdicts.members import Members
 
-__all__ = ["ENDED_PROCESS", "MAX_CANDIDATES", "Election", "RaftEvidence"]
+__all__ = ["ENDED_PROCESS", "MAX_CANDIDATES", "Election", "RaftEvidence", "read_claim", "read_election"]
 
 MAX_CANDIDATES = 8
-"""The number of candidates, and of claims, that are kept for a shard. Raft groups have up to seven replicas."""
+"""A shard keeps this many candidates, and as many claims beside the newest. Raft groups have up to seven replicas."""
 ENDED_PROCESS = -1
 """Stands for the incarnation of a process that a newer one has replaced. It equals no real incarnation."""
 
@@ -25,8 +26,9 @@ class Election(msgspec.Struct, array_like=True, frozen=True):
     :ivar term: ``None`` if a watcher has seen it, and does not know the term.
     :ivar at_ms: when it happened, in the time of the log.
     :ivar node: the leader, or the node that has stepped down.
-    :ivar incarnation: that of its process; ``None`` if the node had not published.
+    :ivar incarnation: identifies the process of that node; ``None`` if the node had not published.
     :ivar reporter: the publisher of the event.
+    :ivar is_step_down: the node has ceased to lead.
     """
 
     term: int | None
@@ -45,14 +47,50 @@ class Election(msgspec.Struct, array_like=True, frozen=True):
         return members.have_ended({self.node: self.incarnation})
 
 
+def read_election(event: Event, members: Members, known: Election | None) -> Election:
+    """Return what a LeaderElected or a StepDown reports.
+
+    :param known: the election that has counted for the shard so far.
+    """
+    term = event.data["term"]
+    is_step_down = event.kind == "StepDown"
+    # Real nodes send a hash instead of the number of the leader, and only report their own elections.
+    names_leader = not is_step_down and event.data["node"] in members
+    node = event.data["node"] if names_leader else event.node
+    is_about_ended_process = event.is_from_replaced_process and node == event.node
+    incarnation = ENDED_PROCESS if is_about_ended_process else members.incarnation(node)
+
+    at_ms = members.event_time_ms(event)
+    # A watcher sees a term some time after the claim, and each new watcher sees it again. That is no new election.
+    is_watched_election = not is_step_down and members.is_watched(node)
+    if is_watched_election and known and known.is_won_by(node, incarnation) and known.term in (None, term):
+        at_ms = known.at_ms
+
+    return Election(
+        term=term, at_ms=at_ms, node=node, incarnation=incarnation, reporter=event.node, is_step_down=is_step_down
+    )
+
+
+def read_claim(event: Event, members: Members) -> Election:
+    """Return what a watcher's Leads or Follows reports: an election or a step down, without a term."""
+    return Election(
+        term=None,
+        at_ms=members.event_time_ms(event),
+        node=event.node,
+        incarnation=members.incarnation(event.node),
+        reporter=event.node,
+        is_step_down=event.kind == "Follows",
+    )
+
+
 class RaftEvidence(msgspec.Struct, array_like=True):
     """The Raft events of one shard.
 
     :ivar election: the one that counts; ``None`` if none was reported.
-    :ivar rival: a later election in a lower term.
+    :ivar rival: a later election in a lower term. It takes over if the process of ``election`` stops talking.
     :ivar candidates: the nodes that have requested or granted votes while the shard had no leader.
     :ivar voted_ms: when a vote was last requested or granted.
-    :ivar claims: those of the watched nodes that say that they lead the shard, the oldest first.
+    :ivar claims: one for each watched node that says that it leads the shard, the oldest first.
     :ivar commit: the leader that has last reported its commit index, and that index.
     :ivar committed_s: the last second in which the commit index of a leader rose.
     """
@@ -76,7 +114,7 @@ class RaftEvidence(msgspec.Struct, array_like=True):
             if is_later and _may_replace(new, known):
                 self._set_election(new)
         elif new.term < known.term:
-            # Terms may have started again. It counts when the process of the higher term stops talking.
+            # Terms may have started again. ``update_election`` decides when that counts.
             if new.at_ms >= known.at_ms and _may_replace(new, self.rival):
                 self.rival = new
         elif new.term > known.term or _may_replace(new, known):
@@ -97,7 +135,7 @@ class RaftEvidence(msgspec.Struct, array_like=True):
         if not new.is_step_down:
             self.claims += (new,)
             self.add_election(new)
-        # Each follower says that it does not lead. Only that of the leader ends a leadership.
+        # Each follower says that it does not lead. That ends a leadership only if the leader says it.
         elif self.election is not None and self.election.is_won_by(new.node, new.incarnation):
             self.add_election(new)
 
@@ -127,14 +165,15 @@ class RaftEvidence(msgspec.Struct, array_like=True):
             self._set_election(self.rival)
         elif known.is_step_down:
             # Several nodes may have claimed the shard. The newest claim that still holds counts.
-            for claim in self.claims:
+            for claim in reversed(self.claims):
                 if not claim.has_process_ended(members):
                     self.election = claim
+                    break
         return self.election
 
 
 def _may_replace(new: Election, known: Election | None) -> bool:
-    """Return whether an event replaces one of the same rank."""
+    """Return whether ``new`` may replace ``known``, where their terms do not decide. An election always may."""
     if not new.is_step_down:
         return True
     # Only a leader, or the node that has reported its election, ends its leadership.

@@ -1,15 +1,19 @@
-"""What is stored about one node between two verdicts. ``members`` keeps it up to date.
+"""What is stored about one node between two verdicts. ``members`` keeps it for all nodes.
 
 Keyframes store the fields by position, so a new field goes at the end and needs a default.
 """
 
 import msgspec
 
-from vizd.eventlog.window import INTERRUPTED
+from vizd.eventlog.window import CLOSED, INTERRUPTED
 from vizd.events.watchers import is_stand_in
 from vizd.verdicts.status import NEVER_OPENED
 
 __all__ = ["FormerMember", "Member"]
+
+_REFUSING_MS = 5_000
+"""A watched node whose port has been closed for this time is dead. Swim takes as long, but a single node has no Swim,
+and the last nodes have no other one to confirm them."""
 
 
 class Member(msgspec.Struct, array_like=True):
@@ -25,29 +29,29 @@ class Member(msgspec.Struct, array_like=True):
     :ivar stream: one of ``status.STREAMS``.
     :ivar stream_ms: when ``stream`` last changed.
     :ivar heard_ms: when the daemon last heard from it. A disconnect does not count.
-    :ivar away_ms: since when the node is away; ``None``: it is talking, or only known from others and not as away.
+    :ivar away_ms: since when the node is away; ``None``: it is talking, or it has never published and nobody misses it.
 
     How late and how complete its events are:
 
     :ivar skew_ms: its clock minus the daemon's, less the time that its last message took.
     :ivar max_skew_ms: the highest ``skew_ms`` of its process: that of the fastest message.
     :ivar lost_ms: when some of its events were last lost.
-    :ivar is_waiting: the daemon makes it wait, so its events may be old, and its gauges held back.
+    :ivar is_waiting: the daemon is overloaded and makes it wait, so its events may be old, and its gauges held back.
     :ivar waited_ms: when it last stopped waiting.
 
-    What Swim reports about it:
+    What the other nodes report about it through Swim, which first suspects a node and then confirms it as dead:
 
     :ivar is_alive: Swim has reported it as alive, and nothing else since.
     :ivar vouched_ms: when Swim last reported it as alive, or a watched node listed it; ``None``: never.
-    :ivar is_dead: Swim has confirmed it after its stream was closed, or its watched port stays closed. This outlasts
-        the process of the reporter.
-    :ivar confirmed_ms: the nodes that have confirmed it or an earlier process and not withdrawn this, each with when.
+    :ivar is_dead: Swim has confirmed it and its stream is closed, or its watched port stays closed. This stays true
+        when the reporter ends, too.
+    :ivar confirmed_ms: by reporter, when it confirmed this or an earlier process, unless it has withdrawn that.
     :ivar healed_ms: when it came back after Swim had confirmed it; ``None`` once Swim has had the time to agree.
     :ivar left_ms: when it was reported to leave; ``None`` if it has not left.
     :ivar is_unproven: it was reported as unreachable before its restart, and not as alive since.
-    :ivar missed_by: the nodes that had confirmed an earlier process of it, until one of the two reports the other as
-        alive. A node that restarts in a partition is not reported again.
-    :ivar is_still_reached: it sends no data, and Swim would have suspected it by now if it had failed.
+    :ivar missed_by: the nodes that had confirmed an earlier process of it, each until one of the two reports the other
+        as alive. It may still be cut off from them: a node that restarts in a partition is not reported again.
+    :ivar is_still_reached: it sends no data, but the others seem to reach it: Swim would have suspected it by now.
 
     What watchers report about it:
 
@@ -106,9 +110,15 @@ class Member(msgspec.Struct, array_like=True):
         """How much longer its last message took than its fastest one."""
         if self.skew_ms is None:
             return 0
-        # A clock that was ahead and is corrected is no lag.
+        # A slower message has a lower skew. So has a clock that was ahead and is corrected, which must not count.
         usual_skew_ms = min(self.max_skew_ms or 0, 0)
         return max(0, usual_skew_ms - self.skew_ms)
+
+    def keeps_refusing(self, now_ms: int) -> bool:
+        """Return whether its watched port has been closed for so long that its process has ended."""
+        if self.stream != CLOSED or not self.is_seen_from_outside:
+            return False
+        return now_ms - self.stream_ms >= _REFUSING_MS
 
 
 class FormerMember(msgspec.Struct, array_like=True, frozen=True):
@@ -117,7 +127,7 @@ class FormerMember(msgspec.Struct, array_like=True, frozen=True):
     :ivar at_ms: when it was removed.
     :ivar away_ms: since when it was away.
     :ivar label: its short name in sentences.
-    :ivar by_operator: an operator has removed it. Otherwise it was away for too long.
+    :ivar by_operator: an operator has removed it. Otherwise it was away for too long, or there were too many members.
     """
 
     at_ms: int

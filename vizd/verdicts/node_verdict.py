@@ -1,6 +1,7 @@
 """The status of one node, from its stream and from what the other nodes report about it.
 
-``docs/reference/verdicts.md`` has the table of verdicts, and the reasons for it.
+A status has a ``verdict``, such as ``up`` or ``unreachable``, and a ``state`` in the words of Swim, which follows from
+it. ``docs/reference/verdicts.md`` has the table of both, and the reasons for it.
 """
 
 from collections.abc import Mapping
@@ -53,7 +54,7 @@ class NodeJudge:
     # Partitions.
 
     def update_isolated(self) -> set[int]:
-        """Find the smaller side of a partition. Return the nodes whose verdicts may change because of it."""
+        """Find the smaller side of a partition again. Return the nodes whose verdicts may change because of that."""
         isolated_before = self._isolated
         self._isolated = self._find_isolated()
         affected = set()
@@ -76,17 +77,22 @@ class NodeJudge:
     # Statuses.
 
     def update_status(self, node: int) -> None:
-        """Judge a node, and store its status if this has changed. Call ``update_isolated`` first."""
+        """Judge a node, and store its status if this has changed. Call ``update_isolated`` first.
+
+        A node that is no member any more gets a last status, ``forgotten``.
+        """
         now_ms = self._time.now_ms
         before = self._statuses.nodes.get(node)
         if node in self._members:
             status = self._judge(node, before)
-            if before is None or replace(before, changed_ms=now_ms) != status:
+            has_changed = before is None or replace(before, changed_ms=now_ms) != status
+            if has_changed:
                 self._statuses.append_status(status)
         elif before is not None:
             self._statuses.append_status(replace(before, state=FORGOTTEN, since_ms=now_ms, changed_ms=now_ms))
 
     def _judge(self, node: int, before: NodeStatus | None) -> NodeStatus:
+        """Return the status of a member as of now, and note in its evidence if it is dead."""
         member = self._members[node]
         reported = self._reported_states(node)
         # This is stored, so that the node stays dead when the nodes that have confirmed it end, too.
@@ -130,7 +136,7 @@ class NodeJudge:
         return NOT_REPORTING
 
     def _since_ms(self, node: int, state: str, before: NodeStatus | None) -> int:
-        """Return since when a member is in a state."""
+        """Return since when a member is in a state: the time of the first report that shows it, or else now."""
         left_ms = self._members[node].left_ms
         if left_ms:
             since_ms = left_ms

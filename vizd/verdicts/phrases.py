@@ -2,6 +2,8 @@
 
 A node chooses its own name. The text around it must stay readable whatever the name contains, so a name becomes one
 word: without spaces, quotes, markup, and characters that are invisible or change the direction of the text.
+
+In a template, ``[is|are]`` has the forms for one subject and for several. ``{node}`` or ``{shards}`` stands for them.
 """
 
 import re
@@ -23,13 +25,13 @@ __all__ = [
 ]
 
 MAX_NAME = 24
-"""The number of characters. Longer names are shortened in the middle, because they often differ at the end."""
+"""A name with more characters is shortened. It loses its middle, because names often differ only at the end."""
 _MAX_LONG_NAME = 64
 """The same for names that would otherwise be equal."""
 _MAX_READ_NAME = 16 * MAX_NAME
 """Further characters of a name are ignored, which limits the work for each name."""
 MAX_LISTED = 8
-"""A sentence lists at most this many nodes or shards, and gives the number of more."""
+"""A sentence lists at most this many nodes or shards. If there are more, it only gives their number."""
 
 _NUMBERED = re.compile(r"(?:node-?)?([0-9]{1,10})")
 _DIGITS = re.compile(r"([0-9]+)")
@@ -42,8 +44,8 @@ _ISOLATE = "\u2068"
 """The direction of the text up to ``_END_ISOLATE`` does not affect the text around it."""
 _END_ISOLATE = "\u2069"
 _LOWER_CASE = ("fsync ",)
-"""Names that have no capital letter at the start of a sentence, either."""
-_FORMS = re.compile(r"\[([^|\]]*)\|([^\]]*)\]")
+"""Technical names that keep their small letter at the start of a sentence."""
+_FORMS = re.compile(r"\[(?P<singular>[^|\]]*)\|(?P<plural>[^\]]*)\]")
 """A singular and a plural, such as ``[is|are]``."""
 _UNIT_S = {"s": 1, "min": 60, "h": 3_600, "d": 86_400}
 
@@ -75,10 +77,14 @@ def short_name(number: int, name: str | None, limit: int = MAX_NAME) -> str:
 
 
 def _as_word(name: str) -> str:
-    """Return the name with only letters, digits and ``_PUNCTUATION``. Other visible characters become ``_``."""
+    """Return the name with only letters, digits and ``_PUNCTUATION``, and without punctuation at its ends.
+
+    Invisible characters are dropped. Each run of other characters becomes one ``_``.
+    """
     word = ""
     for character in name:
         category = unicodedata.category(character)
+        # In Unicode, "Cf" are the formatting characters, and "M" the marks that combine with the letter before them.
         is_invisible = category == "Cf" or character in _INVISIBLE_LETTERS
         is_accent = category.startswith("M")
         if is_invisible:
@@ -97,8 +103,8 @@ def _as_word(name: str) -> str:
 
 def inflected(text: str, count: int) -> str:
     """Return ``text`` with the first form of each ``[is|are]`` for one subject, and the second one for others."""
-    form = 1 if count == 1 else 2
-    return _FORMS.sub(lambda forms: forms[form], text)
+    form = "singular" if count == 1 else "plural"
+    return _FORMS.sub(lambda match: match[form], text)
 
 
 def all_of(count: int, noun: str) -> str:
@@ -132,7 +138,10 @@ def shards_text(shards: Collection[int]) -> str:
 
 
 class Labels:
-    """Gives each node a short name that differs from all others, and makes sentences with these names."""
+    """Gives each member a label, and makes sentences with the labels.
+
+    A label is the ``short_name`` of a node, extended if that is necessary to tell it from those of other members.
+    """
 
     def __init__(self) -> None:
         self._labels: dict[int, str] = {}
@@ -153,7 +162,10 @@ class Labels:
         return changed | self._relabel(short)
 
     def release(self, node: int) -> set[int]:
-        """Let others use the label of a node that is no member any more. Return them. The node keeps its label."""
+        """Stop counting a node as a member. Return the members that shared its short name, whose labels may change.
+
+        The node keeps its own label, for sentences about former members.
+        """
         short = self._short_names.pop(node, None)
         if short is None:
             return set()
@@ -172,7 +184,10 @@ class Labels:
             self._label_counts[label] += 1
 
     def _relabel(self, short: str) -> set[int]:
-        """Label the nodes with one short name: with longer names if these differ, else also with their numbers."""
+        """Label the members that have this short name, and return them.
+
+        If there are several, they get longer names. Those that are still equal get the short name and their number.
+        """
         names = self._names_by_short_name[short]
         if not names:
             del self._names_by_short_name[short]
@@ -213,7 +228,7 @@ class Labels:
 def _natural_order(label: str) -> list[str | int]:
     """Return a key by which ``db-9`` comes before ``db-10``."""
     parts = _DIGITS.split(label)
-    # Texts and numbers alternate, and the first part is always a text.
+    # Texts and numbers alternate, and the first part is always a text, so each second one is a number.
     key: list[str | int] = list(parts)
     key[1::2] = [int(number) for number in parts[1::2]]
     return key
@@ -225,6 +240,7 @@ def duration_text(duration_ms: int) -> str:
     minutes = seconds // _UNIT_S["min"]
     if minutes == 0:
         return f"{seconds} s"
+    # The seconds matter only in a short time.
     if minutes < 10:
         return _in_two_units(seconds, "min", "s")
     if seconds < _UNIT_S["h"]:

@@ -32,12 +32,12 @@ class Quorum:
     :ivar unseen: those that are not talking, and may run.
     :ivar stalled: those that are talking, and store no writes.
     :ivar unopened: those that are watched, have restarted, and have not opened the shard again.
-    :ivar working: those that are talking, store writes, and reach the leader; also the leader itself.
-    :ivar assumed: the number of replicas that are not known, and must be on nodes that are up.
+    :ivar working: those that are talking, store writes, and reach the leader or are the leader.
+    :ivar assumed: how many of the unknown replicas must be on nodes that are up, since too few other nodes are left.
     :ivar possible: the most replicas that can work with one leader, if all that can't be seen are alive.
     :ivar probable: the most replicas that can work with one leader, without all that have probably failed.
     :ivar away_ms: when the last node went away that is, or may be, a replica; 0 if none is away.
-    :ivar may_lead: the unseen nodes that may have a majority.
+    :ivar may_lead: the unseen voters that enough replicas could follow to make a majority.
     :ivar may_have_unseen_leader: one of these, or a replica that is not known, may lead the shard.
     """
 
@@ -66,7 +66,7 @@ class Quorum:
         return 2 * self.possible > self.size
 
     def is_majority(self, nodes: Collection[int]) -> bool:
-        """Return whether these voters are a majority, of the known replicas as well as of all."""
+        """Return whether these voters are a majority of the known replicas and, with the ``assumed`` ones, of all."""
         is_majority_of_known = 2 * len(nodes) > len(self.voters)
         return is_majority_of_known and len(nodes) + self.assumed >= self.needed
 
@@ -75,7 +75,7 @@ class _Replicas(NamedTuple):
     """All of a shard that its quorum depends on. It is the key of the cache.
 
     :ivar voters: the nodes that are known to be replicas, in order.
-    :ivar size: less than the number of ``voters`` while it is not clear which of them was replaced.
+    :ivar size: the size of the group. It is below the number of ``voters`` until it is clear which one was replaced.
     :ivar forgotten: the number of replicas whose nodes are no members any more.
     :ivar leader: the node that was elected last, if it has not stepped down.
     :ivar stalled: the replicas that store no writes.
@@ -117,7 +117,7 @@ class Quorums:
         return self._replication_factor or max(group.size, self.usual_size)
 
     def of(self, shard: Shard) -> Quorum:
-        """Return the count of the replicas of a shard."""
+        """Return the quorum of a shard, from the cache if another shard has the same replicas."""
         replicas = self._replicas_of(shard)
         quorum = self._cache.get(replicas)
         if quorum is None:
@@ -141,6 +141,7 @@ class Quorums:
         if leader is not None and leader not in voters and (has_room or members.is_up(leader)):
             voters = tuple(sorted((*voters, leader)))
 
+        # An inferred size may be too small, because not all replicas have reported yet.
         if not self._replication_factor and size < USUAL_SIZE:
             size = max(size, self._room_of_small_group(group, len(voters)))
 
@@ -164,11 +165,11 @@ class Quorums:
         """
         members = self._members
         voters = sorted(group.replicas)
-        # Usually all nodes send data, and thousands of shards may be counted in one window.
+        # The counts are checked first, for speed: they are usually 0, and a window may count thousands of shards.
         counts = members.liveness_counts
         if counts[UNSEEN] and self._has_other_member(group, UNSEEN):
             return tuple(node for node in voters if node == leader or not self._has_stopped_early(group, node))
-        # A replica that has moved to a dead node is lost. This matters only if the old one is talking.
+        # A replica that has moved to a dead node is lost. Then its old node must not count, even though it is talking.
         if counts[GONE] and self._has_other_member(group, GONE):
             talking_followers = [node for node in voters if node != leader and members.is_talking(node)]
             moved = [node for node in talking_followers if self._has_stopped_early(group, node)]
@@ -217,15 +218,15 @@ class _UnknownReplicas(NamedTuple):
 
 
 def _count(members: Members, replicas: _Replicas) -> Quorum:
-    voters: dict[str, list[int]] = {SEEN: [], VOUCHED: [], UNSEEN: [], GONE: []}
+    by_liveness: dict[str, list[int]] = {SEEN: [], VOUCHED: [], UNSEEN: [], GONE: []}
     for node in replicas.voters:
-        voters[members.liveness(node)].append(node)
-    seen = voters[SEEN]
-    unseen = voters[VOUCHED] + voters[UNSEEN]
-    unknown = _count_unknown(members, replicas, voters)
+        by_liveness[members.liveness(node)].append(node)
+    seen = by_liveness[SEEN]
+    unseen = by_liveness[VOUCHED] + by_liveness[UNSEEN]
+    unknown = _count_unknown(members, replicas, by_liveness)
 
-    # The most replicas that would follow each voter as their leader: all that may run, except those that Swim has
-    # confirmed to be out of reach.
+    # The most replicas that could work with each voter as their leader, itself included: all that may run, except
+    # where a talking node has confirmed through Swim that it can't reach an unseen one.
     running_count = len(seen) + len(unseen) + unknown.possibly_alive
     follower_counts = {}
     for node in seen:
@@ -240,7 +241,7 @@ def _count(members: Members, replicas: _Replicas) -> Quorum:
     return Quorum(
         size=replicas.size,
         voters=replicas.voters,
-        gone=tuple(voters[GONE]),
+        gone=tuple(by_liveness[GONE]),
         unseen=tuple(unseen),
         stalled=tuple(node for node in seen if node in replicas.stalled),
         unopened=replicas.unopened,
@@ -254,13 +255,15 @@ def _count(members: Members, replicas: _Replicas) -> Quorum:
     )
 
 
-def _count_unknown(members: Members, replicas: _Replicas, voters: Mapping[str, list[int]]) -> _UnknownReplicas:
+def _count_unknown(members: Members, replicas: _Replicas, by_liveness: Mapping[str, list[int]]) -> _UnknownReplicas:
     """Count where the replicas can be whose nodes are not known.
 
-    :param voters: by liveness.
+    :param by_liveness: the voters.
     """
     total = max(0, replicas.size - replicas.forgotten - len(replicas.voters))
-    others = {liveness: max(0, members.liveness_counts[liveness] - len(nodes)) for liveness, nodes in voters.items()}
+    # How many members of each liveness are no voters.
+    counts = members.liveness_counts
+    others = {liveness: max(0, counts[liveness] - len(voters)) for liveness, voters in by_liveness.items()}
     # If the other members are too few, the rest is on nodes that nothing has been reported about.
     unreported_count = max(0, total - sum(others.values()))
     without_data_count = others[VOUCHED] + others[UNSEEN] + unreported_count
@@ -274,7 +277,7 @@ def _count_unknown(members: Members, replicas: _Replicas, voters: Mapping[str, l
 
 
 def _count_probable(members: Members, replicas: _Replicas) -> int:
-    """Return ``Quorum.probable``."""
+    """Return the most replicas that can work with one leader, without all that have probably failed."""
     probably_down = members.absent.probably_down
     # A replica whose fsyncs have stopped early has more probably failed than moved, so it counts as itself.
     known = (*replicas.voters, *replicas.doubtful)
@@ -287,7 +290,7 @@ def _count_probable(members: Members, replicas: _Replicas) -> int:
         possible_leaders = healthy
     connected_count = 0
     for leader in possible_leaders:
-        # Only current reports separate two nodes here. The Swim of NoriKV never withdraws a doubt from a restart.
+        # Unlike in ``_reaches_leader``, doubts from restarts do not count: the Swim of NoriKV may never end them.
         connected = [node for node in healthy if not _has_report(members, node, leader)]
         connected_count = max(connected_count, len(connected))
 

@@ -17,7 +17,7 @@ _MAX_REPLICAS = 16
 _FORMING_S = 10
 """The replicas that appear within this time are the group: each open engine reports at least this often."""
 _FORMED_S = 3 * _FORMING_S
-"""A group is taken to have fewer than three replicas only after it has reported for this time."""
+"""A group is taken to be smaller than ``USUAL_SIZE`` only after it has reported for this time."""
 _STOPPED_S = 15
 """In a group with too many replicas, one that reports nothing for this time has been replaced."""
 _FOLLOWING_S = 2
@@ -35,7 +35,7 @@ class ReplicaEvidence(msgspec.Struct, array_like=True):
     :ivar first_s: the second in which its process first reported it.
     :ivar seen_s: the second in which it last reported it.
     :ivar fsync_s: the second of its last fsync; 0 if it has reported none.
-    :ivar missed: the number of seconds since then in which the leader has had one.
+    :ivar missed: in how many seconds since then the leader has had an fsync.
     """
 
     first_s: int
@@ -83,7 +83,8 @@ class Group(msgspec.Struct, array_like=True):
             self.forgotten -= 1
         replica = self.replicas[node] = ReplicaEvidence(first_s=second, seen_s=second)
         count = len(self.replicas) + self.forgotten
-        # Otherwise it is one too many for now, until ``remove_replaced`` can tell why.
+        # A group grows at once while it is small or new. Later, a further replica may replace another one, so the size
+        # stays until ``remove_replaced`` can tell.
         if count <= USUAL_SIZE or second - self.first_s < _FORMING_S:
             self.size = max(self.size, count)
         return replica
@@ -106,24 +107,27 @@ class Group(msgspec.Struct, array_like=True):
         If all replicas keep reporting, the group grows instead.
 
         :param size: the number of replicas that the group should have. It has more.
+        :param second: the current second.
         :param away: the replicas that are not talking.
         :param gone: those of them whose processes have ended.
         """
         excess = len(self.replicas) - size
         newest_s = max(replica.seen_s for replica in self.replicas.values())
         joined_s = max(replica.first_s for replica in self.replicas.values())
+        # A replica has "stopped" if its node is talking, but no longer reports this shard.
         talking = [node for node in self.replicas if node not in away]
         stopped = [node for node in talking if newest_s - self.replicas[node].seen_s > _STOPPED_S]
         if not stopped and not away:
-            # Groups have an odd size. One replica too many is a replacement that takes long.
+            # Raft groups have an odd size, so an even number is a replacement that takes long.
             is_odd = len(self.replicas) % 2 == 1
             if is_odd and second - joined_s >= _GROWN_S:
                 self.size = len(self.replicas)
             return []
 
-        # The replica that has moved need not be one that is away: the others first have to show that they remain.
+        # A replica that is away need not be the one that has moved. So it is removed only if two things hold.
+        # First, the others have shown that they remain.
         do_others_remain = all(self._has_remained(node, joined_s) for node in talking if node not in stopped)
-        # If more are missing than can have moved, one that is away may still be a replica, unless it has ended.
+        # Second, it can't still be a replica: all missing ones can have moved, or the processes that are away ended.
         can_all_have_moved = len(stopped) + len(away) <= excess
         have_all_ended = len(gone) == len(away)
         candidates = self._longest_unseen_first(stopped)
@@ -156,7 +160,10 @@ class Group(msgspec.Struct, array_like=True):
     # Which replicas store writes.
 
     def expect_fsyncs(self, followers: Iterable[int]) -> bool:
-        """Count a second in which the leader has had an fsync. Return whether a follower has just missed too many."""
+        """Count a second in which the leader has had an fsync. Return whether a follower has just missed too many.
+
+        The next fsync of a follower sets its count back to 0.
+        """
         has_stopped = False
         for node in followers:
             replica = self.replicas[node]
@@ -174,4 +181,5 @@ class Group(msgspec.Struct, array_like=True):
     def lags(self, node: int, until_s: int) -> bool:
         """Return whether the fsyncs of a replica had stopped by ``until_s``, while those of another one continued."""
         expected_s = min(self.last_fsync_s, until_s) - _FOLLOWING_S
+        # 0 means that the node reports no fsyncs at all.
         return 0 < self.replicas[node].fsync_s < expected_s

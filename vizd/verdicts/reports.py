@@ -1,7 +1,8 @@
 """The reports of Swim: which nodes can't reach which others, and the sides of a partition.
 
-The publisher of a Swim event reports on the node in it: first it suspects a node that does not answer, and later it
-confirms this. ``members`` adds and ends the reports, and ``node_verdict`` decides which of them count.
+Swim is the protocol with which the nodes probe each other. A node first suspects another one that does not answer, and
+later confirms it as dead. Each is a report, which is valid until it is withdrawn or one of the two nodes restarts.
+``swim_events`` adds the reports, and ``node_verdict`` decides which of them count.
 """
 
 from collections import Counter, deque
@@ -28,15 +29,15 @@ SUSPECTED = "suspect"
 CONFIRMED = "dead"
 
 Link = tuple[int, int]
-"""A node, and one that it can't reach."""
+"""A broken link: the reporter, and the node that it can't reach."""
 Sides = tuple[tuple[int, ...], ...]
 """The nodes of each side in order. The side with the lowest node is the first."""
 
 
 def find_isolated(links: Collection[Link], node_count: int) -> set[int]:
-    """Return few nodes without which all others reach each other: the smaller side of a partition.
+    """Return the smaller side of a partition: a small set of nodes without which no link is broken.
 
-    If the others are no majority, all nodes that are reported are isolated, too.
+    If the remaining nodes are no majority, there is no larger side, and every reported node is in the result.
 
     :param node_count: the number of nodes, also of those without a broken link.
     """
@@ -61,7 +62,7 @@ def find_isolated(links: Collection[Link], node_count: int) -> set[int]:
     return isolated
 
 
-def find_sides(nodes: Collection[int], reports: Iterable[Link]) -> Sides:
+def find_sides(nodes: Collection[int], links: Iterable[Link]) -> Sides:
     """Return the sides into which the nodes are divided; empty if they are not, or if it is not clear how.
 
     Nodes on different sides can't reach each other. Each node must have reported, or be reported by, a node of another
@@ -71,7 +72,7 @@ def find_sides(nodes: Collection[int], reports: Iterable[Link]) -> Sides:
     """
     unreachable: dict[int, set[int]] = {node: set() for node in sorted(nodes)}
     reporters = set()
-    for reporter, node in reports:
+    for reporter, node in links:
         if reporter in unreachable and node in unreachable:
             unreachable[reporter].add(node)
             unreachable[node].add(reporter)
@@ -112,6 +113,7 @@ def _several_sides(unreachable: dict[int, set[int]]) -> Sides:
     sides: dict[frozenset[int], list[int]] = {}
     for node, others in unreachable.items():
         sides.setdefault(frozenset(others), []).append(node)
+    # Each side misses exactly the nodes that are not on it.
     is_complete = all(len(others) + len(side) == len(unreachable) for others, side in sides.items())
     if not is_complete:
         return ()
@@ -124,6 +126,7 @@ class Report(NamedTuple):
     :ivar reporter: the publisher of the Swim event.
     :ivar node: the node that the event is about.
     :ivar state: ``SUSPECTED`` or ``CONFIRMED``.
+    :ivar since_ms: when the event happened, by the clock of the log.
     """
 
     reporter: int
@@ -143,8 +146,8 @@ class EndedReport(NamedTuple):
 class Reachability:
     """Who can't reach whom at one instant.
 
-    :ivar nodes: the nodes in the order of their numbers: ``node``, ``name``, and whether its stream is ``connected``.
-    :ivar reports: the nodes that are reported as suspect or dead, each with the reporter.
+    :ivar nodes: in the order of their numbers, each with the keys ``node``, ``name`` and ``connected``.
+    :ivar reports: the valid reports of the connected nodes.
     :ivar sides: the nodes of each side, if the cluster is partitioned; else empty.
     """
 
@@ -168,8 +171,8 @@ class Reports:
     """The reports that have not been withdrawn, and those that have ended.
 
     :ivar of_window: the reports that have arrived in the current window.
-    :cvar MAX_REPORTS: the number of valid reports, and of ended ones: enough for a partition of 200 nodes. Beyond it,
-        only the first report about a node is stored.
+    :cvar MAX_REPORTS: the limit of the valid reports, and of the ended ones: enough for a partition of 200 nodes.
+        Beyond it, a report is only stored if it is the first about its node, and the oldest ended one is dropped.
     """
 
     MAX_REPORTS = 20_000
@@ -194,7 +197,7 @@ class Reports:
         return self._by_reporter.get(reporter, {})
 
     def add(self, report: Report) -> None:
-        """Store a report. A suspicion does not replace a confirmation."""
+        """Store a report. A confirmation ends the reporter's suspicion; any other repeated report is ignored."""
         known = self.about(report.node).get(report.reporter)
         if known is not None:
             if known.state in (report.state, CONFIRMED):
@@ -208,6 +211,7 @@ class Reports:
 
     def end(self, reports: Iterable[Report], at_ms: int) -> None:
         """End valid reports."""
+        # Sorted, so that the stored order does not depend on the caller's, which may be that of a set.
         for report in sorted(reports):
             self._ended.append(EndedReport(report, at_ms))
             self._count -= 1

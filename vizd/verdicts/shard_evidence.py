@@ -16,8 +16,8 @@ class Recovery(msgspec.Struct, array_like=True):
     """A shard has a leader and a majority again after an outage, and has not yet shown that it takes writes.
 
     :ivar since_ms: when it got them.
-    :ivar counting_ms: since when ``fsyncs`` are counted.
-    :ivar fsyncs: by node.
+    :ivar counting_ms: when the current period of counting started.
+    :ivar fsyncs: how many fsyncs of the shard each node has had in that period.
     """
 
     since_ms: int
@@ -32,11 +32,12 @@ class Shard(msgspec.Struct, array_like=True):
     :ivar group: its replicas.
     :ivar leadership: its elections and votes.
     :ivar stalled: the nodes whose engine of this shard has an open finding about a stall.
-    :ivar leaderless: the position since which no node can be leading it.
-    :ivar due_ms: when it has to be judged again without new evidence.
+    :ivar leaderless: the position of the log since which no node can be leading it; ``None`` unless the reason of its
+        verdict is ``electing`` or ``no-leader``.
+    :ivar due_ms: when it has to be judged again even without new evidence; ``None``: never.
     :ivar trouble_ms: since when it has taken no writes or has been at risk; ``None`` if neither holds.
-    :ivar noticed_ms: when the daemon noticed that. It can be some seconds later.
-    :ivar recovery: ``None`` unless it is ``recovering``.
+    :ivar noticed_ms: when the daemon noticed that trouble, which can be some seconds later.
+    :ivar recovery: ``None`` unless the reason of its verdict is ``recovering``.
     """
 
     seen_s: int
@@ -58,6 +59,6 @@ class Shard(msgspec.Struct, array_like=True):
         return nodes
 
     def judge_again(self, at_ms: int) -> None:
-        """Have it judged again at this time, or earlier."""
+        """Have it judged again at this time, unless it is already due earlier."""
         if self.due_ms is None or at_ms < self.due_ms:
             self.due_ms = at_ms

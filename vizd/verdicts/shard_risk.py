@@ -1,8 +1,8 @@
 """Whether a shard is at risk: it is not known whether it takes writes, but it probably takes none.
 
 The worst failures leave no proof, because no node is left to report them. A fault between the nodes and the daemon
-leaves none either, and must wake nobody. This module tells which of the two is more probable. "Shards at risk" in
-``docs/reference/verdicts.md`` has the table.
+leaves none either, and must wake nobody. This module tells which of the two is more probable.
+``docs/reference/verdicts.md``, "Shards at risk", explains the rules.
 """
 
 from vizd.verdicts.client_writes import ClientWrites
@@ -20,7 +20,7 @@ _OUTAGE_MS = 10_000
 """A shard that was without writes or at risk for this time needs evidence of its recovery. After a shorter time, a
 doubt that never ends would turn each quick restart into an alarm."""
 _ENGINE_REPORT_MS = 10_000
-"""Each open engine reports at least this often. After it, a shard that a new process has not reported is not in use."""
+"""Each open engine reports at least this often. A shard that a new process has not reported by then is not in use."""
 
 
 class RiskJudge:
@@ -35,13 +35,15 @@ class RiskJudge:
     def is_at_risk(self, shard: Shard, quorum: Quorum, leader: int | None, reason: str) -> bool:
         """Return whether a shard probably takes no writes, although this is not known.
 
+        :param leader: its known leader, if it has one.
         :param reason: its ``ShardStatus.writes_reason``.
         """
         if WRITES_REASONS[reason] != "unknown":
             return False
         if reason in ("stalled", "failing", "recovering") or self._members.are_all_down:
             return True
-        # Only a later election keeps the verdict from being ``no``, and that election speaks for the shard.
+        # With too few replicas, the verdict would be ``no``, unless a leader was elected after their loss. That
+        # election speaks for the shard.
         if not quorum.is_possible:
             return False
         if reason in ("leader-unseen", "majority-unseen"):
@@ -55,12 +57,14 @@ class RiskJudge:
         return False
 
     def _lacks_probable_majority(self, shard: Shard, quorum: Quorum) -> bool:
+        """Return whether the replicas that have probably failed leave a shard without a majority."""
         members = self._members
         # All that the daemon can see of the shard has stopped.
         if quorum.stalled and not self._storing_voters(quorum):
             return True
         if quorum.probable >= quorum.needed:
             return False
+        # Swim itself misses a replica.
         if any(members.reports.about(node) for node in quorum.voters):
             return True
         # Without Swim, nothing speaks for a node that sends no data, except a follower that still gets its writes.
@@ -80,15 +84,17 @@ class RiskJudge:
         """
         if not self.has_outage(shard):
             return False
+        # These send no data, but Swim would have suspected them by now if they had failed.
         reached = {node for node in quorum.unseen if self._members.is_still_reached(node)}
         if not quorum.is_majority(self._storing_voters(quorum) | reached):
             return True
-        # If the daemon sees no leader, only a replica that it can't see may have that majority.
+        # If the daemon sees no leader, only one of them can be leading that majority.
         if leader is None or not self._members.is_talking(leader):
             return not reached
         if quorum.is_majority(quorum.working | reached):
             return False
-        # Only doubts from restarts are left. The Swim of NoriKV may never withdraw them, so they expire.
+        # Enough replicas run, but Swim has not seen some of them reach the leader since a restart. The Swim of NoriKV
+        # may never report that, so this doubt expires.
         return self._is_soon_after_return(shard, quorum, MAX_RECOVERY_MS)
 
     def _storing_voters(self, quorum: Quorum) -> set[int]:
@@ -96,7 +102,7 @@ class RiskJudge:
         return {node for node in quorum.voters if self._members.is_talking(node) and node not in quorum.stalled}
 
     def _is_soon_after_return(self, shard: Shard, quorum: Quorum, within_ms: int) -> bool:
-        """Return whether the last replica has come back within a time. If so, the verdict expires after that time."""
+        """Return whether a replica came back in the last ``within_ms``. If so, the verdict expires when that ends."""
         last_return_ms = max(self._members.talking_since_ms(quorum.voters), default=0)
         expires_ms = last_return_ms + within_ms
         if self._time.now_ms >= expires_ms:
@@ -108,7 +114,8 @@ class RiskJudge:
 
     def has_outage(self, shard: Shard) -> bool:
         """Return whether a shard has been without writes, or at risk, for so long that it has to show its recovery."""
-        # Counted from ``noticed_ms``, as the rule counts it, so that the wait for a recovery causes no alarm itself.
+        # The rule that raises the alarm also counts from ``noticed_ms``. So the wait for a recovery only prolongs an
+        # alarm, and never causes one.
         return shard.trouble_ms is not None and self._time.now_ms - shard.noticed_ms >= _OUTAGE_MS
 
     def note_trouble(self, shard: Shard, quorum: Quorum, status: ShardStatus) -> None:

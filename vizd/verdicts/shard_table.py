@@ -8,7 +8,7 @@ import math
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -20,7 +20,7 @@ from vizd.verdicts.status import FORGOTTEN, TALKING, NodeStatus, ShardStatus, St
 __all__ = ["ShardStorage", "ShardTable"]
 
 ELECTIONS_MS = 3_600_000
-"""The time in which the elections of a shard are counted."""
+"""The elections of a shard are counted over this time: the last hour."""
 _STORAGE_TYPES = ("Wal", "Compaction", "Lsm", "SlotHeat")
 
 
@@ -34,14 +34,28 @@ class _Replica:
     heat: float | None = None
 
     def fields(self) -> dict[str, Any]:
+        """Return the measurements as a row has them."""
         return {"fsync_p99_ms": self._p99_ms(), "stalls": self.stalls, "pressure": self.pressure, "heat": self.heat}
 
     def _p99_ms(self) -> int | None:
         if not self.fsyncs_ms:
             return None
-        self.fsyncs_ms.sort()
-        rank = math.ceil(len(self.fsyncs_ms) * 99 / 100)
-        return self.fsyncs_ms[rank - 1]
+        durations_ms = sorted(self.fsyncs_ms)
+        rank = math.ceil(len(durations_ms) * 99 / 100)
+        return durations_ms[rank - 1]
+
+
+class _Target(NamedTuple):
+    """How the events with one facet are counted. A facet is the kind, the nodes and the shard that many events share.
+
+    :ivar kind: the name of their kind; empty if they are not about the storage of a shard, and are ignored.
+    :ivar replica: where they are counted.
+    :ivar duration: for fsyncs, the part of their JSON that ends with the duration.
+    """
+
+    kind: str
+    replica: _Replica
+    duration: slice
 
 
 def _highest(values: Iterable[Any]) -> Any:
@@ -59,16 +73,16 @@ class ShardStorage:
         self.from_ms = from_ms
         self.to_ms = to_ms
         self.replicas: dict[int, dict[int, _Replica]] = {}
-        self._by_facet: dict[Facet, tuple[str, _Replica, slice]] = {}
-        """The result of ``_add_facet``. A facet is the kind, the nodes and the shard that many events share."""
+        self._targets: dict[Facet, _Target] = {}
 
     def add_window(self, window: Window) -> None:
         """Add the events of a window. Only those with a heat or a write pressure are parsed."""
         for facet, fragment in zip(window.facets, window.fragments, strict=True):
-            kind, replica, duration = self._by_facet.get(facet) or self._add_facet(facet)
+            kind, replica, duration = self._targets.get(facet) or self._add_target(facet)
             if kind == "Fsync":
-                # Most events are fsyncs, so their duration is cut out of the JSON.
-                replica.fsyncs_ms.append(int(fragment[duration].rpartition(b":")[2]))
+                # Most events are fsyncs, so their JSON is not parsed. The duration is the number after the last colon.
+                _, _, digits = fragment[duration].rpartition(b":")
+                replica.fsyncs_ms.append(int(digits))
             elif kind == "L0Stall":
                 replica.stalls += 1
             elif kind == "SlotHeat":
@@ -76,19 +90,16 @@ class ShardStorage:
             elif kind == "WritePressureUpdate":
                 replica.pressure = _highest((replica.pressure, _data(fragment)["kind"]["ratio"]))
 
-    def _add_facet(self, facet: Facet) -> tuple[str, _Replica, slice]:
-        """Return the kind of the events with a facet, their replica, and where the JSON of an fsync has its duration.
-
-        The kind is empty for events that are not about the storage of a shard.
-        """
+    def _add_target(self, facet: Facet) -> _Target:
         kind = ""
         replica = _Replica()
         if facet.shard is not None and facet.kind.type.name in _STORAGE_TYPES:
+            # The only kind of SlotHeat has no name of its own.
             kind = facet.kind.name or facet.kind.type.name
             replicas = self.replicas.setdefault(facet.shard, {})
             replica = replicas.setdefault(facet.nodes[0], replica)
-        self._by_facet[facet] = (kind, replica, duration_slice(facet))
-        return self._by_facet[facet]
+        target = self._targets[facet] = _Target(kind, replica, duration_slice(facet))
+        return target
 
 
 def _data(fragment: bytes) -> Any:
@@ -98,13 +109,15 @@ def _data(fragment: bytes) -> Any:
 class ShardTable:
     """The statuses at one time, and the elections before it.
 
-    :ivar elections_from_ms: an hour earlier, or the time since which all changes of the statuses are kept.
+    :ivar elections_from_ms: since when elections are counted: for ``ELECTIONS_MS``, or as far back as they are known.
     """
 
     def __init__(self, statuses: Statuses, oldest_ms: int, at_ms: int) -> None:
         """
         :param oldest_ms: when the log starts.
+        :param at_ms: the time of the table.
         """
+        # Only a limited number of changes is kept. Of the earlier ones, the last status of each subject is left.
         dropped, _ = statuses.stored_statuses()
         last_dropped_ms = max((status.changed_ms for status in dropped), default=oldest_ms)
         from_ms = max(at_ms - ELECTIONS_MS, oldest_ms, last_dropped_ms)

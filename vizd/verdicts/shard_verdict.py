@@ -23,11 +23,11 @@ from vizd.verdicts.status import WRITES_REASONS, ShardStatus, Statuses
 __all__ = ["ShardJudge"]
 
 _UNKNOWN_LEADER_REASONS = ("restarted", "disconnected", "unreported")
-"""The reasons that clients know for the state ``unknown``."""
+"""The only reasons that the API has for the state ``unknown``. Any other becomes ``disconnected``."""
 
 
-class _Leadership(NamedTuple):
-    """The fields of ``ShardStatus`` about the leader."""
+class _LeaderStatus(NamedTuple):
+    """The fields of ``ShardStatus`` about the leader. ``_add_history`` sets the last two."""
 
     state: str
     reason: str
@@ -66,36 +66,36 @@ class ShardJudge:
         self._writes.clear_cache()
 
     def update_status(self, number: int, shard: Shard, *, is_elected: bool) -> None:
-        """Judge a shard, and store its status if this has changed.
+        """Judge a shard, and store its status if this has changed. The evidence records what the verdict waits for.
 
         :param is_elected: the current window has its newest election.
         """
         before = self._statuses.shards.get(number)
-        # Each step that waits for some time sets this again.
+        # Each step below whose result can expire sets this again, with ``judge_again``.
         shard.due_ms = None
 
         election_before = shard.leadership.election
         election = shard.leadership.update_election(self._members)
         is_new_election = is_elected or election is not election_before
         quorum = self._count_replicas(shard)
-        leadership = self._judge_leadership(shard, election, quorum)
-        writes = self._judge_writes(shard, quorum, leadership, before)
+        leader_status = self._judge_leadership(shard, election, quorum)
+        writes = self._judge_writes(shard, quorum, leader_status, before)
         # An election that does not come is evidence that there is no leader.
         if writes.reason == "no-leader":
-            leadership = leadership._replace(state="none")
-        leadership = self._add_history(leadership, election, before, is_new_election=is_new_election)
-        is_at_risk = self._risk.is_at_risk(shard, quorum, leadership.leader, writes.reason)
+            leader_status = leader_status._replace(state="none")
+        leader_status = self._add_history(leader_status, election, before, is_new_election=is_new_election)
+        is_at_risk = self._risk.is_at_risk(shard, quorum, leader_status.leader, writes.reason)
 
         term = election.term if election else None
         # The earlier time, so that an unchanged status is equal to the one before.
         changed_ms = before.changed_ms if before else self._time.now_ms
         status = ShardStatus(
             shard=number,
-            state=leadership.state,
-            reason=leadership.reason,
-            since_ms=leadership.since_ms,
-            leader=leadership.leader,
-            last_leader=leadership.last_leader,
+            state=leader_status.state,
+            reason=leader_status.reason,
+            since_ms=leader_status.since_ms,
+            leader=leader_status.leader,
+            last_leader=leader_status.last_leader,
             term=term,
             candidates=len(shard.leadership.candidates),
             writes=WRITES_REASONS[writes.reason],
@@ -110,6 +110,7 @@ class ShardJudge:
             self._statuses.append_status(replace(status, changed_ms=self._time.now_ms))
 
     def _count_replicas(self, shard: Shard) -> Quorum:
+        """Return the quorum of a shard. If an election shows that its group has become smaller, record that first."""
         quorum = self._quorums.of(shard)
         group = shard.group
         if group.forgotten and not quorum.is_possible and self._writes.was_elected_without(shard, quorum):
@@ -125,50 +126,60 @@ class ShardJudge:
         """Return whether the winner of the last election still leads a shard."""
         return self._after_election(shard.leadership.election).leader is not None
 
-    def _after_election(self, election: Election | None) -> _Leadership:
+    def _after_election(self, election: Election | None) -> _LeaderStatus:
         """Return what has become of the node of the last election."""
         if election is None:
-            return _Leadership("unknown", "unreported")
+            return _LeaderStatus("unknown", "unreported")
         members = self._members
         node = election.node
         member = members.get(node)
+        # An election that was reported before its node published has no incarnation, and can't show a restart.
         if member is not None and election.incarnation not in (None, member.incarnation):
-            return _Leadership("unknown", "restarted")
+            return _LeaderStatus("unknown", "restarted")
         if election.is_step_down:
-            return _Leadership("none", "stepped-down")
+            return _LeaderStatus("none", "stepped-down")
         if members.is_talking(node) or members.liveness(node) == VOUCHED:
-            return _Leadership("led", "elected", leader=node)
+            return _LeaderStatus("led", "elected", leader=node)
         if member is None or member.has_left:
-            return _Leadership("none", "left")
+            return _LeaderStatus("none", "left")
         status = self._statuses.nodes.get(node)
         if status is not None and status.state == "dead":
-            return _Leadership("none", "dead")
+            return _LeaderStatus("none", "dead")
         if members.liveness(node) == GONE:
-            return _Leadership("none", "disconnected")
-        return _Leadership("unknown", "disconnected")
+            return _LeaderStatus("none", "disconnected")
+        return _LeaderStatus("unknown", "disconnected")
 
-    def _judge_leadership(self, shard: Shard, election: Election | None, quorum: Quorum) -> _Leadership:
+    def _judge_leadership(self, shard: Shard, election: Election | None, quorum: Quorum) -> _LeaderStatus:
         """Return who leads a shard, or why no leader is known."""
-        leadership = self._after_election(election)
-        if leadership.leader is not None:
+        leader_status = self._after_election(election)
+        if leader_status.leader is not None:
+            # Votes are evidence of a lost leader only until there is one again.
             shard.leadership.candidates = frozenset()
-            return leadership
+            return leader_status
         # The end of the last leader shows that there is none only if the daemon would see the next election.
-        has_lost_leader = leadership.state == "none" or bool(shard.leadership.candidates)
+        has_lost_leader = leader_status.state == "none" or bool(shard.leadership.candidates)
         if has_lost_leader and not quorum.may_have_unseen_leader:
-            return leadership._replace(state="none")
-        if leadership.reason in _UNKNOWN_LEADER_REASONS:
-            return _Leadership("unknown", leadership.reason)
-        return _Leadership("unknown", "disconnected")
+            return leader_status._replace(state="none")
+        if leader_status.reason in _UNKNOWN_LEADER_REASONS:
+            return _LeaderStatus("unknown", leader_status.reason)
+        return _LeaderStatus("unknown", "disconnected")
 
     def _add_history(
-        self, leadership: _Leadership, election: Election | None, before: ShardStatus | None, *, is_new_election: bool
-    ) -> _Leadership:
-        """Return a leadership with the time since which it holds, and with the node that led before."""
-        is_unchanged = before is not None and before.state == leadership.state and before.leader == leadership.leader
+        self,
+        leader_status: _LeaderStatus,
+        election: Election | None,
+        before: ShardStatus | None,
+        *,
+        is_new_election: bool,
+    ) -> _LeaderStatus:
+        """Return ``leader_status`` with the time since which it holds, and with the node that led before."""
+        leader = leader_status.leader
+        is_unchanged = before is not None and before.state == leader_status.state and before.leader == leader
         # A leader that is elected again has led all the time.
-        if before is not None and is_unchanged and leadership.leader is not None:
-            return leadership._replace(reason=before.reason, last_leader=before.last_leader, since_ms=before.since_ms)
+        if before is not None and is_unchanged and leader is not None:
+            return leader_status._replace(
+                reason=before.reason, last_leader=before.last_leader, since_ms=before.since_ms
+            )
 
         # An election can be reported late, but a state does not start before the previous one.
         earliest_ms = before.since_ms if before else 0
@@ -179,21 +190,22 @@ class ShardJudge:
         else:
             since_ms = max(self._time.now_ms, earliest_ms)
 
-        reason = leadership.reason
+        reason = leader_status.reason
         last_leader = before.latest_leader if before else None
-        if leadership.leader is None:
+        if leader is None:
             if election is not None:
                 last_leader = election.node
-        elif leadership.leader == last_leader and not is_new_election:
+        elif leader == last_leader and not is_new_election:
+            # The same process leads again without an election, so it was only out of sight.
             reason = "returned"
-        return leadership._replace(reason=reason, last_leader=last_leader, since_ms=since_ms)
+        return leader_status._replace(reason=reason, last_leader=last_leader, since_ms=since_ms)
 
     # Writes.
 
     def _judge_writes(
-        self, shard: Shard, quorum: Quorum, leadership: _Leadership, before: ShardStatus | None
+        self, shard: Shard, quorum: Quorum, leader_status: _LeaderStatus, before: ShardStatus | None
     ) -> Writes:
-        # These two waits continue only if the verdict that needs them is made again.
+        # The waits for a leader and for a recovery end here, unless the new verdict continues one and stores it again.
         leaderless = shard.leaderless
         recovery = shard.recovery
         shard.leaderless = None
@@ -201,14 +213,14 @@ class ShardJudge:
 
         if not quorum.is_possible:
             return self._writes.without_majority(shard, quorum)
-        if leadership.leader is None:
-            return self._writes.without_leader(shard, quorum, leadership.state, leaderless, before)
-        writes = self._writes.with_leader(shard, quorum, leadership.leader)
-        failing_nodes = self._failing_nodes(shard, leadership.leader)
+        if leader_status.leader is None:
+            return self._writes.without_leader(shard, quorum, leader_status.state, leaderless, before)
+        writes = self._writes.with_leader(shard, quorum, leader_status.leader)
+        failing_nodes = self._failing_nodes(shard, leader_status.leader)
         if failing_nodes and _do_failures_outrank(writes, quorum):
             return self._writes.failing(failing_nodes)
         if writes.reason == "majority" and self._risk.has_outage(shard):
-            return self._writes.after_outage(shard, quorum, leadership.leader, recovery)
+            return self._writes.after_outage(shard, quorum, leader_status.leader, recovery)
         return writes
 
     def _failing_nodes(self, shard: Shard, leader: int) -> tuple[int, ...]:
@@ -229,7 +241,7 @@ class ShardJudge:
         if status.writes_reason == "no-leader":
             return self._leader_lost_ms(status, shard, position), position
         quorum = self._quorums.of(shard)
-        # After all its nodes had left, the problem starts when the first one is back.
+        # It is no problem if all its nodes have left. So after that, the problem starts when the first one is back.
         first_return_ms = min(self._members.talking_since_ms(quorum.voters), default=0)
         since_ms = max(majority_lost_ms(shard, quorum), first_return_ms)
         return since_ms or status.changed_ms, position
@@ -247,7 +259,7 @@ class ShardJudge:
 
 
 def _do_failures_outrank(writes: Writes, quorum: Quorum) -> bool:
-    """Return whether the failing writes of clients say more about a shard than this verdict does."""
+    """Return whether ``failing`` replaces this verdict about a shard, if the writes of clients to its nodes fail."""
     # Replicas that have probably failed are the better explanation.
     if writes.reason == "majority-unseen":
         return quorum.probable >= quorum.needed

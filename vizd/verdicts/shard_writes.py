@@ -21,8 +21,8 @@ _FIRST_ELECTION_MS = 15_000
 _RESTART_ELECTION_MS = 7_000
 """The time for an election after the leader has restarted. The others first have to miss its heartbeats."""
 _MAX_ELECTION_LAG_MS = 60_000
-"""The time for an election is longer by the lag of the replicas' messages. A wrong clock looks like a lag, so this has
-a limit."""
+"""The time for an election is longer by the lag of the replicas' messages, up to this limit. A clock that was set back
+looks like a lag, and could otherwise put off the verdict for hours."""
 _WRITING_S = 2
 """A replica is seen writing for this time after an fsync."""
 WRITING_CHECK_MS = 1_000
@@ -34,12 +34,14 @@ _OPENING_S = 5
 _VOTE_DELAY_MS = 2_000
 """A node can have voted in an election that is reported this long after its end."""
 _COUNTING_MS = 2_000
-"""The fsyncs of a shard that recovers are compared over this time. A leader that was frozen claims its shards for as
-long after it continues."""
+"""The fsyncs of a shard that recovers are compared over this time. That outlasts a leader that was frozen, which still
+claims its shards for up to this time after it continues."""
 _UNUSED_MS = 6_000
-"""A shard that has recovered, and on which no replica stores anything after this time, may have no clients."""
+"""If no replica of a recovering shard has an fsync after this time, the shard may just have no clients."""
 MAX_RECOVERY_MS = 60_000
-"""After this time, different numbers of fsyncs are taken to be usual for the replicas."""
+"""A shard is ``recovering`` for at most this time. After it, unequal fsyncs are taken to be usual for its replicas."""
+_IDLE_BEFORE_OUTAGE_MS = 60_000
+"""A shard that had no fsync for this time before its outage had no clients."""
 _EXTRA_FSYNCS = 3
 """A follower is still catching up if it has more than twice the fsyncs of its leader, plus this many."""
 
@@ -73,7 +75,10 @@ class WritesJudge:
         self._details.clear()
 
     def _writes(self, reason: str, template: str, nodes: tuple[int, ...] = ()) -> Writes:
-        """Return a reason with its sentence. All shards with the same sentence share one object."""
+        """Return a reason with its sentence. All shards with the same sentence share one string.
+
+        :param template: ``{node}`` stands for ``nodes``, and ``[is|are]`` has the forms for one and for several.
+        """
         key = (template, nodes)
         if key not in self._details:
             labels = self._members.labels
@@ -97,7 +102,7 @@ class WritesJudge:
     def _have_all_left(self, shard: Shard, quorum: Quorum) -> bool:
         statuses = self._statuses.nodes
         # If no replica is known, any member may be one.
-        nodes = quorum.voters if shard.group.replicas else statuses
+        nodes = quorum.voters if shard.group.replicas else statuses.keys()
         return bool(nodes) and all(node in statuses and statuses[node].verdict == LEFT for node in nodes)
 
     def was_elected_without(self, shard: Shard, quorum: Quorum) -> bool:
@@ -158,7 +163,7 @@ class WritesJudge:
     def after_outage(self, shard: Shard, quorum: Quorum, leader: int, recovery: Recovery | None) -> Writes:
         """Judge a shard that has a leader and a majority again. Its replicas first have to store the same writes.
 
-        :param recovery: that of the last verdict; ``None``: it has got them just now.
+        :param recovery: what was counted up to the last verdict; ``None``: the recovery starts now.
         """
         now_ms = self._time.now_ms
         # If its nodes report no fsyncs, no better evidence will come.
@@ -190,7 +195,7 @@ class WritesJudge:
     def _is_unused(self, shard: Shard, recovery: Recovery, quorum: Quorum) -> bool:
         """Return whether a shard only lacks clients: it had none before, or its disks store other writes."""
         idle_before_outage_ms = (shard.trouble_ms or 0) - shard.group.last_fsync_s * 1_000
-        if idle_before_outage_ms > MAX_RECOVERY_MS:
+        if idle_before_outage_ms > _IDLE_BEFORE_OUTAGE_MS:
             return True
         # What a node reports first after a freeze is from before it.
         from_ms = recovery.since_ms + _COUNTING_MS
@@ -229,7 +234,7 @@ class WritesJudge:
         return self._writes("no-leader", "it has no leader")
 
     def _without_need_of_election(self, shard: Shard, quorum: Quorum) -> Writes | None:
-        """Return why no election has to be expected; ``None`` if one has to."""
+        """Return the verdict if no report of an election is to be expected; ``None`` if one is."""
         opened = [
             replica
             for node, replica in shard.group.replicas.items()
@@ -239,6 +244,7 @@ class WritesJudge:
             return self._writes("not-open", "no node reports that it has it open")
         if len(opened) < quorum.needed:
             return self._writes("partly-open", "too few nodes report that they have it open")
+        # A majority that stores writes has a leader, whose election was only not reported.
         writing = [replica for replica in opened if replica.fsync_s >= replica.first_s + _OPENING_S]
         if shard.leadership.election is None and len(writing) >= quorum.needed:
             return self._writes("unreported", "its replicas store writes, but no election was reported")
@@ -250,6 +256,7 @@ class WritesJudge:
         if shard.leadership.election is None:
             wait_ms = max(wait_ms, _FIRST_ELECTION_MS)
         elif state == "unknown":
+            # The last leader has not been seen to fail, as after a restart.
             wait_ms = max(wait_ms, _RESTART_ELECTION_MS)
         seen = [self._members[node] for node in quorum.voters if self._members.liveness(node) == SEEN]
         lost_ms = max((member.lost_ms for member in seen), default=0)
@@ -260,7 +267,7 @@ class WritesJudge:
 
 
 def writing_replicas(shard: Shard, time: LogTime) -> set[int]:
-    """Return the replicas that have just stored writes."""
+    """Return the replicas that have just stored writes; none shortly after a vote, which causes fsyncs, too."""
     if time.now_ms - shard.leadership.voted_ms <= _VOTING_MS:
         return set()
     return {node for node, replica in shard.group.replicas.items() if time.second - replica.fsync_s <= _WRITING_S}

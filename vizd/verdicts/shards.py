@@ -1,7 +1,8 @@
 """Collects the evidence about each shard, and has those judged whose verdict may have changed.
 
-A shard is judged again only if its own evidence or that of one of its nodes has changed, or if a time that it waits for
-has passed.
+Storage events show its replicas and whether they write, Raft events its leader, and Watch events both for nodes that
+are watched from outside. A cluster has thousands of shards. So one is judged again only if its own evidence or that of
+a node that it depends on has changed, or if its verdict has expired.
 """
 
 from collections import Counter
@@ -14,31 +15,31 @@ from vizd.events.facet import Facet
 from vizd.state.snapshots import CopiedDict
 from vizd.state.timeline.fold import Timeline
 from vizd.verdicts.client_writes import ClientWrites
+from vizd.verdicts.departures import Departures, last_reports_s
 from vizd.verdicts.disks import Disks, NodeFsyncs, Surroundings
-from vizd.verdicts.event import NEVER_MS, Event, LogTime
-from vizd.verdicts.leaders import ENDED_PROCESS, Election
+from vizd.verdicts.event import Event, LogTime
+from vizd.verdicts.leaders import read_claim, read_election
 from vizd.verdicts.members import GONE, Members
 from vizd.verdicts.quorum import Quorums
-from vizd.verdicts.replicas import USUAL_SIZE, Group
+from vizd.verdicts.replicas import Group
 from vizd.verdicts.shard_evidence import Shard
+from vizd.verdicts.shard_index import ShardIndex
 from vizd.verdicts.shard_verdict import ShardJudge
 from vizd.verdicts.status import FORGOTTEN, LEFT, PARTITIONED, ShardStatus, Statuses
 
 __all__ = ["Shards"]
 
-[_FSYNC] = (kind for kind in KINDS if str(kind) == "Wal.Fsync")
-_MOVED_S = 300
-"""A node that reports other shards, and this one not for so long, has no replica of it any more."""
+_FSYNC = next(kind for kind in KINDS if str(kind) == "Wal.Fsync")
 _SWEEP_S = 60
-"""The interval of the search for such replicas. It visits all shards, and what it finds is minutes old anyway."""
+"""The interval of the search for ``Departures``. It visits all shards, and finds only what is minutes old."""
 _REFRESH_S = 10
 """An engine reports at least this often. The open shards of a watched node count as reported at this interval."""
 _REOPENING_GRACE_MS = 20_000
 """A node that has restarted has this time to open its shards, before it misses their writes."""
 _CHANGED_BY_FSYNCS = ("leader-unseen", "majority-unseen", "stalled", "electing", "no-leader")
-"""The reasons that can end because replicas are seen writing."""
+"""The values of ``writes_reason`` that can end because replicas are seen writing."""
 _CAUSED_BY_ANY_MEMBER = ("no-majority", "majority-unseen", "leader-unseen")
-"""The reasons that a node can cause which is not known as a replica."""
+"""The values of ``writes_reason`` that a node can cause even if it is not known as a replica."""
 
 
 class Shards:
@@ -47,7 +48,6 @@ class Shards:
     :ivar evidence: by the number of the shard.
     :ivar disks: the fsyncs of each node.
     :ivar quorums: counts the replicas.
-    :ivar incomplete: the shards of which not all replicas may be known. Their verdicts depend on all members.
     :cvar MAX_SHARDS: 64 times the default of NoriKV. Further shards are ignored.
     """
 
@@ -70,6 +70,7 @@ class Shards:
         self.evidence: CopiedDict[int, Shard] = CopiedDict(tuple[int, Shard])
         self.disks = Disks(time, members, timeline)
         self.quorums = Quorums(members, self.disks, replication_factor)
+        # ``Members`` is made first, so it gets this function afterwards.
         members.has_replicas = lambda node: bool(self.of_node(node))
         self._time = time
         self._statuses = statuses
@@ -88,20 +89,14 @@ class Shards:
         self._elected: set[int] = set()
         """The shards with an election in this window."""
         self._facets_of_second: set[Facet] = set()
-        """Those that are already processed in the current second."""
+        """The facets that were already processed in the current second."""
+        self._index = ShardIndex()
+        self._departures = Departures(time, statuses, members)
 
-        # Indexes of ``evidence``, so that no window has to visit all shards.
-        self._by_node: dict[int, set[int]] = {}
-        self._indexed: dict[int, tuple[set[int], int]] = {}
-        """The nodes and the size with which each shard is in the indexes."""
-        self._size_counts = Counter[int]()
-        self.incomplete: set[int] = set()
-        self._oversized: set[int] = set()
-        """The shards with more replicas than their size, until it is clear which ones were replaced."""
-        self._recovering: set[int] = set()
-        self._due_ms: dict[int, int] = {}
-        """``Shard.due_ms`` of the shards that have one."""
-        self._next_due_ms = NEVER_MS
+    @property
+    def incomplete(self) -> set[int]:
+        """The shards of which not all replicas may be known. Their verdicts depend on all members."""
+        return self._index.incomplete
 
     @property
     def is_full(self) -> bool:
@@ -110,7 +105,7 @@ class Shards:
 
     def of_node(self, node: int) -> set[int]:
         """Return the shards of which a node is a replica or the last leader. The result must not be changed."""
-        return self._by_node.get(node) or set()
+        return self._index.by_node.get(node) or set()
 
     def affected_by(self, nodes: Collection[int]) -> set[int]:
         """Return the shards whose majority can depend on these nodes, also if they are not known as replicas."""
@@ -140,7 +135,8 @@ class Shards:
         # different facet costs time only once in a second.
         new_facets = set(filterfalse(self._facets_of_second.__contains__, facets))
         self._facets_of_second |= new_facets
-        # Sorted, because the order of a set differs between daemons, and their verdicts must not.
+        # Sorted, because the order of a set differs between daemons, and their verdicts must not. The types that have
+        # an ``OWNER_SHARD`` are those of a storage engine.
         occurrences = sorted(
             (facet.shard, facet.nodes[0], facet.kind.type.shard == OWNER_SHARD, facet.kind is _FSYNC)
             for facet in new_facets
@@ -150,7 +146,7 @@ class Shards:
             shard = self._note_occurrence(number)
             if shard is not None and is_storage and node not in self._members.former:
                 self._process_storage(number, shard, node, is_fsync=is_fsync)
-        if self._recovering:
+        if self._index.recovering:
             self._count_recovery_fsyncs(facets)
 
     def _note_occurrence(self, number: int) -> Shard | None:
@@ -169,6 +165,7 @@ class Shards:
         replica = shard.group.replicas.get(node)
         if replica is None:
             replica = shard.group.add_replica(node, second)
+            # The group is full.
             if replica is None:
                 return
             self._to_judge.add(number)
@@ -189,11 +186,12 @@ class Shards:
         replica = shard.group.replicas[node]
         replica.fsync_s = self._time.second
         replica.missed = 0
-        if self.disks.count_fsync(node):
+        was_disk_doubted = self.disks.count_fsync(node)
+        if was_disk_doubted:
             self._to_judge |= self.of_node(node)
         # In an oversized group, a follower without fsyncs may have been replaced.
         is_leader = status is not None and status.leader == node
-        if is_leader and number not in self._oversized and self._members.is_up(node):
+        if is_leader and number not in self._index.oversized and self._members.is_up(node):
             self._expect_fsyncs(number, shard.group, node)
 
     def _expect_fsyncs(self, number: int, group: Group, leader: int) -> None:
@@ -213,12 +211,13 @@ class Shards:
         # A follower that has not opened the shard again misses its writes, but this says nothing about its disk.
         for node in self.disks.expect_fsyncs(opened):
             self._to_judge |= self.of_node(node)
-        if group.expect_fsyncs(opened + overdue):
+        has_follower_stopped = group.expect_fsyncs(opened + overdue)
+        if has_follower_stopped:
             self._to_judge.add(number)
 
     def _count_recovery_fsyncs(self, facets: Sequence[Facet]) -> None:
         for facet, count in Counter(facets).items():
-            if facet.kind is _FSYNC and facet.shard in self._recovering:
+            if facet.kind is _FSYNC and facet.shard in self._index.recovering:
                 shard = self.evidence[facet.shard]
                 node = facet.nodes[0]
                 if shard.recovery is not None and node in shard.group.replicas:
@@ -233,9 +232,9 @@ class Shards:
             evidence.stalled |= {node}
         else:
             evidence.stalled -= {node}
-        # The verdicts of this window are made. Unlike ``_to_judge``, this time is part of a keyframe.
+        # A keyframe may be made before the next window. It stores ``due_ms``, but would lose ``_to_judge``.
         evidence.due_ms = self._time.now_ms
-        self._classify(shard, evidence)
+        self._index.classify(shard, evidence, self.quorums.size_of(evidence.group))
 
     # Evidence about leaders.
 
@@ -254,6 +253,7 @@ class Shards:
             self._process_election(number, shard, event)
 
     def _process_vote(self, shard: Shard, event: Event) -> None:
+        # A process that was replaced is no candidate any more.
         if event.is_from_replaced_process:
             return
         candidate = event.data["from"] if event.kind == "VoteReq" else event.node
@@ -261,26 +261,7 @@ class Shards:
         shard.leadership.add_vote(candidate, at_ms, is_led=self._judge.is_led(shard))
 
     def _process_election(self, number: int, shard: Shard, event: Event) -> None:
-        """Process a LeaderElected or a StepDown."""
-        members = self._members
-        term = event.data["term"]
-        is_step_down = event.kind == "StepDown"
-        # Real nodes send a hash instead of the number of the leader, and only report their own elections.
-        names_leader = not is_step_down and event.data["node"] in members
-        node = event.data["node"] if names_leader else event.node
-        is_about_ended_process = event.is_from_replaced_process and node == event.node
-        incarnation = ENDED_PROCESS if is_about_ended_process else members.incarnation(node)
-
-        at_ms = members.event_time_ms(event)
-        known = shard.leadership.election
-        # A watcher sees a term some time after the claim, and each new watcher sees it again. That is no new election.
-        is_watched_election = not is_step_down and members.is_watched(node)
-        if is_watched_election and known and known.is_won_by(node, incarnation) and known.term in (None, term):
-            at_ms = known.at_ms
-
-        election = Election(
-            term=term, at_ms=at_ms, node=node, incarnation=incarnation, reporter=event.node, is_step_down=is_step_down
-        )
+        election = read_election(event, self._members, known=shard.leadership.election)
         shard.leadership.add_election(election)
         if shard.leadership.election is election:
             self._elected.add(number)
@@ -305,14 +286,7 @@ class Shards:
             self._process_claim(number, shard, event)
 
     def _process_claim(self, number: int, shard: Shard, event: Event) -> None:
-        claim = Election(
-            term=None,
-            at_ms=self._members.event_time_ms(event),
-            node=event.node,
-            incarnation=self._members.incarnation(event.node),
-            reporter=event.node,
-            is_step_down=event.kind == "Follows",
-        )
+        claim = read_claim(event, self._members)
         shard.leadership.add_claim(claim)
         self._to_judge.add(number)
         if shard.leadership.election is claim:
@@ -321,7 +295,7 @@ class Shards:
     def _refresh_watched(self) -> None:
         """Count the open shards of watched nodes as reported. A watcher reports only once that a shard is open."""
         members = self._members
-        for node, numbers in self._by_node.items():
+        for node, numbers in self._index.by_node.items():
             if not (members.is_talking(node) and members.is_watched(node)):
                 continue
             for number in numbers:
@@ -360,6 +334,7 @@ class Shards:
                 self._to_judge.add(number)
 
     def _excuse_missed_writes(self, node: int) -> None:
+        """Forget for which shards a node has lacked the fsyncs of their leaders."""
         for number in self.of_node(node):
             replica = self.evidence[number].group.replicas.get(node)
             if replica is not None:
@@ -381,7 +356,7 @@ class Shards:
         status = self._statuses.shards[number]
         if status.writes != "yes" or status.leader in changed_nodes:
             return False
-        if number in self._oversized or number in self._due_ms:
+        if number in self._index.oversized or number in self._index.due_ms:
             return False
         quorum = self.quorums.of(self.evidence[number])
         return quorum.is_majority(quorum.working)
@@ -393,7 +368,8 @@ class Shards:
     # Nodes without fsyncs.
 
     def _judge_disks(self) -> None:
-        for node in self.disks.judge_pauses(Surroundings(self._failures_ms, self._peers)):
+        surroundings = Surroundings(failures_ms=self._failures_ms, peers=self._peers)
+        for node in self.disks.judge_pauses(surroundings):
             self._to_judge |= self.of_node(node)
 
     def _failures_ms(self) -> list[int]:
@@ -422,127 +398,37 @@ class Shards:
     # Replicas that have moved, and shards that were deleted. No event reports either.
 
     def _remove_replaced(self, group: Group) -> None:
+        """If a group has more replicas than its size, remove those that newer ones have clearly replaced."""
         size = self.quorums.size_of(group)
         if len(group.replicas) <= size:
             return
         away = [node for node in group.replicas if self._is_away(node)]
         gone = [node for node in away if self._members.liveness(node) == GONE]
-        if group.remove_replaced(size, self._time.second, away, gone):
+        removed = group.remove_replaced(size, self._time.second, away=away, gone=gone)
+        if removed:
             # If a removed replica reports again within this second, that has to be noticed.
             self._facets_of_second.clear()
 
-    def _sweep(self) -> None:
+    def _remove_departed(self) -> None:
         """Remove the shards and the replicas that have not been reported for a long time."""
-        last_report_s: dict[int, int] = {}
-        for shard in self.evidence.values():
-            for node, replica in shard.group.replicas.items():
-                last_report_s[node] = max(replica.seen_s, last_report_s.get(node, 0))
-
+        node_reports_s = last_reports_s(self.evidence.values())
         for number, shard in list(self.evidence.items()):
-            if self._is_deleted(number, shard):
+            if self._departures.is_deleted(number, shard):
                 self._remove_shard(number)
                 continue
-            replicas = shard.group.replicas
-            silent = [node for node, replica in replicas.items() if shard.seen_s - replica.seen_s > _MOVED_S]
-            for node in silent:
-                if self._has_moved(shard, node, last_report_s[node]):
-                    # By its key, as ``CopiedDict`` requires for a change.
-                    self.evidence[number].group.remove_moved(node)
-                    self._to_judge.add(number)
-
-    def _is_deleted(self, number: int, shard: Shard) -> bool:
-        """Return whether a shard has no leader, and has not occurred for as long as it takes to forget a node."""
-        members = self._members
-        status = self._statuses.shards.get(number)
-        if status is None or status.leader is not None:
-            return False
-        missing_since_s = max(shard.seen_s, self._time.listening_ms // 1_000)
-        oldest_s = (self._time.now_ms - members.forget_after_ms) // 1_000
-        if missing_since_s >= oldest_s:
-            return False
-        # A shard that waits for a failed node can't occur in the log, and has not been deleted.
-        return not any(node in members.absent.probably_down and not members[node].has_left for node in shard.nodes)
-
-    def _has_moved(self, shard: Shard, node: int, last_report_s: int) -> bool:
-        """Return whether a node has long not reported a shard, while it reports others and others report the shard.
-
-        :param last_report_s: when the node last reported any shard.
-        """
-        members = self._members
-        replicas = shard.group.replicas
-        # A replica that can't reach its leader stores nothing, and has not moved.
-        if not all(members.is_up(other) for other in replicas):
-            return False
-        # Nor has one whose new process has not opened the shard yet.
-        if not members.has_open(node, replicas[node].seen_s):
-            return False
-        up_since_s = max(self._statuses.nodes[node].changed_ms, self._time.listening_ms) // 1_000
-        silent_from_s = max(replicas[node].seen_s, up_since_s)
-        silent_until_s = min(last_report_s, shard.seen_s)
-        return silent_until_s - silent_from_s > _MOVED_S
+            for node in self._departures.moved_replicas(shard, node_reports_s):
+                # By its key, as ``CopiedDict`` requires for a change.
+                self.evidence[number].group.remove_moved(node)
+                self._to_judge.add(number)
 
     def _remove_shard(self, number: int) -> None:
         del self.evidence[number]
-        self._index(number, nodes=set(), size=0)
-        self._indexed.pop(number, None)
-        self._due_ms.pop(number, None)
-        for numbers in (self._to_judge, self.incomplete, self._oversized, self._recovering):
-            numbers.discard(number)
+        self._index.remove(number)
+        self._to_judge.discard(number)
         if number in self._statuses.shards:
             now_ms = self._time.now_ms
             status = ShardStatus(shard=number, state=FORGOTTEN, reason="unreported", since_ms=now_ms, changed_ms=now_ms)
             self._statuses.append_status(status)
-
-    # Indexes.
-
-    def _index(self, number: int, nodes: set[int], size: int) -> None:
-        """Update the indexes of a shard by its nodes and by the size of its group."""
-        old_nodes, old_size = self._indexed.get(number) or (set(), 0)
-        if nodes == old_nodes and size == old_size:
-            return
-        self._indexed[number] = (nodes, size)
-        self._size_counts[old_size] -= 1
-        self._size_counts[size] += 1
-        for node in nodes - old_nodes:
-            self._by_node.setdefault(node, set()).add(number)
-        for node in old_nodes - nodes:
-            self._by_node[node].remove(number)
-            if not self._by_node[node]:
-                del self._by_node[node]
-
-    def _update_usual_size(self) -> None:
-        """Find the size that most groups have; of two that are equally common, the larger one."""
-        counts = self._size_counts
-        sizes = [size for size, count in counts.items() if size and count]
-        usual_size = max(sizes, key=lambda size: (counts[size], size), default=0)
-        if usual_size != self.quorums.usual_size:
-            self.quorums.usual_size = usual_size
-            self._to_judge.update(self.evidence)
-
-    def _classify(self, number: int, shard: Shard) -> None:
-        """Update the indexes of a shard that depend on its verdict, or on the usual size of groups."""
-        size = self.quorums.size_of(shard.group)
-        replica_count = len(shard.group.replicas)
-        if replica_count < max(size, USUAL_SIZE):
-            self.incomplete.add(number)
-        else:
-            self.incomplete.discard(number)
-
-        if replica_count > size:
-            self._oversized.add(number)
-        else:
-            self._oversized.discard(number)
-
-        if shard.recovery is not None:
-            self._recovering.add(number)
-        else:
-            self._recovering.discard(number)
-
-        if shard.due_ms is not None:
-            self._due_ms[number] = shard.due_ms
-            self._next_due_ms = min(self._next_due_ms, shard.due_ms)
-        else:
-            self._due_ms.pop(number, None)
 
     # Verdicts.
 
@@ -555,15 +441,14 @@ class Shards:
             self._process_nodes(nodes)
         if self._time.is_new_second:
             self._process_second()
-        if self._time.now_ms >= self._next_due_ms:
-            self._collect_due()
+        if self._time.now_ms >= self._index.next_due_ms:
+            self._to_judge.update(self._index.take_due(self._time.now_ms))
         if not (self._to_judge or nodes or self._time.is_new_second):
             return
 
         # The verdicts depend on the usual size, so it has to include the new evidence first.
         for number in self._to_judge:
-            shard = self.evidence[number]
-            self._index(number, shard.nodes, shard.group.size)
+            self._index.place(number, self.evidence[number])
         self._update_usual_size()
         # A second round follows if the verdicts have changed the usual size.
         while self._to_judge:
@@ -577,25 +462,26 @@ class Shards:
     def _process_second(self) -> None:
         time = self._time
         # Time alone can show which of their replicas was replaced.
-        self._to_judge |= self._oversized
+        self._to_judge |= self._index.oversized
         self._judge_disks()
         if time.second // _REFRESH_S != time.previous_second // _REFRESH_S:
             self._refresh_watched()
         if time.second // _SWEEP_S != time.previous_second // _SWEEP_S:
-            self._sweep()
+            self._remove_departed()
 
-    def _collect_due(self) -> None:
-        """Have the shards judged whose verdicts have expired."""
-        now_ms = self._time.now_ms
-        self._to_judge.update(number for number, due_ms in self._due_ms.items() if due_ms <= now_ms)
-        self._next_due_ms = min((due_ms for due_ms in self._due_ms.values() if due_ms > now_ms), default=NEVER_MS)
+    def _update_usual_size(self) -> None:
+        """Tell the quorums which size most groups have. If that changes, each verdict can."""
+        usual_size = self._index.usual_size()
+        if usual_size != self.quorums.usual_size:
+            self.quorums.usual_size = usual_size
+            self._to_judge.update(self.evidence)
 
     def _judge_shard(self, number: int) -> None:
         shard = self.evidence[number]
         self._remove_replaced(shard.group)
         self._judge.update_status(number, shard, is_elected=number in self._elected)
-        self._index(number, shard.nodes, shard.group.size)
-        self._classify(number, shard)
+        self._index.place(number, shard)
+        self._index.classify(number, shard, self.quorums.size_of(shard.group))
 
     def reconsider_node(self, node: int) -> None:
         """Make the next ``settle`` judge the shards of a node."""
@@ -612,9 +498,9 @@ class Shards:
         self.evidence.update(evidence)
         self.disks.update(disks)
         for number, shard in self.evidence.items():
-            self._index(number, shard.nodes, shard.group.size)
+            self._index.place(number, shard)
         self._update_usual_size()
-        # The stored verdicts were made with this size.
+        # The stored verdicts were made with this size, so it is no reason to judge them again.
         self._to_judge.clear()
         for number, shard in self.evidence.items():
-            self._classify(number, shard)
+            self._index.classify(number, shard, self.quorums.size_of(shard.group))

@@ -62,7 +62,7 @@ NEVER_OPENED = "none"
 STREAMS = (TALKING, CLOSED, SILENT, INTERRUPTED, ENDED, NEVER_OPENED)
 
 NODE_STATES = ("alive", "connected", "disconnected", "suspect", "dead", "left", FORGOTTEN)
-"""``forgotten``: the subject is not a part of the cluster any more. Its next status follows when it occurs again."""
+"""``forgotten`` is the last status of a node, or of a shard, that is not a part of the cluster any more."""
 SHARD_STATES = ("led", "none", "unknown", FORGOTTEN)
 """``none``: there is evidence that no node leads the shard. ``unknown``: there is no such evidence."""
 SHARD_REASONS = ("elected", "returned", "stepped-down", "dead", "left", "restarted", "disconnected", "unreported")
@@ -85,7 +85,7 @@ WRITES_REASONS = {
     "partly-open": "unknown",
     "not-open": "unknown",
 }
-"""The reasons for ``ShardStatus.writes``, each with its value."""
+"""Each ``writes_reason`` of a shard, with the value of ``writes`` that follows from it."""
 STOPPED_REASONS = ("no-majority", "no-leader")
 """The reasons of shards that take no writes, except those whose nodes have all left in order."""
 UNOPENED_REASONS = ("not-open", "partly-open")
@@ -109,7 +109,7 @@ class NodeStatus(msgspec.Struct, frozen=True, array_like=True, tag="node"):
 
     @property
     def key(self) -> tuple[str, int]:
-        """Identifies the subject."""
+        """Equal for all statuses of this node, and for no other status."""
         return "node", self.node
 
 
@@ -135,7 +135,7 @@ class ShardStatus(msgspec.Struct, frozen=True, array_like=True, tag="shard"):
 
     @property
     def key(self) -> tuple[str, int]:
-        """Identifies the subject."""
+        """Equal for all statuses of this shard, and for no other status."""
         return "shard", self.shard
 
     @property
@@ -171,7 +171,7 @@ def is_new_election(status: ShardStatus, before: ShardStatus) -> bool:
 
 
 class Statuses:
-    """The newest status of each subject, and the changes before it.
+    """The newest status of each subject, and its history. A "change" is a new status.
 
     :ivar change_count: the number of changes so far.
     :ivar nodes: the newest status of each node.
@@ -179,7 +179,7 @@ class Statuses:
     :ivar shards_by_leader: the number of shards that each node leads; ``None`` counts those without a known leader.
     :ivar shards_by_reason: the number of shards by ``writes_reason``.
     :ivar shards_at_risk: the shards that are ``at_risk``.
-    :ivar of_window: the changes in the current window, each with the status before it.
+    :ivar of_window: the new statuses of the current window, each with the one before: of the same class, or ``None``.
     :cvar MAX_CHANGES: the number of changes that are kept. Before them only the last status of each subject is known.
     """
 
@@ -220,6 +220,7 @@ class Statuses:
         return before
 
     def _set_shard(self, status: ShardStatus) -> ShardStatus | None:
+        # Removed first, as in ``_set_node``.
         before = self.shards.pop(status.shard, None)
         if before is not None:
             self.shards_by_reason[before.writes_reason] -= 1
@@ -241,7 +242,7 @@ class Statuses:
             self._drop_oldest_change()
 
     def rewind(self, at_ms: int) -> None:
-        """Remove the statuses after an instant."""
+        """Remove the changes after an instant, so that the statuses of that time are the newest."""
         before = [status for status in self._statuses_before.values() if status.changed_ms <= at_ms]
         changes = [status for status in self._changes if status.changed_ms <= at_ms]
         removed_count = len(self._changes) - len(changes)
@@ -259,11 +260,11 @@ class Statuses:
     # Answers.
 
     def count_shards(self, writes: str) -> int:
-        """Return the number of shards with this value of ``writes``."""
+        """Return the number of shards whose ``writes`` is this one of ``WRITES``."""
         return sum(self.shards_by_reason[reason] for reason, value in WRITES_REASONS.items() if value == writes)
 
     def count_unknown(self, shards: Iterable[int]) -> int:
-        """Return for how many of some shards it is not known whether they take writes."""
+        """Return for how many of these shards it is not known whether they take writes."""
         return sum(1 for shard in shards if shard in self.shards and self.shards[shard].writes == "unknown")
 
     @property
@@ -298,6 +299,7 @@ class Statuses:
         changes = []
         for status in chain(self._statuses_before.values(), self._changes):
             if status.changed_ms <= from_ms:
+                # Removed first, so that the order of the dict is that of the last changes.
                 known.pop(status.key, None)
                 if status.state != FORGOTTEN:
                     known[status.key] = status
