@@ -9,7 +9,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from vizd.cli.main import vizctl
 from vizd.eventlog.window import START
-from vizd.incidents.advice import Outage, present_advice
+from vizd.incidents.advice import LostMajorities, present_advice
 from vizd.incidents.incident import Advice, Incident
 from vizd.incidents.record import Problem
 from vizd.insight.rules import RULES
@@ -112,7 +112,7 @@ class RuleTests(SynchronousTestCase):
             Problem(rule, key="", node=2 + index, shard=7 + index, from_ms=1_765_000_000_000, position=START)
             for index in range(count)
         ]
-        return present_advice(ScriptedCluster(shards=0).folds.cluster, problems, [], (), Outage(0, set()))
+        return present_advice(ScriptedCluster(shards=0).folds.cluster, problems, [], (), LostMajorities(0, set()))
 
     def test_each_rule_gives_sentences_and_commands_that_vizctl_accepts(self) -> None:
         for rule in RULES:

@@ -4,8 +4,8 @@ import json
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from vizd.incidents import record
-from vizd.incidents.fold import Incidents
 from vizd.incidents.incident import Incident
+from vizd.incidents.store import IncidentStore
 from vizd.insight.thresholds import Thresholds
 
 MAX_BYTES = 64 * 1024
@@ -111,7 +111,7 @@ class LimitTests(ScriptedTests):
         self.assertEqual(sorted(len(each.nodes) for each in cluster.all_incidents()), [1] * 9 + [5])
 
     def test_few_ended_incidents_are_kept(self) -> None:
-        self.patch(Incidents, "MAX_ENDED", 3)
+        self.patch(IncidentStore, "MAX_ENDED", 3)
         cluster = ScriptedCluster(2, 0, thresholds=Thresholds(disabled=frozenset({"restart-loop"})))
         for _ in range(5):
             cluster.kill(2)

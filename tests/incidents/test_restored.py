@@ -13,8 +13,8 @@ from tests.support.sim.incidents import run
 from vizd.eventlog.window import Window
 from vizd.folds import Folds
 from vizd.incidents import keyframe, record, versions
-from vizd.incidents.fold import Incidents
 from vizd.incidents.grouping import Groups
+from vizd.incidents.store import IncidentStore
 from vizd.insight.cases import Cases
 from vizd.insight.finding import FindingStore
 from vizd.insight.thresholds import parse_thresholds
@@ -133,7 +133,7 @@ class AnyLogTests(SynchronousTestCase):
         for owner, name, bound in (
             (Cases, "MAX_OPEN", 2),
             (FindingStore, "MAX_CLOSED", 4),
-            (Incidents, "MAX_ENDED", 2),
+            (IncidentStore, "MAX_ENDED", 2),
             (Groups, "MAX_OF_RULE", 2),
             (Reports, "MAX_REPORTS", 3),
             (record, "_MAX_ENDED", 2),

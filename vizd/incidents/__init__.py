@@ -8,5 +8,8 @@
    ``titles``, ``sentences``, ``steps``, ``effects`` and ``advice``. ``report`` writes it as Markdown.
 3. What to say about the cluster: ``summary`` chooses among the ``headlines`` of all problems.
 
-``versions`` keeps what was said earlier, and ``keyframe`` saves all of it for a restart.
+``store`` and ``versions`` keep what was said earlier, and ``keyframe`` saves all of it for a restart.
+
+Sentences are made from templates such as ``{node} [is|are] back``. ``vizd.verdicts.phrases`` fills in the subject, and
+chooses the form for one subject or for several.
 """

@@ -58,7 +58,9 @@ _UNKNOWN = "unknown"
 """Only the reports about the node have ended."""
 
 NOTICED_MS = 6_000
-"""Shards can elect new leaders this long before Swim reports their node."""
+"""Shards can elect new leaders this long before Swim, the failure detector of the nodes, reports their node."""
+_HANDOVER_KEPT_MS = 2 * NOTICED_MS
+"""How long an election waits for an absence that explains it. An absence can be noticed after its start, too."""
 _CLOSED_NOTICED_MS = 1_000
 """Shards can elect new leaders this long before the end of the stream of their node arrives."""
 _RESTART_MS = 15_000
@@ -70,14 +72,15 @@ _ELECTION_MS = 10_000
 _LATE_MS = 1_000
 """A report that arrives this late was made while the stream of its node was away."""
 _MAX_LINKS = 200
-"""The number of broken links of a node that are kept. Each keyframe stores them."""
+"""An absence stops collecting broken links at this number, because each keyframe stores them."""
 _MAX_HANDOVERS = 65_536
-"""One for each shard; see ``Shards.MAX_SHARDS``."""
+"""Enough for one election in each shard of the largest cluster, ``Shards.MAX_SHARDS``."""
 
 
 class Milestone(msgspec.Struct, array_like=True, frozen=True):
     """A point in the history of an absence, such as the end of the stream, or the return of the node.
 
+    :ivar kind: a kind of absence, a way in which one ends, ``REFUSING``, or ``elected``.
     :ivar position: the position after the window that shows it.
     """
 
@@ -92,11 +95,11 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     :ivar number: identifies it within the log.
     :ivar incarnation: that of the process that went away.
     :ivar kind: ``CLOSED``, ``SILENT`` or ``SUSPECTED`` while the node is not reporting; else its verdict.
-    :ivar turns: for each kind that it has had, the milestone at which it first got this kind; in order.
+    :ivar milestone_by_kind: when it first got each kind that it has had; in order.
     :ivar end: how it ended, such as ``BACK``; ``None`` while it lasts.
     :ivar new_leaders: the shards that have elected another leader in place of the node, each with that leader.
     :ivar elected: the last of these elections.
-    :ivar links: the reports about the node in this time, and those that it made.
+    :ivar links: who could not reach whom in this time, from Swim's reports about the node and by the node.
     :ivar incident: the id of the open incident that it belongs to.
     """
 
@@ -105,7 +108,7 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     incarnation: int | None
     since_ms: int
     kind: str
-    turns: dict[str, Milestone] = {}
+    milestone_by_kind: dict[str, Milestone] = {}
     end: Milestone | None = None
     new_leaders: dict[int, int] = {}
     elected: Milestone | None = None
@@ -114,7 +117,7 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
 
     def has_been(self, kind: str) -> bool:
         """Return whether it has had this kind at any time."""
-        return kind in self.turns
+        return kind in self.milestone_by_kind
 
     def has_ended_as(self, kind: str) -> bool:
         """Return whether it has ended in this way, such as ``BACK``."""
@@ -127,13 +130,13 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     @property
     def milestones(self) -> list[Milestone]:
         """The milestones before its end, in order."""
-        return list(self.turns.values())
+        return list(self.milestone_by_kind.values())
 
     @property
-    def began_ms(self) -> int:
-        """When the failure started that its kind names: a partitioned node dies when it closes its connection."""
+    def failed_ms(self) -> int:
+        """When the node closed its stream, if it has; else ``since_ms``. They differ if it was partitioned first."""
         if self.has_been(CLOSED):
-            return self.turns[CLOSED].at_ms
+            return self.milestone_by_kind[CLOSED].at_ms
         return self.since_ms
 
     @property
@@ -150,7 +153,7 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     @property
     def was_only_partitioned(self) -> bool:
         """Whether it has had no other kind than ``PARTITIONED``. Gossip alone can cause this."""
-        return self.turns.keys() == {PARTITIONED}
+        return self.milestone_by_kind.keys() == {PARTITIONED}
 
     @property
     def has_own_reports(self) -> bool:
@@ -161,20 +164,21 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
 class Handover(NamedTuple):
     """An election in which a shard got another leader.
 
-    :ivar turn: the time and the position of the election.
+    :ivar former: the node that led it before.
+    :ivar election: when it happened.
     """
 
     shard: int
     former: int
     leader: int
-    turn: Milestone
+    election: Milestone
 
 
 class Absences:
     """The newest absence of each node, while it lasts and shortly after.
 
     :ivar newest: by node.
-    :ivar handovers: the recent ones whose former leader was not away.
+    :ivar handovers: the recent ones that no absence explains yet.
     :ivar count: the number of absences so far.
     """
 
@@ -223,7 +227,7 @@ class Absences:
         for absence in list(self.newest.values()):
             if absence.end_ms(now_ms) < now_ms - _KEPT_MS:
                 del self.newest[absence.node]
-        while self.handovers and self.handovers[0].turn.at_ms < now_ms - 2 * NOTICED_MS:
+        while self.handovers and self.handovers[0].election.at_ms < now_ms - _HANDOVER_KEPT_MS:
             self.handovers.popleft()
 
     def _milestone(self, kind: str, at_ms: int | None = None) -> Milestone:
@@ -278,24 +282,25 @@ class Absences:
         """Note the end of the stream and the current kind, unless the absence has them already."""
         kind = absence.kind
         if status.stream in (CLOSED, SILENT) and kind != LEFT:
-            absence.turns.setdefault(status.stream, self._milestone(status.stream, away_ms))
+            absence.milestone_by_kind.setdefault(status.stream, self._milestone(status.stream, away_ms))
         # The milestone of a partition already says that Swim suspects the node.
         if absence.has_been(kind) or (kind == SUSPECTED and absence.has_been(PARTITIONED)):
             return
 
         members = self._cluster.members
-        confirmed_ms = []
+        confirmations_ms = []
         if kind in (DEAD, UNREACHABLE):
             reports = members.reports.about(status.node).values()
-            confirmed_ms = [report.since_ms for report in reports if report.state == CONFIRMED]
-        if absence.turns:
-            noticed_ms = min(confirmed_ms, default=status.changed_ms)
+            confirmations_ms = [report.since_ms for report in reports if report.state == CONFIRMED]
+        # The first milestone is at the start of the absence. A later one is when Swim or the daemon noticed the change.
+        if absence.milestone_by_kind:
+            noticed_ms = min(confirmations_ms, default=status.changed_ms)
             at_ms = max(noticed_ms, absence.since_ms)
         else:
             at_ms = away_ms
-        is_refusing = kind == DEAD and not confirmed_ms and members[status.node].is_seen_from_outside
+        is_refusing = kind == DEAD and not confirmations_ms and members[status.node].is_seen_from_outside
         milestone_kind = REFUSING if is_refusing else kind
-        absence.turns[kind] = self._milestone(milestone_kind, at_ms)
+        absence.milestone_by_kind[kind] = self._milestone(milestone_kind, at_ms)
 
     def _end_of(self, absence: Absence, status: NodeStatus) -> str:
         """Return the way in which an absence ends with this status."""
@@ -318,16 +323,16 @@ class Absences:
     def _assign(self, handover: Handover) -> None:
         """Add a handover to the absence of its former leader, or keep it for an absence that is noticed later."""
         absence = self.newest.get(handover.former)
-        if absence is not None and _explains_election(absence, handover.turn.at_ms):
+        if absence is not None and _explains_election(absence, handover.election.at_ms):
             absence.new_leaders[handover.shard] = handover.leader
-            absence.elected = handover.turn
+            absence.elected = handover.election
         else:
             self.handovers.append(handover)
 
     # Reports of Swim.
 
     def _earlier_links(self, node: int) -> list[Link]:
-        """Return the reports about a node that has just gone away, and its own ones about nodes that may run."""
+        """Return the links that were already reported as broken when a node went away, by others or by itself."""
         members = self._cluster.members
         reports = list(members.reports.about(node).values())
         # That it still misses a node that has ended or left long ago shows no partition.
@@ -335,7 +340,7 @@ class Absences:
         return [(report.reporter, report.node) for report in reports[:_MAX_LINKS]]
 
     def _add_link(self, report: Report) -> None:
-        """Add a report to the absences in whose time it was made. A late one can show that a silent node did run."""
+        """Add a report to the absences of its two nodes, unless these had ended when it was made."""
         is_late = self._cluster.time.now_ms - report.since_ms > _LATE_MS
         for node in (report.node, report.reporter):
             absence = self.newest.get(node)
@@ -343,7 +348,8 @@ class Absences:
                 continue
             if absence.end and absence.end.at_ms <= report.since_ms:
                 continue
-            # A process that was frozen misses the others when it continues. That shows no partition.
+            # A process that was frozen misses the others when it continues. That shows no partition. A late report
+            # does, because the node made it while it was silent.
             may_have_been_frozen = node != report.node and absence.has_been(SILENT) and not is_late
             if not may_have_been_frozen:
                 absence.links.add((report.reporter, report.node))
@@ -378,7 +384,7 @@ def _kind_of(status: NodeStatus) -> str | None:
 
 def _explains_election(absence: Absence, elected_ms: int) -> bool:
     """Return whether an election at this time has replaced the node because it was away."""
-    first_kind = next(iter(absence.turns), None)
+    first_kind = next(iter(absence.milestone_by_kind), None)
     delay_ms = _CLOSED_NOTICED_MS if first_kind in (CLOSED, LEFT) else NOTICED_MS
     if elected_ms < absence.since_ms - delay_ms:
         return False

@@ -1,6 +1,7 @@
 """What to do about an incident: first the actions that end it, then the checks that find its cause.
 
-The advice about a node that is not up follows from its verdict. All other advice is the ``Guidance`` of the rules.
+The advice about a node that is not up follows from its verdict. Most other advice is the ``Guidance`` of the rules. In
+a template, ``[it|them]`` has the forms for one subject and for several.
 """
 
 import shlex
@@ -20,12 +21,12 @@ from vizd.verdicts.phrases import MAX_LISTED, Labels, all_of, inflected, joined,
 from vizd.verdicts.reports import Sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
-__all__ = ["MAX_ADVICE", "Outage", "past_advice", "present_advice"]
+__all__ = ["MAX_ADVICE", "LostMajorities", "past_advice", "present_advice"]
 
 MAX_ADVICE = 3
-"""The number of items of an incident. The runbook has more for each cause."""
+"""An incident has at most so many items of advice. The runbook has more for each cause."""
 _MAX_TIMES = 3
-"""A sentence lists this many times."""
+"""A sentence lists at most so many times of day."""
 _AROUND_MS = 30_000
 """A command shows the events of this time before and after the start of a problem."""
 _LONG_ABSENCE_MS = 240_000
@@ -38,32 +39,35 @@ _TERMS_GUIDANCE = Guidance(
 """Replaces the advice to look at Raft events if all nodes are only watched. A watcher sees nothing but the terms."""
 
 
-class Outage(NamedTuple):
+class LostMajorities(NamedTuple):
     """The shards of an incident that have lost their majority.
 
-    :ivar shards: their number.
-    :ivar sufficient: the nodes whose processes have ended, and of which any one gives all these shards a majority.
+    :ivar shard_count: their number; 0 if there are none.
+    :ivar sufficient: each node whose process has ended, and whose start alone would give all of them a majority.
     :ivar were_led: each is known to have had a leader. Otherwise a majority may not be all that it lacks.
     """
 
-    shards: int
+    shard_count: int
     sufficient: set[int]
     were_led: bool = True
 
 
 def present_advice(
-    cluster: Cluster, lasting: Sequence[Problem], absences: Sequence[Absence], sides: Sides, outage: Outage
+    cluster: Cluster, lasting: Sequence[Problem], absences: Sequence[Absence], sides: Sides, lost: LostMajorities
 ) -> tuple[Advice, ...]:
-    """Return the advice while problems last, the most urgent first."""
+    """Return the advice while problems last, the most urgent first.
+
+    :param sides: those of a partition; empty if there is none.
+    """
     labels = cluster.members.labels
     # A node that has left in order is needed only if shards have no majority without it.
-    absences = [absence for absence in absences if absence.kind != LEFT or outage.shards]
+    absences = [absence for absence in absences if absence.kind != LEFT or lost.shard_count]
     # Nobody has to start a node that is in a restart loop: its supervisor does.
     looping_nodes = {problem.node for problem in lasting if problem.traits.explains_absence}
     absences = [absence for absence in absences if absence.node not in looping_nodes]
 
     urgent_actions: list[Advice] = []
-    actions = [*_node_actions(cluster, absences, sides, outage), *_shard_actions(cluster, lasting)]
+    actions = [*_node_actions(cluster, absences, sides, lost), *_shard_actions(cluster, lasting)]
     checks = list(_node_checks(cluster, absences))
 
     has_cause = bool(actions or looping_nodes) or any(problem.harms_writes_of_node for problem in lasting)
@@ -124,7 +128,7 @@ def _ends_with_its_cause(cluster: Cluster, problem: Problem) -> bool:
 
 
 def _is_current(cluster: Cluster, problem: Problem) -> bool:
-    """Return whether the condition of a problem holds now. That of a shard lasts until it is known to take writes."""
+    """Return whether the condition of a problem holds now. A problem can last for longer, until its end is certain."""
     status = None if problem.shard is None else cluster.statuses.shards.get(problem.shard)
     if status is not None and problem.traits.writes_reason:
         return status.writes_reason == problem.traits.writes_reason
@@ -205,18 +209,22 @@ def _shard_actions(cluster: Cluster, lasting: Sequence[Problem]) -> Iterator[Adv
 # The advice about nodes that are not up.
 
 
-def _node_actions(cluster: Cluster, absences: Sequence[Absence], sides: Sides, outage: Outage) -> Iterator[Advice]:
+def _node_actions(
+    cluster: Cluster, absences: Sequence[Absence], sides: Sides, lost: LostMajorities
+) -> Iterator[Advice]:
     """Yield what brings the nodes back. Only a node whose process is known to have ended has to be started."""
     members = cluster.members
     labels = members.labels
     ended = {absence.node for absence in absences if members.liveness(absence.node) == GONE}
-    knows_replicas = bool(cluster.shards.evidence) and not cluster.shards.incomplete and not outage.shards
-    unneeded = {node for node in ended if knows_replicas and not cluster.shards.of_node(node)}
+    knows_replicas = bool(cluster.shards.evidence) and not cluster.shards.incomplete
+    unneeded = set()
+    if knows_replicas and not lost.shard_count:
+        unneeded = {node for node in ended if not cluster.shards.of_node(node)}
     needed = ended - unneeded
     unwatched = members.unwatched & {absence.node for absence in absences if absence.kind == SILENT}
 
     if needed:
-        yield Advice(_start_text(cluster, needed, outage))
+        yield Advice(_start_text(cluster, needed, lost))
     for rule in dict.fromkeys(_RULES_BY_KIND.values()):
         nodes = {absence.node for absence in absences if absence.kind in rule.absence_kinds} - ended - unwatched
         if not nodes:
@@ -240,17 +248,17 @@ def _network_text(sides: Sides, labels: Labels) -> str:
     )
 
 
-def _start_text(cluster: Cluster, nodes: set[int], outage: Outage) -> str:
+def _start_text(cluster: Cluster, nodes: set[int], lost: LostMajorities) -> str:
     """Return which of the ended nodes to start, and what this achieves."""
     labels = cluster.members.labels
-    if not outage.shards:
+    if not lost.shard_count:
         return f"Start {labels.text(nodes)}."
-    sufficient = outage.sufficient & nodes
+    sufficient = lost.sufficient & nodes
     if not sufficient:
         template = "{shards} [takes|take] no writes until a majority of [its|their] replicas is back"
-        return f"Start {labels.text(nodes)}. {shard_count(template, outage.shards)}."
+        return f"Start {labels.text(nodes)}. {shard_count(template, lost.shard_count)}."
 
-    goal = _goal_text(cluster, outage)
+    goal = _goal_text(cluster, lost)
     if len(sufficient) > 1:
         # Shorter labels are first, so that node 9 is before node 10.
         choices = sorted((labels[node] for node in sufficient), key=lambda label: (len(label), label))
@@ -260,13 +268,13 @@ def _start_text(cluster: Cluster, nodes: set[int], outage: Outage) -> str:
     return f"Start {labels.text(sufficient)}. This is enough for {goal}."
 
 
-def _goal_text(cluster: Cluster, outage: Outage) -> str:
+def _goal_text(cluster: Cluster, lost: LostMajorities) -> str:
     """Return a phrase such as "the 4 shards to take writes again"."""
-    if outage.shards > 1 and outage.shards == len(cluster.statuses.shards):
-        shards = all_of(outage.shards, "shards")
+    if lost.shard_count > 1 and lost.shard_count == len(cluster.statuses.shards):
+        shards = all_of(lost.shard_count, "shards")
     else:
-        shards = shard_count("the {shards}", outage.shards)
-    result = "take writes" if outage.were_led else "have a majority"
+        shards = shard_count("the {shards}", lost.shard_count)
+    result = "take writes" if lost.were_led else "have a majority"
     return f"{shards} to {result} again"
 
 
@@ -294,7 +302,7 @@ def _failure_check(cluster: Cluster, absences: Sequence[Absence]) -> Advice:
 def _logs_text(labels: Labels, absences: Sequence[Absence], *, is_network: bool) -> str:
     """Return which logs to read, and around which times."""
     kind = PARTITIONED if is_network else UNREACHABLE
-    since = _times_text([absence.began_ms for absence in absences])
+    since = _times_text([absence.failed_ms for absence in absences])
     template = _RULES_BY_KIND[kind].advice.check.replace("{since}", since)
     return labels.clause(template, {absence.node for absence in absences})
 

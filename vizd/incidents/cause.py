@@ -1,7 +1,8 @@
 """Decides which problems give an incident its name.
 
 An incident is about its worst problem, and is named after the cause of that. A lesser problem that only accompanies or
-follows it must not rename it.
+follows it must not rename it. Problems are what the rules have found, and absences are the times in which nodes were
+not up.
 """
 
 from collections.abc import Sequence
@@ -19,7 +20,7 @@ _RECOVERY_MS = 10_000
 
 
 class Cause(NamedTuple):
-    """The rule that explains an incident, and the problems and absences that its title may describe."""
+    """The name of the rule that explains an incident, and the problems and absences that its title may describe."""
 
     rule: str
     problems: Sequence[Problem]
@@ -29,7 +30,7 @@ class Cause(NamedTuple):
 def past_cause(record: Record, absences: Sequence[Absence], now_ms: int) -> Cause:
     """Return the cause of an incident in retrospect.
 
-    :param absences: those of its absences that matter.
+    :param absences: its absences without the short suspicions, from ``main_absences``.
     """
     if record.severity != CRITICAL:
         return Cause(cause_of(record.problems), record.problems, absences)
@@ -47,7 +48,8 @@ def past_cause(record: Record, absences: Sequence[Absence], now_ms: int) -> Caus
 class _Outages:
     """The times that make an incident critical: its outages, or else the times of its critical problems.
 
-    A severe failure may be their cause if it overlaps one of them. A lesser one must have lasted before the recovery.
+    A severe failure may be their cause if it overlaps one of them. A lesser one must overlap the time before the
+    recovery. That is the last ``_RECOVERY_MS`` of an outage, or the second half of a short one.
     """
 
     def __init__(self, record: Record, now_ms: int) -> None:
@@ -64,7 +66,8 @@ class _Outages:
 
     def may_follow_from_problem(self, problem: Problem) -> bool:
         rule = problem.traits
-        # A loss of data is worse than any outage, whenever it has happened. A loop shows only after its first crashes.
+        # These two count whatever their times. A loss of data is worse than any outage, and a restart loop is found
+        # only after its first crashes.
         if rule.may_lose_data or rule.explains_absence:
             return True
         return self._overlaps(problem.span, is_severe=rule.severity == CRITICAL)
@@ -80,13 +83,14 @@ class _Outages:
 def present_cause(record: Record, absences: Sequence[Absence], now_ms: int) -> Cause | None:
     """Return the cause of what lasts of an incident; ``None`` if all that it is about has ended.
 
-    :param absences: those of its absences that matter.
+    :param absences: its absences without the short suspicions, from ``main_absences``.
     """
     problems = record.lasting
     has_lesser_problem = record.severity == CRITICAL and any(
         problem.traits.severity != CRITICAL for problem in problems
     )
     if has_lesser_problem:
+        # A lesser problem may name a critical incident only if it is a failure of a node, or has caused the incident.
         original = past_cause(record, absences, now_ms)
         problems = [problem for problem in problems if _is_failure(problem) or problem.rule == original.rule]
         # After the critical problems, what is left counts only if it has been a cause.

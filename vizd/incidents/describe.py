@@ -26,9 +26,10 @@ from vizd.verdicts.status import LEFT, PARTITIONED
 
 __all__ = ["describe"]
 
+# These two limits keep a version small, however many shards fail. ``Incident.omitted`` counts what they leave out.
 _MAX_EFFECTS = 10
 _MAX_FINDINGS = 100
-"""With ``_MAX_EFFECTS``, this keeps a version small, however many shards fail. ``omitted`` counts the others."""
+
 _HOLD_MS = 10_000
 """The summary keeps the sentences about a lesser problem for this time: enough to read them and to look at a plot."""
 _PARTITION_HOLD_MS = 4_000
@@ -50,9 +51,11 @@ class _Description(NamedTuple):
 def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool = True) -> Incident:
     """Return an incident as it is now.
 
-    :param change: see ``Incident``.
+    :param change: the number of its version.
+    :param is_open: false for its last version.
     """
     labels = cluster.members.labels
+    # Not the current time, so that the description does not change only because time passes.
     at_ms = record.quiet_ms or record.changed_ms or 0
     absences = main_absences(record.absences, at_ms)
     cause = present_cause(record, absences, at_ms)
@@ -144,7 +147,7 @@ def _describe_present(cluster: Cluster, record: Record, cause: Cause, absences: 
         text=text,
         headline=Headline(text.title, text.since_ms, severity=severity, stake=affected.stake, hold_ms=hold_ms),
         impact=replace(impact, at_risk_now=at_risk_now),
-        advice=present_advice(cluster, lasting, cause.absences, text.sides, affected.outage()),
+        advice=present_advice(cluster, lasting, cause.absences, text.sides, affected.lost_majorities()),
         measured=current_changes(record.measured, cluster),
         effects=[*affected.effects(), *other_effects(cluster, lasting, text.sides)],
     )
@@ -171,7 +174,10 @@ def _present_rule_and_text(
 
 
 def _current_outage_rule(cluster: Cluster, cause: Cause, affected: AffectedShards) -> str:
-    """Return the rule that fits the verdicts now. The problem of a shard lasts until it is known to take writes."""
+    """Return the name of the rule about outages that fits the verdicts now.
+
+    It can differ from the cause, because the problem of a shard lasts until the shard is known to take writes.
+    """
     reasons: set[str | None] = {cluster.statuses.shards[shard].writes_reason for shard in affected.stopped}
     if not reasons:
         # The rule about shards at risk has no reason of its own.
@@ -220,4 +226,6 @@ def _describe_past(cluster: Cluster, record: Record, cause: Cause) -> _Descripti
         has_timed_out=any(absence.has_ended_as(EXPIRED) for absence in record.absences),
     )
     advice = past_advice(cluster.members.labels, cause.rule, cause.problems, text.absences)
-    return _Description(cause.rule, text, headline, impact, advice=(advice,), measured=record.peaks)
+    return _Description(
+        cause=cause.rule, text=text, headline=headline, impact=impact, advice=(advice,), measured=record.peaks
+    )

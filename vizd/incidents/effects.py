@@ -1,6 +1,7 @@
 """What an incident affects now: shards without writes or at risk, lost replicas, slow writes, sides of a partition.
 
 Nothing of this is stored. It is read from the current verdicts, so it agrees with all other answers of the daemon.
+In a template, ``[takes|take]`` has the forms for one shard and for several.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
@@ -8,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from vizd.incidents.absences import Absence
-from vizd.incidents.advice import Outage
+from vizd.incidents.advice import LostMajorities
 from vizd.incidents.incident import Effect
 from vizd.incidents.record import Problem, nodes_of, shards_of
 from vizd.verdicts.cluster import Cluster
@@ -20,9 +21,9 @@ from vizd.verdicts.status import STOPPED_REASONS, UNREACHABLE, Statuses
 __all__ = ["AT_RISK", "MAX_NUMBERS", "STOPPED", "AffectedShards", "other_effects", "risk_clause", "stake_of"]
 
 MAX_NUMBERS = 1_000
-"""The number of nodes or shards in a list. Sentences count all."""
+"""A list in an incident has at most so many nodes or shards. Its sentences count all."""
 
-# The stake says how bad a problem is for writes; see ``Headline.stake``. A worse one is a higher number.
+# The stake says how bad a problem is for writes. A worse one is a higher number.
 _NO_STAKE = 0
 AT_RISK = 1
 STOPPED = 2
@@ -92,7 +93,10 @@ class AffectedShards:
     def __init__(self, cluster: Cluster, shards: Iterable[int]) -> None:
         self._cluster = cluster
         self._alike: dict[tuple[str, tuple[int, ...]], list[int]] = {}
-        """The shards that are not at risk, by their reason and their replicas. The first one stands for its list."""
+        """The shards that are not at risk, by their ``writes_reason`` and their replicas.
+
+        Shards with the same replicas have the same quorum, so it is computed only for the first of each list.
+        """
         self.at_risk: list[int] = []
         for shard in sorted(shards):
             status = cluster.statuses.shards.get(shard)
@@ -118,11 +122,11 @@ class AffectedShards:
 
     @property
     def stake(self) -> int:
-        """``STOPPED``, ``AT_RISK`` or 0."""
+        """How bad it is for their writes: ``STOPPED``, ``AT_RISK``, or 0 for neither."""
         return stake_of(len(self.stopped), len(self.at_risk))
 
     def count_long_at_risk(self) -> int:
-        """Return how many have been at risk for more than a moment, even if their rule still waits.
+        """Return how many have been at risk for ``SILENCE_MS``, even if their rule has no finding yet.
 
         The notification about frozen nodes then has their shards, and no second one has to follow.
         """
@@ -131,7 +135,7 @@ class AffectedShards:
         return sum((evidence[shard].trouble_ms or 0) <= latest_ms for shard in self.at_risk)
 
     def clause(self) -> str:
-        """Return the worst that can be said about their writes; an empty string if all take writes."""
+        """Return the worst that can be said about their writes; an empty string if nothing is wrong or in doubt."""
         if self.stopped:
             clause = shard_count("{shards} [takes|take] no writes", len(self.stopped))
             if self.at_risk:
@@ -172,7 +176,7 @@ class AffectedShards:
                 yield group.effect(template)
 
     def _group_by_replica_count(self) -> dict[_ReplicaCount, _ShardGroup]:
-        """Return the shards that are not at risk, in the order of their counts."""
+        """Return the shards that are not at risk in groups, sorted by their reason and then by what remains."""
         cluster = self._cluster
         nodes = cluster.statuses.nodes
         groups: dict[_ReplicaCount, _ShardGroup] = {}
@@ -190,7 +194,7 @@ class AffectedShards:
             group.missing_nodes.update(missing)
         return {count: groups[count] for count in sorted(groups)}
 
-    def outage(self) -> Outage:
+    def lost_majorities(self) -> LostMajorities:
         """Return what the advice needs to know about the shards without a majority."""
         stopped = self._with_reason("no-majority")
         choices = [
@@ -198,17 +202,17 @@ class AffectedShards:
         ]
         sufficient = set.intersection(*choices) if choices else set()
         were_led = all(self._cluster.statuses.shards[shard].term is not None for shard in stopped)
-        return Outage(len(stopped), sufficient, were_led)
+        return LostMajorities(len(stopped), sufficient, were_led)
 
     def _sufficient_nodes(self, shards: Sequence[int]) -> set[int]:
-        """Return the ended nodes of which any one gives a majority to these shards, which have the same replicas.
+        """Return each node whose process has ended, and whose start alone would give these shards a majority.
 
-        Of the other replicas, only those count that are up and store writes.
+        The shards must have the same replicas. Of those, only the ones count that are up and store writes.
         """
         cluster = self._cluster
         evidence = cluster.shards.evidence
         quorum = cluster.shards.quorums.of(evidence[shards[0]])
-        # A node whose fsyncs have only ended with the majority is able to store writes.
+        # Fsyncs also end when the majority is lost. A node counts as stalled only if it has missed writes.
         stalled = {node for node in quorum.stalled if cluster.shards.disks.has_missed_writes(node)}
         for shard in shards:
             stalled.update(evidence[shard].stalled)
@@ -217,7 +221,7 @@ class AffectedShards:
 
 
 def other_effects(cluster: Cluster, lasting: Sequence[Problem], sides: Sides) -> Iterator[Effect]:
-    """Yield the engines whose writes wait, what the sides of a partition lead, and the shards of slow leaders."""
+    """Yield the effects that no verdict shows: writes that wait, the sides of a partition, and slow leaders."""
     current = [problem for problem in lasting if not problem.has_ceased]
     yield from _waiting_effects(cluster, current)
     yield from _partition_effects(cluster, sides)

@@ -1,13 +1,19 @@
-"""The fold that groups problems into incidents, and keeps their versions. A fold processes each window in order.
+"""Follows the log window by window, groups the problems that the rules find into incidents, and answers about them.
 
-Answers about the present are made from the current verdicts when they are asked for. Listeners, the stream and the
-history receive versions, about one a second. Those of all incidents and of the summary are made together, so that their
-numbers agree. A window in which nothing changes costs a few microseconds.
+An open incident exists in three forms:
+
+- Its *record* has what has happened, without sentences. It follows each window.
+- Its *description* is made from the record and the current verdicts when somebody asks about the present.
+- A *version* is a description that was stored. Listeners, WebSocket clients and questions about the past get these.
+
+An *update* makes the versions of all incidents and of the summary together, so that their counts of nodes and shards
+agree. There is about one update a second.
 """
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
+from typing import Literal
 
 from vizd.eventlog.window import Window
 from vizd.incidents.absences import Absences, current_links
@@ -20,6 +26,7 @@ from vizd.incidents.keyframe import IncidentsHeader, StoredIncidents, keyframe_p
 from vizd.incidents.measurements import Measurements, largest_changes
 from vizd.incidents.observation import Observer
 from vizd.incidents.record import Problem, Record
+from vizd.incidents.store import IncidentStore
 from vizd.incidents.summary import summarize, summarize_stored
 from vizd.incidents.versions import History
 from vizd.insight.finding import SEVERITIES, Finding
@@ -30,30 +37,29 @@ from vizd.verdicts.reports import Reachability
 __all__ = ["CLOSES_AFTER_MS", "Incidents"]
 
 CLOSES_AFTER_MS = 30_000
-"""An incident ends when all its problems have been over for this time."""
+"""By default, an incident ends when its problems have been over for this time."""
 _UPDATE_MS = 1_000
-"""Versions are made in each new second, when an incident opens or ends, and at a change after this time without one."""
-_MIN_MEASURE_MS = 5_000
-_MAX_MEASURE_MS = 60_000
-"""The measurements of an open incident are read whenever its age has doubled, but with a pause within these limits."""
+"""A change waits for the update of the next second, unless the summary has been the same for this time."""
+_MIN_MEASURE_PAUSE_MS = 5_000
+"""The shortest time between two measurements of an incident."""
+_MAX_MEASURE_PAUSE_MS = 60_000
+"""The longest such time. Between the two, an incident is measured whenever its age has doubled."""
 
-Listener = Callable[[Incident, str], None]
+_Transition = Literal["opened", "updated", "closed"]
+Listener = Callable[[Incident, _Transition], None]
 
 
 class Incidents:
-    """A fold over a log from its start, or from a keyframe. ``insight`` must fold each window first.
+    """The incidents and the summary of one log. ``insight`` must fold each window first.
 
-    :ivar change_count: the number of changes of incidents so far.
-    :ivar update_count: how often versions were made since this object was created.
-    :cvar MAX_ENDED: the number of ended incidents; beyond it the one that ended first is removed.
+    :ivar change_count: the number of versions of incidents so far.
+    :ivar update_count: the number of updates since this object was created.
     """
-
-    MAX_ENDED = 500
 
     def __init__(self, cluster: Cluster, insight: Insight, closes_after_ms: int = CLOSES_AFTER_MS) -> None:
         """
-        :param closes_after_ms: an incident ends when all its problems have been over for this time. If one starts
-            before, the incident continues.
+        :param closes_after_ms: an incident ends when its problems have been over for this time. If one returns
+            earlier, the incident continues.
         """
         self.change_count = 0
         self.update_count = 0
@@ -63,6 +69,7 @@ class Incidents:
         self._closes_after_ms = closes_after_ms
         self._listeners: list[Listener] = []
         self._rewound_ms: int | None = None
+        """The instant that ``rewind`` has made the present."""
 
         # What has happened.
         self._absences = Absences(cluster)
@@ -71,19 +78,15 @@ class Incidents:
         self._observer = Observer(cluster, insight)
 
         # The versions.
-        self._newest: dict[str, Incident] = {}
-        """The newest version of each incident, by id, in the order of ``change``."""
-        self._ended: dict[str, Incident] = {}
-        """Those of them that have ended, in the same order."""
-        self._histories: dict[str, History] = {}
+        self._store = IncidentStore()
         self._newest_summary: Summary | None = None
         self._summaries = History()
         self._held = HeldHeadlines()
         self._changed_ms: int | None = None
         """When a verdict or a problem last changed; ``None`` if ``_newest_summary`` has this change."""
 
-        # Caches of the present, which can be ahead of the versions.
-        self._current: dict[str, Incident] = {}
+        # Cached descriptions of the present, which can be ahead of the versions.
+        self._current_incidents: dict[str, Incident] = {}
         self._current_summary: Summary | None = None
 
     # Folding.
@@ -94,11 +97,12 @@ class Incidents:
         time = self._time
         self._observer.fold(window)
         if time.is_new_second:
-            needed_ms = min((record.from_ms for record in self._groups.records.values()), default=time.now_ms)
-            self._observer.drop_old(needed_ms)
+            starts_ms = [record.from_ms for record in self._groups.records.values()]
+            self._observer.drop_old(needed_ms=min(starts_ms, default=time.now_ms))
 
         changes = [(rule, change) for rule in self._insight.rules for change in rule.cases.of_window]
         has_changed = bool(changes or cluster.statuses.of_window or cluster.members.have_changed)
+        # Most windows end here, after a few microseconds.
         if not (has_changed or time.is_new_second):
             return
         self._current_summary = None
@@ -106,15 +110,15 @@ class Incidents:
         if has_changed:
             self._measurements.count_elections()
             self._groups.process_changes(changes)
-            self._process_change()
+            self._refresh_records()
         if time.is_new_second or self._is_update_due():
             self._update()
 
-    def _process_change(self) -> None:
-        """Bring the open incidents up to date with a change of problems or verdicts."""
+    def _refresh_records(self) -> None:
+        """Bring the records of the open incidents up to date after a change of problems or verdicts."""
         now_ms = self._time.now_ms
         self._changed_ms = now_ms
-        self._current.clear()
+        self._current_incidents.clear()
         self._groups.adopt_restarts()
         self._groups.adopt_further_failures()
         self._end_merged(now_ms)
@@ -127,18 +131,18 @@ class Incidents:
     def _end_merged(self, now_ms: int) -> None:
         """End the incidents that have become a part of others. One that has no version yet just disappears."""
         for record, whole_id in self._groups.merged:
-            before = self._newest.get(record.id)
+            before = self._store.newest.get(record.id)
             if before is not None:
                 last = replace(before.as_of(now_ms), open=False, to_ms=now_ms, effects=(), advice=(), part_of=whole_id)
                 self._add_version(last, now_ms)
         self._groups.merged.clear()
 
     def _is_update_due(self) -> bool:
-        """Return whether a change within a second gets its versions at once."""
-        last_update_ms = self._newest_summary_ms() or 0
-        if self._time.now_ms - last_update_ms >= _UPDATE_MS:
+        """Return whether a change must not wait: it follows a calm time, or an incident opens, merges or ends."""
+        calm_since_ms = self._newest_summary_ms() or 0
+        if self._time.now_ms - calm_since_ms >= _UPDATE_MS:
             return True
-        return any(not record.shown_ms or self._is_over(record) for record in self._groups.records.values())
+        return any(record.needs_version_now or self._is_over(record) for record in self._groups.records.values())
 
     def _newest_summary_ms(self) -> int | None:
         return self._newest_summary.at_ms if self._newest_summary else None
@@ -149,12 +153,13 @@ class Incidents:
     def _update(self) -> None:
         """End the incidents that are over, and make versions of the others and of the summary, all of one instant."""
         now_ms = self._time.now_ms
-        self._end_those_over(now_ms)
+        self._end_incidents_that_are_over(now_ms)
         records = self._groups.records.values()
         for record in records:
             if record.quiet_ms is None and now_ms >= record.measure_ms:
                 self._measure(record)
 
+        # The versions hold since the last change, which may have waited for this update.
         at_ms = self._changed_ms or now_ms
         for record in records:
             if record.changed_ms is not None:
@@ -165,6 +170,7 @@ class Incidents:
         self.update_count += 1
 
     def _update_summary(self, at_ms: int) -> None:
+        """Make a version of the summary, unless it is the same as the last one."""
         self._held.note_shown(self._leads(), self._time.now_ms)
         self._current_summary = None
         summary = self._summarize()
@@ -173,7 +179,7 @@ class Incidents:
         self._newest_summary = summary
         self._changed_ms = None
 
-    def _end_those_over(self, now_ms: int) -> None:
+    def _end_incidents_that_are_over(self, now_ms: int) -> None:
         """End the incidents that are over. Their lesser problems that last go on in other incidents."""
         over = [record for record in self._groups.records.values() if self._is_over(record)]
         left_over = []
@@ -181,12 +187,12 @@ class Incidents:
             left_over += self._end(record, now_ms)
         if left_over:
             self._groups.add_problems(left_over, now_ms, are_left_over=True)
-            self._process_change()
+            self._refresh_records()
 
     def _end(self, record: Record, now_ms: int) -> list[Problem]:
         """End an incident. Return its lesser problems that last."""
         left_over = self._groups.remove_record(record)
-        self._current.pop(record.id, None)
+        self._current_incidents.pop(record.id, None)
         incident = describe(record, self._cluster, is_open=False)
         # Without this sentence, its end would read as if all were well.
         if left_over:
@@ -199,7 +205,10 @@ class Incidents:
         return replace(incident, observation=self._observer.observation(incident.from_ms, incident.to_ms))
 
     def _measure(self, record: Record) -> None:
-        """Read the measurements of an incident whose problems last, and decide when to read them again."""
+        """Read the measurements of an incident whose problems last, and decide when to read them again.
+
+        This is also when its record drops what is too old.
+        """
         now_ms = self._time.now_ms
         if not record.baseline:
             nodes = [problem.node for problem in record.problems if problem.node is not None]
@@ -208,70 +217,54 @@ class Incidents:
         record.measured = self._measurements.changes(record, now_ms)
         record.peaks = largest_changes([*record.peaks, *record.measured])
         age_ms = now_ms - record.from_ms
-        record.measure_ms = now_ms + min(max(age_ms, _MIN_MEASURE_MS), _MAX_MEASURE_MS)
+        record.measure_ms = now_ms + min(max(age_ms, _MIN_MEASURE_PAUSE_MS), _MAX_MEASURE_PAUSE_MS)
         record.changed_ms = now_ms
         self._changed_ms = now_ms
-        self._current.pop(record.id, None)
+        self._current_incidents.pop(record.id, None)
 
     def _add_version(self, incident: Incident, at_ms: int) -> None:
         """Store a version that has held since ``at_ms``, and call the listeners; unless it is the same as the last."""
-        before = self._newest.get(incident.id)
-        incident = incident.as_of(at_ms)
-        if before is not None and replace(incident, change=before.change) == before:
+        is_known = incident.id in self._store.newest
+        version = self._store.add(incident, at_ms, change=self.change_count + 1)
+        if version is None:
             return
-        self.change_count += 1
-        incident = replace(incident, change=self.change_count)
-        # Removing it first moves it to the end of the order.
-        self._newest.pop(incident.id, None)
-        self._newest[incident.id] = incident
-        self._histories.setdefault(incident.id, History()).append(at_ms, incident, before)
+        self.change_count = version.change
 
-        if not incident.open:
-            self._ended[incident.id] = incident
-            self._remove_ended()
-            event = "closed"
-        elif before is None:
-            event = "opened"
+        transition: _Transition
+        if not version.open:
+            transition = "closed"
+        elif is_known:
+            transition = "updated"
         else:
-            event = "updated"
+            transition = "opened"
         for listener in self._listeners:
-            listener(incident, event)
+            listener(version, transition)
 
     def trim(self, before_ms: int) -> None:
-        """Remove what ended before ``before_ms``, when the log starts. Fast if there is nothing."""
-        self._remove_ended(before_ms)
+        """Remove the incidents and versions that ended before the oldest window of the log, at ``before_ms``."""
+        if self._store.remove_ended(before_ms):
+            # The summary may have named one of them as the last incident.
+            self._current_summary = None
         self._summaries.trim(before_ms)
         for incident_id in self._groups.records:
-            if incident_id in self._histories:
-                self._histories[incident_id].trim(before_ms)
-
-    def _remove_ended(self, before_ms: int = 0) -> None:
-        """Remove the incidents that ended before ``before_ms``, and those beyond ``MAX_ENDED``."""
-        while self._ended:
-            first = next(iter(self._ended.values()))
-            is_recent = (first.to_ms or 0) >= before_ms
-            if is_recent and len(self._ended) <= self.MAX_ENDED:
-                return
-            del self._ended[first.id]
-            del self._newest[first.id]
-            del self._histories[first.id]
-            # The summary may name it as the last incident.
-            self._current_summary = None
+            if incident_id in self._store.histories:
+                self._store.histories[incident_id].trim(before_ms)
 
     # Describing the present.
 
     def _describe(self, record: Record) -> Incident:
         """Return an open incident as it is now."""
         if record.changed_ms is None:
-            return self._newest[record.id]
-        if record.id not in self._current:
-            newest = self._newest.get(record.id)
+            return self._store.newest[record.id]
+        if record.id not in self._current_incidents:
+            # A description is no version, so it keeps the number of the last one.
+            newest = self._store.newest.get(record.id)
             change = newest.change if newest else 0
-            self._current[record.id] = describe(record, self._cluster, change=change)
-        return self._current[record.id]
+            self._current_incidents[record.id] = describe(record, self._cluster, change=change)
+        return self._current_incidents[record.id]
 
     def _summarize(self) -> Summary:
-        """Return the summary as it is now, still with ``AGE`` in place of its duration."""
+        """Return the summary as it is now. ``Summary.as_of`` still has to fill in how long ago something happened."""
         if self._current_summary is None:
             leads = self._held.steadied(self._leads(), self._time.now_ms)
             summary = summarize(self._cluster, leads, self._last_incident())
@@ -279,7 +272,7 @@ class Incidents:
         return self._current_summary
 
     def _leads(self) -> list[Lead]:
-        """Return all problems that last, whether an incident is about them or not."""
+        """Return all that the summary can lead with: the problems that last, with or without an incident."""
         leads = []
         for record in self._groups.records.values():
             incident = self._describe(record)
@@ -293,14 +286,14 @@ class Incidents:
     def _last_incident(self) -> Incident | None:
         """Return the incident whose problems have ended last. It may still be open."""
         candidates = [self._describe(record) for record in self._groups.records.values()]
-        for incident in reversed(self._ended.values()):
+        for incident in reversed(self._store.ended.values()):
             if not incident.part_of:
                 candidates.append(incident)
                 break
         over = [incident for incident in candidates if incident.headline.ended_ms is not None]
         return max(over, key=lambda incident: incident.headline.ended_ms or 0, default=None)
 
-    # Keyframes.
+    # Keyframes: the saved state, from which a restart continues.
 
     def keyframe(self, from_ms: int | None = None, to_ms: int | None = None) -> Iterator[bytes]:
         """Return the pieces of a keyframe of the current state. ``fold`` may be called before all of them are read.
@@ -320,35 +313,34 @@ class Incidents:
             observed=self._observer.state,
             held=self._held,
         )
-        kept = [incident for incident in self._newest.values() if incident.open or incident.overlaps(from_ms, to_ms)]
-        incidents = [(incident, self._histories[incident.id].copy()) for incident in kept]
-        return keyframe_pieces(StoredIncidents(header, incidents))
+        return keyframe_pieces(StoredIncidents(header, self._store.copy_between(from_ms, to_ms)))
 
     def restore(self, pieces: Iterable[bytes]) -> None:
         """Restore the state from a keyframe, after ``insight`` was restored. Listeners are not called.
 
-        :param pieces: none if a version without incidents made the keyframe. Then the incidents are made from the
-            findings, as far as these show what has happened.
+        :param pieces: none if the keyframe has no readable incidents. Then they are made from the findings, as far as
+            these show what has happened.
         :raises ValueError: the keyframe can't be read. The state has not changed then.
         """
         pieces = list(pieces)
         with self._without_listeners():
             if pieces:
                 self._load(read_keyframe(pieces))
-                if self._reconcile():
+                have_problems_changed = self._groups.reconcile(self._insight.rules)
+                if have_problems_changed:
                     self._describe_anew()
             else:
                 self._load(StoredIncidents())
                 self._absences.start_from_statuses()
                 self._group_findings()
-                self._reconcile()
+                self._groups.reconcile(self._insight.rules)
                 self._describe_anew()
 
     def restore_converted(self, stored: StoredIncidents) -> None:
         """As ``restore``, for a keyframe that ``vizd.legacy`` has converted. Its open incidents get new sentences."""
         with self._without_listeners():
             self._load(stored)
-            self._reconcile()
+            self._groups.reconcile(self._insight.rules)
             self._describe_anew()
 
     @contextmanager
@@ -363,13 +355,11 @@ class Incidents:
     def _load(self, stored: StoredIncidents) -> None:
         header = stored.header
         self.change_count = header.changes
+        self._store.restore(stored.incidents)
         self._changed_ms = header.changed_ms
         self._newest_summary = header.summary
         self._summaries = header.summaries
         self._held = header.held
-        self._newest = {incident.id: incident for incident, _ in stored.incidents}
-        self._ended = {incident.id: incident for incident in self._newest.values() if not incident.open}
-        self._histories = {incident.id: history for incident, history in stored.incidents}
         self._measurements.elections = header.elections
         self._observer.state = header.observed
         self._absences.restore(header.absence_count, header.absences, header.handovers)
@@ -378,18 +368,18 @@ class Incidents:
     def _describe_anew(self) -> None:
         """Make new versions of the open incidents and of the summary, whatever these said before."""
         self._held = HeldHeadlines()
-        self._process_change()
+        self._refresh_records()
         self._update()
 
     def _group_findings(self) -> None:
         """Make incidents from the findings, in the order in which these have opened."""
-        for finding in sorted(self._insight.findings(), key=_opening):
+        for finding in sorted(self._insight.findings(), key=_opening_order):
             self._end_quiet_records(finding.first_ms)
             self._groups.add_problems([Problem.of_finding(finding)], finding.first_ms)
         self._end_quiet_records(self._time.now_ms)
 
     def _end_quiet_records(self, now_ms: int) -> None:
-        """End the incidents that were over at an instant, for ``_group_findings``."""
+        """End the incidents that were over at a past instant, which ``_group_findings`` has reached."""
         for record in list(self._groups.records.values()):
             if record.lasting_rules:
                 record.quiet_ms = None
@@ -398,34 +388,13 @@ class Incidents:
             if now_ms - record.quiet_ms >= self._closes_after_ms:
                 self._end(record, record.quiet_ms)
 
-    def _reconcile(self) -> bool:
-        """End and add problems, so that those that last are the cases of the rules. Return whether any has changed.
-
-        They differ if a rule has been disabled since the keyframe, for example.
-        """
-        now_ms = self._time.now_ms
-        cases = {(rule.name, case.key): (rule, case) for rule in self._insight.rules for case in rule.cases.problems()}
-        known = self._groups.lasting_cases
-        for case_id in sorted(known - cases.keys()):
-            self._groups.end_problem(case_id, now_ms, end="")
-        new_problems = [Problem.of_case(rule, case) for case_id, (rule, case) in cases.items() if case_id not in known]
-        if new_problems:
-            self._groups.add_problems(new_problems, now_ms)
-        return known != cases.keys()
-
     def rewind(self, at_ms: int) -> None:
-        """Make an earlier instant the present, after ``insight``. From then on, only answers may be requested."""
+        """Make an earlier instant the present, such as the end of an incident file. Rewind ``insight`` first.
+
+        No window may be folded afterwards. Records have no history, so all answers then come from the versions.
+        """
         self._current_summary = self.summary(at_ms)
-        versions = []
-        for history in self._histories.values():
-            history.rewind(at_ms)
-            version = history.at(at_ms, Incident)
-            if version is not None:
-                versions.append(version.as_of(at_ms))
-        versions.sort(key=lambda version: version.change)
-        self._newest = {version.id: version for version in versions}
-        self._ended = {version.id: version for version in versions if not version.open}
-        self._histories = {version.id: self._histories[version.id] for version in versions}
+        self._store.rewind(at_ms)
         self._groups.records.clear()
         self._rewound_ms = at_ms
 
@@ -437,12 +406,7 @@ class Incidents:
 
     def changed_since(self, change: int) -> Iterator[Incident]:
         """Return the newest version of each incident that has changed after ``change``, in the order of the changes."""
-        changed = []
-        for incident in reversed(self._newest.values()):
-            if incident.change <= change:
-                break
-            changed.append(incident)
-        return reversed(changed)
+        return self._store.changed_since(change)
 
     def newest_summary(self) -> Summary:
         """Return the newest version of the summary. It is of the same instant as those of the incidents."""
@@ -453,7 +417,7 @@ class Incidents:
     def newest_open(self) -> list[Incident]:
         """Return the newest version of each open incident, in the order of ``open_incidents``."""
         now_ms = self._time.now_ms
-        return _ranked(incident.as_of(now_ms) for incident in self._newest.values() if incident.open)
+        return _ranked(incident.as_of(now_ms) for incident in self._store.newest.values() if incident.open)
 
     # Answers about the present and the past.
 
@@ -461,13 +425,13 @@ class Incidents:
         """Return an incident as it is now, also if it has become a part of another one; or ``None``."""
         record = self._groups.records.get(incident_id)
         if record is None:
-            return self._newest.get(incident_id)
+            return self._store.newest.get(incident_id)
         return self._with_observation(self._describe(record).as_of(self._time.now_ms))
 
     def open_incidents(self) -> list[Incident]:
         """Return the open incidents: the worst first, and the newest first within a severity."""
         if self._rewound_ms is not None:
-            return _ranked(incident for incident in self._newest.values() if incident.open)
+            return _ranked(incident for incident in self._store.newest.values() if incident.open)
         now_ms = self._time.now_ms
         return _ranked(self._describe(record).as_of(now_ms) for record in self._groups.records.values())
 
@@ -478,7 +442,7 @@ class Incidents:
         """
         incidents = self.open_incidents()
         if not only_open:
-            incidents += _ranked(incident for incident in self._ended.values() if not incident.part_of)
+            incidents += _ranked(incident for incident in self._store.ended.values() if not incident.part_of)
         return [incident for incident in incidents if incident.overlaps(from_ms, to_ms)]
 
     def at(self, at_ms: int) -> list[Incident]:
@@ -486,10 +450,10 @@ class Incidents:
         if not self._has_data(at_ms):
             return []
         known = []
-        for incident_id, history in self._histories.items():
+        for incident_id, history in self._store.histories.items():
             # The newest version need not be decoded. After a rewind, its times are those of the new present.
             is_newest = history.newest_ms <= at_ms and self._rewound_ms is None
-            version = self._newest[incident_id] if is_newest else history.at(at_ms, Incident)
+            version = self._store.newest[incident_id] if is_newest else history.at(at_ms, Incident)
             if version is not None and version.part_of is None:
                 known.append(version.as_of(at_ms))
         return _ranked(known)
@@ -519,11 +483,12 @@ class Incidents:
         return {shard: status.replicas for shard, status in statuses if status.replicas}
 
     def _has_data(self, at_ms: int) -> bool:
+        """Return whether the log reaches back to an instant."""
         return at_ms >= (self._cluster.coverage.oldest_ms or 0)
 
 
 def _ranked(incidents: Iterable[Incident]) -> list[Incident]:
-    """Return the open incidents by severity, and then the ended ones. Otherwise the newest is first."""
+    """Return the open incidents by severity, and then the ended ones. Within each group, the newest is first."""
     return sorted(incidents, key=_rank)
 
 
@@ -532,7 +497,7 @@ def _rank(incident: Incident) -> tuple[int, int, str]:
     return group, -incident.from_ms, incident.id
 
 
-def _opening(finding: Finding) -> tuple[int, str]:
+def _opening_order(finding: Finding) -> tuple[int, str]:
     """Return the seq of the window in which a finding opened, and its id."""
     _, _, seq = finding.id.rpartition("/")
     return int(seq), finding.id

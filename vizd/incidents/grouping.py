@@ -3,10 +3,13 @@
 A new problem looks for related incidents in an index of their subjects and times. It joins the oldest one that fits,
 and the others that fit are merged into this one. ``docs/reference/incidents.md``, "Which findings belong together",
 lists the rules.
+
+A problem is a node or shard for which the condition of a rule holds, and an absence is a time in which a node is not
+up. The ``Record`` of an open incident has both.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from msgspec.structs import replace
 
@@ -25,8 +28,10 @@ _NOTICED_LATE_MS = 5_000
 """A node can explain the problem of a shard that started this long before, because its failure is noticed later."""
 _LONG_WARNING_MS = 120_000
 """A critical problem that starts this long after a warning is news, and gets an incident of its own."""
+_RISK_NOTICED_MS = 10_000
+"""A shard is seen to be at risk at most this long after its trouble started."""
 _MAX_SUSPECTS = 16
-"""The number of nodes that can explain the problem of a shard whose replicas are not known."""
+"""If the replicas of a shard are not known, any node that is away can explain its problem. At most so many count."""
 _NEVER_MS = 2**63
 
 _CaseId = tuple[str, str]
@@ -35,7 +40,7 @@ _CaseId = tuple[str, str]
 
 # Finding the related incidents.
 
-_Key = tuple[str, int | str]
+_Key = tuple[Literal["kind", "node", "shard", "explains", "suspect"], int | str]
 """What an incident is about:
 
 - ``("kind", name)``: a kind of problem.
@@ -133,7 +138,10 @@ def _queries(problem: Problem, absences: Iterable[Absence]) -> Iterator[_Query]:
 
 
 def _fitting(related: Sequence[Record], problem: Problem, absences: Sequence[Absence]) -> list[Record]:
-    """Return those of the related incidents that a problem can join without giving them, or itself, a wrong name."""
+    """Return those of the related incidents that a problem may join.
+
+    An incident keeps its start, and may keep its name. So a new outage must not disappear in an old warning.
+    """
     related = [record for record in related if _can_continue(record, problem, absences)]
     oldest_ms = problem.from_ms - _LONG_WARNING_MS
     long_warnings = [record for record in related if record.severity != CRITICAL and record.from_ms < oldest_ms]
@@ -166,7 +174,7 @@ def _can_continue(record: Record, problem: Problem, absences: Sequence[Absence])
 
 
 def _is_part_of_loop(record: Record, problem: Problem) -> bool:
-    """Return whether a problem explains the absences in an incident, or is one more absence that is explained."""
+    """Return whether a problem is the restart loop of a node that was away in an incident, or one more crash in it."""
     if problem.traits.explains_absence:
         return any(absence.node == problem.node for absence in record.absences)
     is_explained = any(other.traits.explains_absence and other.node == problem.node for other in record.lasting)
@@ -179,14 +187,14 @@ class Groups:
     :ivar records: by id, the oldest first.
     :ivar merged: the incidents that have become a part of others since the caller cleared this list, each with the id
         of the other one.
-    :cvar MAX_OF_RULE: the number of open incidents that one rule has opened. Further problems join the newest one.
+    :cvar MAX_OF_RULE: one rule can have opened at most this many of them. Its further problems join the newest one.
     """
 
     MAX_OF_RULE = 10
 
     def __init__(self, cluster: Cluster, absences: Absences, closes_after_ms: int) -> None:
         """
-        :param closes_after_ms: for this time after its end, a problem attracts others.
+        :param closes_after_ms: for this time after its end, a problem still brings related ones into its incident.
         """
         self.records: dict[str, Record] = {}
         self.merged: list[tuple[Record, str]] = []
@@ -204,10 +212,20 @@ class Groups:
             record.absences = [newest_by_number.get(absence.number, absence) for absence in record.absences]
             self._note_lasting(record, record.problems)
 
-    @property
-    def lasting_cases(self) -> set[_CaseId]:
-        """The cases of all problems that last."""
-        return set(self._lasting)
+    def reconcile(self, rules: Iterable[Rule]) -> bool:
+        """End and add problems, so that those that last are the ones that the rules have. Return whether any differed.
+
+        They differ after ``restore`` if a rule has been disabled since the keyframe, for example.
+        """
+        now_ms = self._cluster.time.now_ms
+        cases = {(rule.name, case.key): (rule, case) for rule in rules for case in rule.cases.problems()}
+        known = set(self._lasting)
+        for case_id in sorted(known - cases.keys()):
+            self._end_problem(case_id, now_ms, end="")
+        new_problems = [Problem.of_case(rule, case) for case_id, (rule, case) in cases.items() if case_id not in known]
+        if new_problems:
+            self.add_problems(new_problems, now_ms)
+        return known != cases.keys()
 
     # Problems that start and end.
 
@@ -228,13 +246,13 @@ class Groups:
                 problem.values = case.values
                 problem.has_ceased = case.has_ceased(now_ms)
             else:
-                self.end_problem(case_id, ended_ms, end)
+                self._end_problem(case_id, ended_ms, end)
         if new_problems:
             # Problems of nodes come first, so that those of their shards find them.
             nodes_first = sorted(new_problems.values(), key=lambda problem: problem.node is None)
             self.add_problems(nodes_first, now_ms)
 
-    def end_problem(self, case_id: _CaseId, ended_ms: int, end: str) -> None:
+    def _end_problem(self, case_id: _CaseId, ended_ms: int, end: str) -> None:
         """End the problem of a case.
 
         :param end: how it ended, see ``CaseChange``.
@@ -252,8 +270,8 @@ class Groups:
             a new incident needs another id.
         """
         index = self._new_index(now_ms)
-        away_nodes = sorted(node for node, absence in self._absences.newest.items() if absence.end is None)
-        del away_nodes[_MAX_SUSPECTS:]
+        all_away_nodes = sorted(node for node, absence in self._absences.newest.items() if absence.end is None)
+        away_nodes = all_away_nodes[:_MAX_SUSPECTS]
         for problem in problems:
             absences = self._prepare(problem, away_nodes)
             related = index.find(_queries(problem, absences))
@@ -264,8 +282,7 @@ class Groups:
             for other in others:
                 self._merge(record, other)
             record.add_problem(problem)
-            if problem.to_ms is None:
-                self._lasting[problem.rule, problem.key] = (record, problem)
+            self._note_lasting(record, [problem])
 
             # The index still has the incidents that were merged.
             if others:
@@ -299,7 +316,7 @@ class Groups:
     def _prepare(self, problem: Problem, away_nodes: Sequence[int]) -> list[Absence]:
         """Give a new problem its suspects and its true start. Return the absences that belong to it.
 
-        :param away_nodes: the first nodes that are away. They may have the replicas that are not known.
+        :param away_nodes: nodes that are away. They are suspects if the replicas of a shard are not known.
         """
         if problem.shard is not None and problem.node is None:
             return self._prepare_shard_problem(problem, problem.shard, away_nodes)
@@ -322,9 +339,9 @@ class Groups:
             problem.suspects = leaders
             return []
 
-        # A risk is seen some seconds after its cause. An earlier start is that of an outage that was known.
+        # A risk counts from the trouble that has just caused it. Older trouble is an outage that was already known.
         trouble_ms = self._cluster.shards.evidence[shard].trouble_ms
-        if status.at_risk and trouble_ms is not None and 0 < problem.from_ms - trouble_ms <= 2 * _NOTICED_LATE_MS:
+        if status.at_risk and trouble_ms is not None and 0 < problem.from_ms - trouble_ms <= _RISK_NOTICED_MS:
             problem.from_ms = trouble_ms
 
         needed_nodes = self._needed_nodes(problem, status, away_nodes)
@@ -365,6 +382,7 @@ class Groups:
         return self.records.setdefault(incident_id, Record(incident_id, problem.from_ms))
 
     def _merge(self, record: Record, other: Record) -> None:
+        """Make ``other`` a part of ``record``."""
         record.include(other)
         del self.records[other.id]
         self._note_lasting(record, other.problems)
@@ -378,6 +396,7 @@ class Groups:
         del self.records[record.id]
         left_over = []
         for problem in record.lasting:
+            # The copy goes on. The original ends, so that this incident can be described in the past tense.
             left_over.append(replace(problem))
             del self._lasting[problem.rule, problem.key]
             problem.to_ms = max(problem.from_ms, record.quiet_ms or 0)
@@ -402,9 +421,9 @@ class Groups:
                 return
 
     def adopt_further_failures(self) -> None:
-        """Add nodes that have just gone away to the incident with whose nodes they have stopped a shard.
+        """If a node has just gone away and a shard stops, add it to the incident about another replica of that shard.
 
-        Their own findings open only after some seconds. The notification about the outage must name them already.
+        Its own finding opens only after some seconds. The notification about the outage must name it already.
         """
         statuses = self._cluster.statuses
         if not (statuses.shards_at_risk or statuses.stopped_count):

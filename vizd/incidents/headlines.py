@@ -23,9 +23,9 @@ from vizd.verdicts.status import LEFT
 __all__ = ["HeldHeadlines", "Lead", "early_leads", "left_over_lead"]
 
 _NAMED_AFTER_MS = 2_000
-"""The summary names a node that has been away for this time."""
+"""The summary names a node that has been away for this time, even if it has no finding yet."""
 _READING_MS = 4_000
-"""The time to read new sentences about a problem that is known. After it, the end of the problem is shown at once."""
+"""When the sentences about a held problem change, the new ones stay for this time, even if the problem ends."""
 _CALM_MS = 10_000
 """After the last lesser problem has ended, one without a finding is not named for this time."""
 
@@ -53,7 +53,7 @@ class Lead(msgspec.Struct, array_like=True, frozen=True):
         return cls(
             incident=incident.id,
             cause=incident.cause,
-            # A headline that an earlier version has stored has no severity.
+            # A headline that an older daemon has stored has no severity.
             severity=headline.severity or incident.severity,
             title=incident.title,
             rest=incident.rest,
@@ -73,7 +73,7 @@ class Lead(msgspec.Struct, array_like=True, frozen=True):
 
 
 def left_over_lead(cluster: Cluster, record: Record) -> Lead:
-    """Return the lesser problems of an incident that is over. They get their own one if they outlast its end."""
+    """Return the lead for the lesser problems that last in an incident whose worst problems are over."""
     return _lead_of(cluster, record.lasting, incident_id=record.id)
 
 
@@ -84,10 +84,11 @@ def early_leads(cluster: Cluster, absences: Absences, rules: Iterable[Rule]) -> 
     """
     time = cluster.time
     for rule in rules:
-        # This rule stands for all nodes that are away, so none is named if it is disabled.
+        # The rule about disconnected nodes stands for all that are away, so none is named if it is disabled.
         if CLOSED in rule.absence_kinds:
             away = [absence for absence in absences.newest.values() if absence.end is None and absence.incident is None]
             if _are_worth_naming(cluster, away):
+                # The sentences come from the absences. The problem only gives them a rule.
                 problem = Problem(rule.name, key="", node=None, shard=None, from_ms=time.now_ms, position=time.position)
                 yield _lead_of(cluster, [problem], absences=away)
         elif rule.named_after_ms is not None:
@@ -128,7 +129,10 @@ def _lead_of(
 # Holding the lesser problems.
 
 _Key = tuple[str, int]
-"""The cause of a lead, and the number of leads with this cause before it. It stays the same when a finding opens."""
+"""Identifies a lead: its cause, and the number of leads with this cause before it.
+
+The id of its incident would not do, because a lead gets that only when its finding opens.
+"""
 
 
 class _Held(msgspec.Struct, array_like=True, frozen=True):
@@ -156,7 +160,7 @@ class HeldHeadlines(msgspec.Struct, array_like=True):
     calm_until_ms: int = 0
 
     def steadied(self, leads: Sequence[Lead], now_ms: int) -> list[Lead]:
-        """Return the leads to show. The sentences of those that are held change only with ``note_shown``."""
+        """Return the leads to show: the urgent ones, the held ones with their old sentences, and new lesser ones."""
         urgent = [lead for lead in leads if not lead.is_lesser]
         lesser = {held.key: held.lead for held in self._still_held(leads, now_ms)}
         for key, lead in self._lesser_to_name(leads, now_ms).items():
@@ -164,7 +168,7 @@ class HeldHeadlines(msgspec.Struct, array_like=True):
         return [*urgent, *lesser.values()]
 
     def note_shown(self, leads: Sequence[Lead], now_ms: int) -> None:
-        """Hold the lesser ones of the leads that a new version of the summary shows."""
+        """Start to hold new lesser leads, and renew those whose time is up. Call it for each version of the summary."""
         held_by_key = {held.key: held for held in self._still_held(leads, now_ms)}
         for key, lead in self._lesser_to_name(leads, now_ms).items():
             before = held_by_key.get(key)
@@ -172,6 +176,7 @@ class HeldHeadlines(msgspec.Struct, array_like=True):
             if before is None:
                 held_by_key[key] = _Held(key, lead, changes_ms, ends_ms=changes_ms)
             elif before.lead.title == lead.title and before.lead.rest == lead.rest:
+                # Readers see no change, so its times stay. It may have got an incident.
                 held_by_key[key] = msgspec.structs.replace(before, lead=lead)
             elif now_ms >= before.changes_ms:
                 held_by_key[key] = _Held(key, lead, changes_ms, ends_ms=now_ms + _READING_MS)
@@ -180,7 +185,7 @@ class HeldHeadlines(msgspec.Struct, array_like=True):
         self.held = list(held_by_key.values())
 
     def _still_held(self, leads: Sequence[Lead], now_ms: int) -> list[_Held]:
-        """Return those that last or are still being read, unless their incident has become urgent."""
+        """Return those that last, and those that are still being read and have not become urgent."""
         lasting = self._lesser_to_name(leads, now_ms)
         urgent = [lead for lead in leads if not lead.is_lesser]
         urgent_ids = {lead.incident for lead in urgent if lead.incident}

@@ -1,7 +1,8 @@
 """What users of the database have noticed of an incident: for how long shards took no writes, or probably none.
 
 The two times are counted separately. A rule with a ``writes_reason`` finds shards that are known to take no writes; the
-other rule about outages finds those that are only at risk.
+other rule about outages finds those that are only at risk. In a template, ``[a|b]`` has the forms for one shard and for
+several.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -16,7 +17,8 @@ __all__ = ["count_outages", "impact_clauses", "impact_of", "impact_sentences"]
 
 def count_outages(record: Record, statuses: Statuses, now_ms: int) -> None:
     """Update the times without writes of an incident, after a change of its problems or of the verdicts."""
-    if not (record.stopped_shards or record.risk_shards):
+    has_had_outage = bool(record.stopped_shards or record.risk_shards)
+    if not has_had_outage:
         return
     lasting = _lasting_outages(record, statuses)
     stopped = [problem for problem, status in lasting if problem.traits.writes_reason and status.writes == "no"]
@@ -27,7 +29,7 @@ def count_outages(record: Record, statuses: Statuses, now_ms: int) -> None:
 
 
 def _lasting_outages(record: Record, statuses: Statuses) -> list[tuple[Problem, ShardStatus]]:
-    """Return the lasting problems of shards without writes, each with the status of its shard."""
+    """Return the lasting problems of shards without writes or at risk, each with the status of its shard."""
     outages = (problem for problem in record.lasting if problem.traits.is_outage)
     return [(problem, statuses.shards[problem.shard]) for problem in outages if problem.shard in statuses.shards]
 
@@ -78,6 +80,7 @@ def impact_clauses(impact: Impact, format_duration: Callable[[int], str] = durat
     elif impact.unknown_shards:
         yield shard_count(f"{{shards}} probably took no writes for [|up to ]{at_risk_for}", impact.unknown_shards)
     elif impact.unknown_ms:
+        # Each shard that was at risk has also stopped, so the first clause has counted it.
         yield inflected(f"[it was|they were] also at risk for [|up to ]{at_risk_for}", impact.shards)
 
 

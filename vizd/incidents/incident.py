@@ -29,7 +29,7 @@ __all__ = [
 ]
 
 AGE = "{age}"
-"""Stands for a duration in ``Summary.also``. No label of a node contains a brace."""
+"""Stands for a duration in a stored ``Summary.also``, so that the summary needs no new version each second."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,10 +112,10 @@ class Headline:
     :ivar since_ms: when the problem in the title started.
     :ivar ended_ms: when the last problem ended; ``None`` while one lasts.
     :ivar lasted_ms: how long the problem in the title lasted; 0 if it has no single duration.
-    :ivar is_notable: the second sentence matters even after the end.
+    :ivar is_notable: the summary repeats ``Incident.rest`` when it names this as the last incident.
     :ivar severity: that of the problems that last.
     :ivar stake: how bad it is for writes: 2 if shards take none; 1 if they probably take none; else 0.
-    :ivar hold_ms: for a lesser problem, how long the summary keeps these sentences; 0: it follows each change.
+    :ivar hold_ms: for how long the summary keeps these sentences, so that they can be read; 0: it follows each change.
     :ivar has_timed_out: it has ended because a node was away for too long, and not by a recovery.
     """
 
@@ -132,7 +132,11 @@ class Headline:
 
 @dataclass(frozen=True, slots=True)
 class NodeVersion:
-    """The versions that some nodes ran during an incident, in order. An empty one was not reported."""
+    """The versions of NoriKV that some nodes ran during an incident.
+
+    :ivar nodes: a text such as "nodes 2 and 5".
+    :ivar versions: in order. An empty string stands for a version that was not reported.
+    """
 
     nodes: str
     versions: tuple[str, ...]
@@ -154,9 +158,10 @@ class Unseen:
 class Observation:
     """What the report says about the daemon's view of an incident. Clients do not receive it.
 
-    :ivar is_truncated: there were more versions or times than the lists have.
+    :ivar is_truncated: ``versions`` or ``unseen`` is not complete.
+    :ivar rules_without_data: the rules that had received none of the events that they need.
     :ivar log_began_ms: when the log started, if that was just before the incident.
-    :ivar is_interrupted: the log was lost before the incident ended, and its ``to_ms`` is when it was last saved.
+    :ivar is_interrupted: the log was lost before the incident ended. ``Incident.to_ms`` is when it was last saved.
     :ivar at_ms: when it was made; for an ended incident, the time of its last version.
     """
 
@@ -176,7 +181,8 @@ class Incident:
     Its sentences do not depend on when they are read.
 
     :ivar change: the number of the change that made this version. It increases over all incidents.
-    :ivar observation: ``None`` while it is open, except from ``Incidents.get``; and if an earlier version ended it.
+    :ivar observation: added at its end, and by ``Incidents.get`` while it is open. It is ``None`` for an incident that
+        was merged, or that an older daemon has ended.
     """
 
     id: str
@@ -210,7 +216,7 @@ class Incident:
         return not starts_later and not ends_earlier
 
     def last_ms(self, margin_ms: int) -> int | None:
-        """Return where its incident file ends; ``None`` while it is open.
+        """Return the time at which its incident file ends; ``None`` while it is open.
 
         That is ``margin_ms`` after its end, or later if the file would otherwise lack its last version.
         """

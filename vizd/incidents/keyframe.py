@@ -1,6 +1,7 @@
 """The format of the part ``incidents`` of a keyframe, which is the saved state of the folds at one position.
 
-The first piece has the open incidents and all else that changes in place. The others have the newest version of each
+A part is a series of pieces, which the log stores one at a time while windows go on. The first piece has the objects
+that the next window can change, such as the records of the open incidents. The others have the newest version of each
 incident, with its history.
 """
 
@@ -28,13 +29,16 @@ _ROWS = 16
 
 
 class IncidentsHeader(msgspec.Struct, array_like=True, tag="place"):
-    """The parts of ``Incidents`` that change in place.
+    """The first piece.
 
-    :ivar changes: ``Incidents.change_count``.
+    :ivar changes: the number of versions of incidents so far.
     :ivar records: the open incidents.
-    :ivar elections: see ``Measurements``.
+    :ivar absence_count: with ``absences`` and ``handovers``, the state of ``Absences``.
+    :ivar elections: the number of elections in each of the last seconds.
     :ivar summary: the newest version in ``summaries``.
     :ivar changed_ms: the time of a change that ``summary`` does not have yet; ``None`` if there is none.
+    :ivar observed: the versions of the nodes, and the times without their events.
+    :ivar held: the sentences that the summary keeps steady.
     """
 
     changes: int
@@ -71,7 +75,7 @@ def keyframe_pieces(stored: StoredIncidents) -> Iterator[bytes]:
     """Return the pieces of the part. All but the first are encoded when they are read."""
     batches = map(_Incidents, batched(stored.incidents, _ROWS))
     pieces = _codec.encode_contents(chain([stored.header], batches))
-    # The next window can change the objects in the header.
+    # The header is encoded now, because the next window can change its objects.
     header_piece = next(pieces)
     return chain([header_piece], pieces)
 
@@ -79,7 +83,7 @@ def keyframe_pieces(stored: StoredIncidents) -> Iterator[bytes]:
 def read_keyframe(pieces: Iterable[bytes]) -> StoredIncidents:
     """Return the content of the part.
 
-    :raises ValueError: the pieces can't be read, or an open incident has a rule that this version does not know.
+    :raises ValueError: the pieces can't be read, or an open incident has a rule that this daemon does not know.
     """
     header, contents = _codec.decode_with_header(IncidentsHeader, pieces)
     stored_rules = {rule for record in header.records for rule in record.rules}

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from vizd.incidents.absences import NOTICED_MS
 from vizd.incidents.incident import Change
 from vizd.incidents.record import Measured, Record, nodes_of
+from vizd.state.rounding import round_down
 from vizd.state.timeline.readings import StorageReading
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.phrases import Labels
@@ -23,7 +24,7 @@ from vizd.verdicts.status import ShardStatus, is_new_election
 __all__ = ["MAX_CHANGES", "Measurements", "current_changes", "describe_change", "largest_changes"]
 
 MAX_CHANGES = 3
-"""The number of changes that an incident shows."""
+"""An incident shows at most so many changes."""
 
 # The measures, with the names that clients receive.
 FSYNC = "fsync_p99_ms"
@@ -50,19 +51,19 @@ _LEAST_RATIO = 1.4
 _LEAST_RATIO_OF_OTHERS = 3
 """The same for the storage of nodes that the incident is not about, whose write pressure always changes."""
 _MAX_NODES = 50
-"""The number of nodes that are measured, so that this takes a few milliseconds at most."""
+"""At most so many nodes are measured for an incident, so that this takes only a few milliseconds."""
 _MAX_MEDIANS = 1_000
 """The size of the cache of medians: the baselines of 20 incidents with ``_MAX_NODES`` nodes."""
 _MAX_PRESSURE = 10
 """A higher write pressure counts as this one, which is 1,000 %."""
 _MINUTE_S = 60
 _STEP_S = 5
-"""The minute before an incident has twelve readings, whose median is compared with the newest one."""
+"""A reading covers this time. The median of those in the minute before an incident is compared with the newest one."""
 _KEPT_S = 3 * _MINUTE_S
 """How long elections are kept: the minute before an incident, the time until it opens, and its last minute."""
 
 _PackedReading = tuple[int, bytes]
-"""A second, and the record of the timeline that starts in it."""
+"""A second, and the encoded ``StorageReading`` of the timeline that starts in it."""
 
 
 class Measurements:
@@ -70,7 +71,7 @@ class Measurements:
 
     The second in which the newest window starts is not read, because the timeline may not have all its values yet.
 
-    :ivar elections: the number of elections in each of the last seconds. The first one of a shard does not count.
+    :ivar elections: the number of recent elections by their second, in order. The first one of a shard does not count.
     """
 
     def __init__(self, cluster: Cluster) -> None:
@@ -79,7 +80,9 @@ class Measurements:
         self._timeline = cluster.timeline
         # Two caches. Several incidents often open in the same window, and are measured again at the same time.
         self._medians: dict[tuple[int, int], dict[str, float]] = {}
+        """By the node and the second at which their minute ends."""
         self._newest_readings: dict[int, StorageReading] = {}
+        """By node, as of ``_newest_s``."""
         self._newest_s = 0
 
     # Elections.
@@ -107,11 +110,13 @@ class Measurements:
     # Before the incident.
 
     def baseline(self, nodes: Iterable[int], from_ms: int) -> dict[str, float]:
-        """Return the values of the minute before ``from_ms``, by ``measure/node``; that of the cluster by its measure.
+        """Return the values of the minute before ``from_ms``.
+
+        The key is such as ``fsync_p99_ms/4`` for a value of node 4, and only the measure for one of the whole cluster.
 
         :param nodes: the nodes that are measured first. Others follow in the order of their numbers.
         """
-        to_s = from_ms // 1_000 // _STEP_S * _STEP_S
+        to_s = round_down(from_ms // 1_000, _STEP_S)
         all_nodes = list(dict.fromkeys([*nodes, *sorted(self._timeline.nodes)]))
         values: dict[str, float] = {ELECTIONS: self._elections_before(from_ms)}
         for node in all_nodes[:_MAX_NODES]:
@@ -128,8 +133,8 @@ class Measurements:
 
     def _medians_before(self, node: int, to_s: int) -> dict[str, float]:
         """Return the median of each measure that a node has reported in the minute before ``to_s``."""
-        records = self._read(node, to_s - _MINUTE_S, to_s, _STEP_S)
-        readings = [_merge(step) for _, step in groupby(records, key=_step_of)]
+        packed_readings = self._read(node, to_s - _MINUTE_S, to_s, _STEP_S)
+        readings = [_merge(step) for _, step in groupby(packed_readings, key=_step_of)]
         medians = {}
         for measure, value_of in _VALUES.items():
             values = [value for value in map(value_of, readings) if value is not None]
@@ -138,7 +143,10 @@ class Measurements:
         return medians
 
     def _shards_led_before(self, from_ms: int, away_nodes: set[int]) -> dict[str, int]:
-        """Return the baseline of ``SHARDS_LED``: for each node, and for all together. That is 0 if it is not known."""
+        """Return how many shards each node led before the incident, and their total, with the keys of ``baseline``.
+
+        If this is not known, there is only the total, which is 0.
+        """
         statuses = self._cluster.statuses
         trimmed_statuses, _ = statuses.stored_statuses()
         # The log of statuses does not reach back to the start of the incident.
@@ -162,8 +170,15 @@ class Measurements:
     # Now.
 
     def changes(self, record: Record, now_ms: int) -> list[Measured]:
-        """Return the largest differences from the minute before the incident."""
+        """Return the largest differences from the minute before the incident. This may complete ``record.baseline``."""
+        self._complete_baseline(record)
         return largest_changes([*self._storage_changes(record), *self._leadership_changes(record, now_ms)])
+
+    def _complete_baseline(self, record: Record) -> None:
+        """Add the shards that each node has led. This needs the absences, which can join the incident later."""
+        if record.absences and SHARDS_LED not in record.baseline:
+            away_nodes = {absence.node for absence in record.absences}
+            record.baseline.update(self._shards_led_before(record.from_ms, away_nodes))
 
     def _storage_changes(self, record: Record) -> Iterator[Measured]:
         involved_nodes = nodes_of(record.problems)
@@ -184,10 +199,6 @@ class Measurements:
         elections = self._elections_before(now_ms)
         yield Measured(ELECTIONS, node=None, before=baseline.get(ELECTIONS, elections), now=elections)
 
-        # This part of the baseline depends on the absences, which can join the incident later.
-        if record.absences and SHARDS_LED not in baseline:
-            away_nodes = {absence.node for absence in record.absences}
-            baseline.update(self._shards_led_before(record.from_ms, away_nodes))
         if baseline.get(SHARDS_LED):
             new_leaders = {leader for absence in record.absences for leader in absence.new_leaders.values()}
             for node in sorted(new_leaders):
@@ -254,15 +265,16 @@ def _step_of(packed: _PackedReading) -> int:
 
 def _merge(packed_readings: Iterable[_PackedReading]) -> StorageReading:
     reading = StorageReading()
-    for _, record in packed_readings:
-        reading.add_packed(record)
+    for _, packed in packed_readings:
+        reading.add_packed(packed)
     return reading
 
 
 def _fsync_p99_ms(reading: StorageReading) -> int | None:
     if not reading.bins:
         return None
-    return reading.percentiles(99)[0]
+    [p99_ms] = reading.percentiles(99)
+    return p99_ms
 
 
 def _pressure_percent(reading: StorageReading) -> int | None:

@@ -1,7 +1,7 @@
 """What the daemon knew about the nodes during an incident: their versions, and the times in which it lacked events.
 
-Such a time is called a blind spot. An incident can last longer than the log keeps its coverage, so the blind spots are
-kept here until the incident ends. Its report lists them.
+Such a time is called a blind spot. An incident can last longer than the log remembers them, so they are kept here until
+the incident ends. Its report lists them.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -27,13 +27,15 @@ _TEMPLATES = {
     ENDED: "{node} had no [stream|streams]",
     NEVER_OPENED: "{node} had never published",
 }
-"""Why events of a node are missing, by its ``stream``."""
+"""Why events of a node are missing, by ``NodeStatus.stream``. ``[a|b]`` has the forms for one node and for several."""
 _MAX_ENDED = 2_000
-"""The number of blind spots that have ended: two for each of 1,000 nodes. Beyond it the oldest are dropped."""
+"""So many ended blind spots are kept: two for each of 1,000 nodes. Beyond it the oldest are dropped."""
 _KEPT_MS = 600_000
 """A blind spot is kept this long after its end, since a problem is detected some time after it started."""
 _TOGETHER_MS = 2_000
-"""Blind spots of one kind whose times differ by less are described together. Losses within it are one blind spot."""
+"""Blind spots of one kind are described together if their starts and their ends differ by less than this."""
+_LOSS_PAUSE_MS = 2_000
+"""Losses of one node are one blind spot until they pause for longer than this."""
 _JUST_BEFORE_MS = 10_000
 """If the log is only this much older than an incident, the problem may be older than the log."""
 _MAX_EVENTS = 2**64 - 1
@@ -41,7 +43,7 @@ _MAX_EVENTS = 2**64 - 1
 _MAX_VERSIONS = 4
 """The number of versions of one node that are kept: an upgrade and its rollback need three."""
 _MAX_ROWS = 20
-"""The length of each list in an ``Observation``, which every ended incident stores."""
+"""The maximum length of the versions and of the blind spots in an ``Observation``. Every ended incident stores one."""
 
 
 class _BlindSpot(msgspec.Struct, array_like=True):
@@ -81,7 +83,7 @@ _NOT_REPORTED = [_VersionRun(0, "")]
 
 
 class Observed(msgspec.Struct, array_like=True):
-    """The state of an ``Observer``.
+    """The state of an ``Observer``, as keyframes store it.
 
     :ivar first_ms: when the log started; 0 if this is not known.
     :ivar versions: by node, in order.
@@ -100,7 +102,7 @@ class Observed(msgspec.Struct, array_like=True):
 
 
 class Observer:
-    """Follows the streams of the nodes. ``insight`` must fold each window first."""
+    """Follows the streams of the nodes. ``cluster`` must process each window first."""
 
     def __init__(self, cluster: Cluster, insight: Insight) -> None:
         self.state = Observed()
@@ -149,18 +151,19 @@ class Observer:
             return
         from_ms = status.changed_ms
         if previous is None:
+            # A silence is noticed some seconds after the last data.
             from_ms = self._cluster.members[node].away_ms or from_ms
         state.lasting[node] = _BlindSpot(kind, node, from_ms)
 
     def drop_old(self, needed_ms: int) -> None:
-        """Drop what no incident needs. Call it once a second.
+        """End the losses that have paused, and drop what no incident needs. Call it once a second.
 
         :param needed_ms: the start of the oldest open incident, or the current time.
         """
         state = self.state
         now_ms = self._cluster.time.now_ms
         for loss in list(state.losses.values()):
-            if loss.end_ms < now_ms - _TOGETHER_MS:
+            if loss.end_ms < now_ms - _LOSS_PAUSE_MS:
                 state.ended.append(state.losses.pop(loss.node))
 
         excess = len(state.ended) - _MAX_ENDED
@@ -227,7 +230,9 @@ class Observer:
             template = f"{count:,} {noun} of {{node}} had been lost"
         labels = self._cluster.members.labels
         clause = labels.clause(template, {spot.node for spot in spots})
-        to_ms = max(spot.end_ms for spot in spots) or None
+        to_ms = None
+        if first.to_ms is not None:
+            to_ms = max(spot.end_ms for spot in spots)
         return Unseen(first.from_ms, to_ms, labels.sentence(clause))
 
 
@@ -239,7 +244,10 @@ def _versions_between(runs: Sequence[_VersionRun], from_ms: int, to_ms: int | No
 
 
 def _group_spots(spots: Iterable[_BlindSpot]) -> list[list[_BlindSpot]]:
-    """Return the first groups of spots that are described together. One more than ``_MAX_ROWS`` shows an excess."""
+    """Return the groups of spots that are described together, the earliest first.
+
+    It stops at one group more than ``_MAX_ROWS``, from which the caller sees that there are too many.
+    """
     groups: list[list[_BlindSpot]] = []
     for spot in sorted(spots, key=lambda spot: (spot.from_ms, spot.node)):
         group = next((group for group in groups if group[0].is_together_with(spot)), None)

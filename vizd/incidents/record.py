@@ -45,22 +45,25 @@ CAUSES = tuple(rule.name for rule in sorted(RULES, key=lambda rule: rule.precede
 Span = tuple[int, int | None]
 """A start and an end. The end is ``None`` while the span lasts."""
 _MAX_ENDED = 25_000
-"""The number of problems that have ended, and of absences: two for each of ten times the default number of shards."""
+"""A record keeps so many problems and absences that have ended. That is room for two problems in 10,000 shards."""
 _MAX_SPANS = 100
-"""The number of outages of an incident. Beyond it, the oldest ones become one."""
+"""A record keeps so many outages apart. Beyond it, the oldest ones become one."""
 _KEPT_MS = 3_600_000
-"""An incident that lasts for days keeps what has ended only for this time, except its outages."""
+"""A long incident keeps a problem or an absence for this time after its end, unless it overlaps an outage."""
 
 
 class Problem(msgspec.Struct, array_like=True, eq=False):
-    """A case of a rule that has a finding, or waits for one.
+    """A node or shard for which the condition of a rule has held long enough. The rule calls it a case.
 
-    :ivar key: that of the case.
+    It has a finding, or waits for one because its rule has too many.
+
+    :ivar rule: the name of the rule.
+    :ivar key: identifies the case within its rule.
     :ivar node: the node that it is about.
     :ivar shard: the shard that it is about, or that of the engine on ``node``.
     :ivar position: the position after the first window that shows it.
     :ivar finding: the id of its finding.
-    :ivar values: see ``Wording``.
+    :ivar values: texts for the placeholders in the ``Wording`` of its rule, by name.
     :ivar suspects: for a problem of a shard, the nodes whose problems can explain it.
     :ivar has_ceased: its condition does not hold any more, and its finding waits whether this stays so.
     :ivar to_ms: when it ended; ``None`` while it lasts.
@@ -84,7 +87,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
 
     @property
     def traits(self) -> type[Rule]:
-        """Its rule."""
+        """The class of its rule, whose attributes say what such a problem means, such as ``is_outage``."""
         return RULES_BY_NAME[self.rule]
 
     @property
@@ -102,6 +105,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
         """Return the problem of a case."""
         # The evidence of a loss of data can be much older: the first of two leaders may have led for hours.
         from_ms = case.seen_ms if rule.may_lose_data else case.since_ms
+        # A case keeps the positions of its first and its last evidence.
         positions = (position for position in (*case.first, *case.last) if (position.end_ms or 0) >= from_ms)
         return cls(
             rule=rule.name,
@@ -131,7 +135,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
 
 
 class Measured(msgspec.Struct, array_like=True, frozen=True):
-    """A measurement that has changed; see ``Change``."""
+    """A measurement that differs from the minute before the incident. Clients get it with a text, as a ``Change``."""
 
     measure: str
     node: int | None
@@ -152,9 +156,10 @@ class Stopwatch(NamedTuple):
     paused_ms: int
 
     def follow(self, problems: Sequence[Problem], now_ms: int) -> "Stopwatch":
-        """Return it after a change. It runs while there are problems."""
+        """Return the stopwatch running if these problems last now, and paused if there are none."""
         if problems and self.running_since_ms is None:
-            # A new problem is found some time after its start. An older one has lasted through another verdict.
+            # A problem is found some time after its start, and counts from there. But if it started before the last
+            # pause, its shard had another verdict in between, so it counts from now.
             starts_ms = (problem.from_ms for problem in problems if problem.from_ms >= self.paused_ms)
             return self._replace(running_since_ms=min(starts_ms, default=now_ms))
         if not problems and self.running_since_ms is not None:
@@ -163,7 +168,7 @@ class Stopwatch(NamedTuple):
         return self
 
     def including(self, other: "Stopwatch") -> "Stopwatch":
-        """Return it after a merge of two incidents. Their times may overlap, so the longer one counts."""
+        """Return the stopwatch of two merged incidents. Their times may overlap, so the longer one counts."""
         return self._replace(
             total_ms=max(self.total_ms, other.total_ms),
             running_since_ms=earliest(self.running_since_ms, other.running_since_ms),
@@ -176,7 +181,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     :ivar from_ms: when its first problem began.
     :ivar rules: the rules of all its problems so far, with the number of problems of each that last.
     :ivar severity: the worst of all its problems so far.
-    :ivar quiet_ms: since when no problem of this severity lasts; ``None`` while one does.
+    :ivar quiet_ms: since when no problem keeps it open, see ``has_worst_problem``; ``None`` while one does.
     :ivar dropped: the number of problems and absences that are not kept any more.
     :ivar stopped_shards: all shards that have taken no writes in it.
     :ivar no_writes_ms: with ``stopped_ms`` and ``resumed_ms``, the stored form of ``time_stopped``.
@@ -184,9 +189,9 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     :ivar measured: the largest changes now.
     :ivar peaks: the largest changes since the incident began.
     :ivar measure_ms: when the measurements have to be read again.
-    :ivar earlier_steps: the steps that an earlier version of the daemon has stored.
-    :ivar earlier_ms: these describe all that happened until this time.
-    :ivar shown_ms: when its newest version was made; 0 if the next one must not wait.
+    :ivar earlier_steps: the steps that an older daemon has stored, before an upgrade.
+    :ivar earlier_ms: those steps describe all that happened until this time.
+    :ivar shown_ms: when its newest version was made; 0 while it ``needs_version_now``.
     :ivar changed_ms: when it last changed; ``None`` if its newest version has this change.
     :ivar risk_shards: all shards that have been at risk in it.
     :ivar unknown_ms: with ``at_risk_ms`` and ``risk_resumed_ms``, the stored form of ``time_at_risk``.
@@ -242,6 +247,11 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         self.unknown_ms, self.at_risk_ms, self.risk_resumed_ms = stopwatch
 
     @property
+    def needs_version_now(self) -> bool:
+        """Whether it has opened, or taken over another incident, since its last version."""
+        return self.shown_ms == 0
+
+    @property
     def lasting(self) -> list[Problem]:
         """The problems that last."""
         return [problem for problem in self.problems if problem.to_ms is None]
@@ -272,7 +282,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
             shards.add(problem.shard)
 
     def update_quiet(self, now_ms: int) -> None:
-        """Note whether its worst problems are over."""
+        """Bring ``severity`` and ``quiet_ms`` up to date with its problems."""
         self.severity = worst(self.rules)
         if self.has_worst_problem:
             self.quiet_ms = None
@@ -419,12 +429,13 @@ def join_spans(spans: Iterable[Span]) -> list[Span]:
             joined.append(span)
     excess = len(joined) - _MAX_SPANS
     if excess > 0:
-        joined[: excess + 1] = [_cover(joined[0], joined[excess])]
+        oldest_as_one = _cover(joined[0], joined[excess])
+        return [oldest_as_one, *joined[excess + 1 :]]
     return joined
 
 
 def _cover(earlier: Span, later: Span) -> Span:
-    """Return the shortest span that covers both."""
+    """Return the shortest span that covers both. ``later`` must not start before ``earlier``."""
     from_ms, earlier_to_ms = earlier
     _, later_to_ms = later
     if earlier_to_ms is None or later_to_ms is None:

@@ -1,4 +1,4 @@
-"""The report of an incident, in Markdown with the tables of GitHub.
+"""The report of an incident, for a ticket or a post-mortem. It is Markdown, with the tables of GitHub.
 
 It depends only on the incident and the name of the cluster, so that of an ended incident never changes. Nodes choose
 their names and versions. A word that could be markup, a link or a mention is therefore written as code.
@@ -21,12 +21,12 @@ _NUMBER = r"[0-9]+(?:[.,:][0-9]+)*"
 _PLAIN_WORD = re.compile(rf"\(?(?:{_WORD}|{_NUMBER}|[%→])")
 """Matches what means nothing special in Markdown."""
 _MAX_SHARDS = 32
-"""The number of shards that are listed. The others are counted."""
+"""At most so many shards are listed. The others are counted."""
 _NOT_RECORDED = "Not recorded."
 
 
 def report(incident: Incident, cluster_name: str | None = None) -> str:
-    """Return the report."""
+    """Return the report of an incident as Markdown."""
     blocks = [f"# {_text(incident.title)}"]
     if incident.rest:
         blocks.append(_text(incident.rest))
@@ -162,6 +162,7 @@ def _text(sentences: str) -> str:
 
 
 def _safe_word(word: str) -> str:
+    """Return a plain word as it is, and any other as code. Punctuation after it stays outside."""
     stem = word.rstrip(".,:;)")
     if not stem or _PLAIN_WORD.fullmatch(stem):
         return word
@@ -181,7 +182,7 @@ def _safe_in_code(character: str) -> str:
         return character
     if character.isascii():
         return f"\\x{ord(character):02x}"
-    return ascii(character).strip("'")
+    return character.encode("unicode_escape").decode()
 
 
 # Times.
@@ -194,6 +195,7 @@ def _seconds(duration_ms: int) -> str:
 
 
 def _time(at_ms: int) -> str:
+    """Return a time in UTC as ``2026-01-31 12:00:00.5``."""
     tenths = at_ms % 1_000 // 100
     return f"{_datetime(at_ms):%Y-%m-%d %H:%M:%S}.{tenths}"
 

@@ -1,6 +1,7 @@
 """The clauses about absences of nodes, and about problems of one rule. Titles, steps and advice are made of them.
 
-A clause has no capital letter and no full stop, so that it can follow other words.
+A clause has no capital letter and no full stop, so that it can follow other words. In a template, ``[does|do]`` has the
+forms for one subject and for several; ``vizd.insight.rule.Wording`` explains the other placeholders.
 """
 
 import re
@@ -37,11 +38,13 @@ _TEMPLATES: Mapping[str, _Templates | None] = {
     LEFT: _Templates("{node} [has|have] left", "{node} left"),
 }
 """By the kind of absence, the worst first. A partition has no template, because its clause depends on its links."""
-_OPTIONAL = re.compile(r"<(?P<with_values>(?:[^<>|\[]|\[[^\]]*\])*)\|(?P<without_values>(?:[^<>\[]|\[[^\]]*\])*)>")
-"""Matches ``<in {time}|>`` in a template of ``Wording``. Both forms may contain ``[is|are]``."""
+_FORMS = r"\[[^\]]*\]"
+"""Matches ``[is|are]`` as a whole, so that its bar does not count as that of ``_OPTIONAL``."""
+_OPTIONAL = re.compile(rf"<(?P<with_values>(?:[^<>|\[]|{_FORMS})*)\|(?P<without_values>(?:[^<>\[]|{_FORMS})*)>")
+"""Matches ``<in {time}|>``: a text for problems that all have the same values, and one for those that differ."""
 _MAX_CLAUSES = 3
-"""A title lists this many sides, or groups of broken links."""
-_SHORT_SHARE = 3
+"""A title lists at most so many sides, or groups of broken links."""
+_SHORT_FACTOR = 3
 """A mere suspicion is left out if the longest absence has lasted more than this many times as long."""
 
 
@@ -72,6 +75,7 @@ def past_kind(absence: Absence) -> str:
         return DEAD
     if absence.has_ended_as(NEW_PROCESS) and absence.has_been(CLOSED):
         return _RESTARTED
+    # It has reported others, so it was running all the time.
     if came_back and absence.has_own_reports:
         return PARTITIONED
     was_missed_by_swim = any(map(absence.has_been, (DEAD, UNREACHABLE, SUSPECTED)))
@@ -83,9 +87,12 @@ def past_kind(absence: Absence) -> str:
 
 
 def main_absences(absences: Sequence[Absence], now_ms: int) -> list[Absence]:
-    """Return the absences without short suspicions beside a long absence: gossip spreads these in a partition."""
+    """Return the absences without the suspicions that ended soon, compared with the longest absence.
+
+    In a partition, gossip makes nodes suspect others that are well.
+    """
     lengths_ms = [absence.end_ms(now_ms) - absence.since_ms for absence in absences]
-    least_ms = max(lengths_ms, default=0) // _SHORT_SHARE
+    least_ms = max(lengths_ms, default=0) // _SHORT_FACTOR
     main = []
     for absence, length_ms in zip(absences, lengths_ms, strict=True):
         is_short_suspicion = absence.end is not None and length_ms < least_ms and absence.was_only_partitioned

@@ -19,15 +19,15 @@ from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 __all__ = ["MAX_STEPS", "steps_of"]
 
 MAX_STEPS = 40
-"""The number of steps of an incident. Of more, those about outages are kept, and then the first and the last ones."""
+"""An incident shows at most so many steps. Of more, it keeps the first and the last ones, and prefers outages."""
 _MAX_NUMBERS = 100
-"""The number of nodes or shards in the subject of a step. Its sentence counts all."""
+"""The subject of a step lists at most so many nodes or shards. Its sentence counts all."""
 _TOGETHER_MS = 5_000
 """Changes of one kind that follow each other within this time are one step."""
 _NODES_TOGETHER_MS = 2_000
 """The same for the changes of nodes. It is shorter, because their order often shows the cause."""
 _MIN_REPEATS = 2
-"""From this number on, the restarts of a node after its first one are one step."""
+"""If a node restarts at least so many more times after its first restart, these repeats are one step."""
 _MILESTONE_TEMPLATES: Mapping[str, str] = {
     CLOSED: "{node} disconnected",
     SILENT: "{node} stopped sending data",
@@ -42,7 +42,7 @@ _MILESTONE_TEMPLATES: Mapping[str, str] = {
     REMOVED: "an operator removed {node} from the members",
     EXPIRED: "{node} had been away for too long, and [was|were] removed from the members",
 }
-"""By the kind of a milestone. Steps of the same time are in this order."""
+"""By the kind of a milestone. Steps of the same time are in this order. ``[a|b]`` is for one node and for several."""
 
 T = TypeVar("T")
 
@@ -61,7 +61,7 @@ def steps_of(record: Record, absences: Sequence[Absence], labels: Labels) -> tup
     other_steps = _in_order([*record.earlier_steps, *_new_steps(record, new_other_steps)])
     total = len(outage_steps) + len(other_steps)
 
-    # Many outages leave half of the room to their causes.
+    # Outages get their room first, but leave up to half of it to the other steps, which show their causes.
     room_for_others = min(len(other_steps), MAX_STEPS // 2)
     outage_steps = _first_and_last(outage_steps, MAX_STEPS - room_for_others)
     other_steps = _first_and_last(other_steps, MAX_STEPS - len(outage_steps))
@@ -74,7 +74,7 @@ def _in_order(steps: Iterable[Step]) -> list[Step]:
 
 
 def _new_steps(record: Record, steps: Iterable[Step]) -> list[Step]:
-    """Return, in order, the steps that an earlier version of the daemon has not stored."""
+    """Return the steps in order, without those that ``record.earlier_steps`` already describe."""
     return _in_order(step for step in steps if step.at_ms > record.earlier_ms)
 
 
@@ -131,12 +131,13 @@ def _absence_steps(absences: Sequence[Absence], labels: Labels) -> Iterator[Step
 
 
 def _repeated_restarts(absences: Sequence[Absence]) -> dict[int, list[Absence]]:
-    """Return, by node, the restarts after its first one, if there are several."""
+    """Return, by node, the restarts after its first one, if there are at least ``_MIN_REPEATS``."""
     restarts_by_node: dict[int, list[Absence]] = {}
     for absence in sorted(absences, key=lambda absence: absence.since_ms):
         if absence.has_ended_as(NEW_PROCESS):
             restarts_by_node.setdefault(absence.node, []).append(absence)
-    return {node: restarts[1:] for node, restarts in restarts_by_node.items() if len(restarts) > _MIN_REPEATS}
+    repeats_by_node = {node: restarts[1:] for node, restarts in restarts_by_node.items()}
+    return {node: repeats for node, repeats in repeats_by_node.items() if len(repeats) >= _MIN_REPEATS}
 
 
 def _restarts_step(restarts: Sequence[Absence], labels: Labels) -> Step:
@@ -204,7 +205,7 @@ def _outage_problems(record: Record) -> list[Problem]:
 
 
 def _explains(cause: Problem, effect: Problem) -> bool:
-    """Return whether a problem of a shard makes another one of lower precedence needless.
+    """Return whether a problem of a shard makes the step about another one of the same shard needless.
 
     A shard without a majority has no leader either, and is at risk until it has recovered.
     """
@@ -227,6 +228,7 @@ def _other_problems(record: Record) -> list[Problem]:
 
 
 def _problem_steps(problems: Sequence[Problem], labels: Labels) -> Iterator[Step]:
+    """Yield a step for each series of problems that start, and for each that ends in a way with a wording."""
     starts_by_template: dict[str, list[Problem]] = {}
     ends_by_template: dict[str, list[Problem]] = {}
     for problem in problems:

@@ -2,9 +2,12 @@
 
 While problems last, it repeats the title of the worst one. Otherwise it counts nodes and shards. In both cases it says
 at once if shards take no writes, even before a rule has found the reason.
+
+The *stake* says whether shards take no writes, or probably none. A ``Lead`` is a problem that lasts.
+In a template, ``[is|are]`` has the forms for one subject and for several.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -13,6 +16,7 @@ from vizd.incidents.effects import AT_RISK, STOPPED, risk_clause, stake_of
 from vizd.incidents.headlines import Lead
 from vizd.incidents.incident import AGE, Incident, Summary
 from vizd.insight.finding import SEVERITIES
+from vizd.state.rounding import round_down
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.disks import IDLE, QUIET
 from vizd.verdicts.members import SEEN, VOUCHED
@@ -22,9 +26,9 @@ from vizd.verdicts.status import LEFT, TALKING, UNOPENED_REASONS, UP, NodeStatus
 __all__ = ["summarize", "summarize_stored"]
 
 _MAX_OTHERS = 2
-"""The number of other problems that are named."""
+"""After the worst problem, at most so many others are named. The rest are counted."""
 _LEFT_NAMED_MS = 3_600_000
-"""The summary names a node that has left for this time."""
+"""After a node has left, the summary says so for this time."""
 _SEVERITY_BY_STAKE = {STOPPED: "critical", AT_RISK: "warning"}
 """The severity of shards without writes until their rules have waited long enough, or if these are disabled."""
 _ROUGH_STEPS_MS = (3_600_000, 600_000, 60_000, 10_000, 5_000)
@@ -50,7 +54,7 @@ def summarize(cluster: Cluster, leads: Sequence[Lead], last: Incident | None) ->
 
 
 def summarize_stored(statuses: Sequence[SubjectStatus], incidents: Sequence[Incident]) -> Summary:
-    """Return the summary for a time of which none is stored, such as one in which an earlier version of the daemon ran.
+    """Return the summary for a time of which none is stored, such as one in which an older daemon ran.
 
     :param incidents: as they were then, the worst open one first.
     """
@@ -161,6 +165,7 @@ def _without_problems(cluster: Cluster, last: Incident | None) -> Summary:
 def _last_incident_text(last: Incident) -> str:
     headline = last.headline
     text = f"Last incident {AGE} ago: {headline.clause}."
+    # A shorter duration would read as "0 s".
     if headline.lasted_ms >= 1_000:
         text += f" It lasted {duration_text(headline.lasted_ms)}."
     if headline.is_notable or last.impact.may_have_lost_data:
@@ -176,17 +181,19 @@ def _cluster_stake(statuses: Statuses) -> int:
 
 
 def _count_nodes(cluster: Cluster) -> dict[str, int]:
-    """Return ``Summary.nodes``. Nodes that have left are not counted."""
+    """Return how many nodes there are, and how many are up. Nodes that have left are not counted."""
     counts = cluster.members.liveness_counts
     left = [status for status in cluster.statuses.nodes.values() if status.verdict == LEFT]
     talking = counts[SEEN] - sum(status.stream == TALKING for status in left)
     # What Swim has reported about the others counts only while a node is there to withdraw it.
-    up = talking + counts[VOUCHED] if talking else 0
+    up = 0
+    if talking:
+        up = talking + counts[VOUCHED]
     return {"total": len(cluster.statuses.nodes) - len(left), "up": up}
 
 
 def _count_shards(statuses: Statuses) -> dict[str, int]:
-    """Return ``Summary.shards``."""
+    """Return the counts of shards as clients receive them. ``at_risk`` and ``unopened`` are left out if they are 0."""
     counts = {
         "total": len(statuses.shards),
         "led": len(statuses.shards) - statuses.shards_by_leader[None],
@@ -241,12 +248,13 @@ def _node_clauses(cluster: Cluster) -> Iterator[str]:
     unwatched = unpublished & members.unwatched
     recent_ms = cluster.time.now_ms - _LEFT_NAMED_MS
     recently_left = [status.node for status in statuses if status.verdict == LEFT and status.since_ms >= recent_ms]
-    for template, nodes in (
-        ("the daemon waits for {node} to reconnect", interrupted),
-        ("{node} [is|are] known only from Swim", unpublished - unwatched),
-        ("{node} [is|are] not watched: check that --watch has [its address|their addresses]", unwatched),
-        ("{node} [has|have] left", recently_left),
-    ):
+    nodes_by_template: dict[str, Collection[int]] = {
+        "the daemon waits for {node} to reconnect": interrupted,
+        "{node} [is|are] known only from Swim": unpublished - unwatched,
+        "{node} [is|are] not watched: check that --watch has [its address|their addresses]": unwatched,
+        "{node} [has|have] left": recently_left,
+    }
+    for template, nodes in nodes_by_template.items():
         if nodes:
             yield members.labels.clause(template, nodes)
 
@@ -292,7 +300,7 @@ def _doubt_clauses(statuses: Statuses) -> Iterator[str]:
 
 
 def _quiet_clauses(cluster: Cluster) -> Iterator[str]:
-    """Yield that steady writes have ended, if nothing shows why."""
+    """Yield that nodes which used to write steadily have stopped, if no failure explains it."""
     disks = cluster.shards.disks
     paused = {node: disk for node, disk in disks.items() if disk.pause in (QUIET, IDLE)}
     if not paused:
@@ -316,5 +324,5 @@ def _rough_duration_text(duration_ms: int) -> str:
     """Return a duration that is rounded down, so that the summary does not change each second."""
     for step_ms in _ROUGH_STEPS_MS:
         if duration_ms >= step_ms:
-            return duration_text(duration_ms // step_ms * step_ms)
+            return duration_text(round_down(duration_ms, step_ms))
     return duration_text(duration_ms)

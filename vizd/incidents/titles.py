@@ -1,7 +1,8 @@
 """The title of an incident and the sentences after it: while its problems last, and after they have ended.
 
 If absences of nodes explain the incident, the title names these nodes. Otherwise it has the wording of the rule that is
-its cause. What follows says what this means for writes.
+its cause. What follows says what this means for writes. In a template, ``[it is|they are]`` has the forms for one
+subject and for several.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -13,6 +14,7 @@ from vizd.incidents.cause import Cause
 from vizd.incidents.effects import AffectedShards
 from vizd.incidents.record import RULES_BY_NAME, Problem, Record, group_by_rule, start_of
 from vizd.incidents.sentences import absence_clause, past_kind, problem_clause, sides_of
+from vizd.insight.rule import Rule
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.phrases import Labels, duration_text, inflected, shard_count
 from vizd.verdicts.reports import Link, Sides
@@ -25,7 +27,9 @@ _DOUBTS: Mapping[str, str] = {
     CLOSED: "[it has|they have] not come back",
     SILENT: "[it|they] may still work",
 }
-"""What is known about nodes that send no data, by the kind of their absence."""
+"""What may be the matter with nodes that send no data, by the kind of their absence."""
+_MIN_DURATION_MS = 1_000
+"""A shorter duration would read as "0 s"."""
 _STEADY_LINKS_MS = 5_000
 """Broken links that stay the same for this time are the partition. Swim needs as long to report all of them."""
 
@@ -37,8 +41,8 @@ class Text(NamedTuple):
     :ivar since_ms: when the problem in the title started.
     :ivar absences: those that the title describes.
     :ivar lasted_ms: how long that problem lasted; 0 if it lasts, or has no single duration.
-    :ivar suffix: the end of the title, which the summary does not repeat.
-    :ivar is_notable: ``rest`` matters even after the end.
+    :ivar suffix: a duration at the end of the title. The summary leaves it out, because it says how long it lasted.
+    :ivar is_notable: the summary repeats ``rest`` when it names this as the last incident.
     """
 
     title: str
@@ -118,10 +122,11 @@ def present_text(cluster: Cluster, cause: Cause, affected: AffectedShards) -> Te
     links = current_links(cluster.members, absences)
     if _is_about_absences(cause, absences, sides_of(links)):
         return _present_absences(cluster, cause, _unexplained(absences, cause.problems), links, affected)
+    rule = RULES_BY_NAME[cause.rule]
     problems = [problem for problem in cause.problems if problem.rule == cause.rule]
-    if RULES_BY_NAME[cause.rule].is_outage:
-        return _present_outage(cluster, problems, affected)
-    return _present_problems(cluster, problems, affected)
+    if rule.is_outage:
+        return _present_outage(cluster, rule, problems, affected)
+    return _present_problems(cluster.members.labels, rule, problems, affected)
 
 
 def _present_absences(
@@ -129,13 +134,14 @@ def _present_absences(
 ) -> Text:
     """Return the sentences about nodes that are away."""
     title = _failures_clause(cause, absences, links, cluster.members.labels, is_past=False)
+    # The title is true since the last of its nodes failed. Confirmed failures count first.
     confirmed = [absence for absence in absences if absence.kind in (DEAD, UNREACHABLE)]
-    since_ms = max(absence.began_ms for absence in confirmed or absences)
+    since_ms = max(absence.failed_ms for absence in confirmed or absences)
     rest = _absence_details(cluster, absences, links, affected)
     if _has_several_clauses(title):
         # It would not be clear which nodes a sentence with "they" is about, so only that about the shards stays.
         rest = rest[-1:]
-    return Text(title, rest, since_ms, absences, sides_of(links))
+    return Text(title, rest, since_ms, absences=absences, sides=sides_of(links))
 
 
 def _absence_details(
@@ -175,17 +181,16 @@ def _do_all_shards_take_writes(cluster: Cluster) -> bool:
 
 
 def _doubt_clause(absences: Sequence[Absence]) -> str:
-    """Return what is not known about nodes that send no data; an empty string unless it is the same for all."""
+    """Return what may be the matter with nodes that send no data; an empty string unless it is the same for all."""
     kinds = {absence.kind for absence in absences}
     if len(kinds) > 1:
         return ""
     return inflected(_DOUBTS.get(kinds.pop(), ""), len(absences))
 
 
-def _present_outage(cluster: Cluster, problems: Sequence[Problem], affected: AffectedShards) -> Text:
+def _present_outage(cluster: Cluster, rule: type[Rule], problems: Sequence[Problem], affected: AffectedShards) -> Text:
     """Return the sentences about shards without writes, for which no cause is known."""
     labels = cluster.members.labels
-    rule = problems[0].traits
     shards = set(affected.stopped) if rule.writes_reason else set(affected.at_risk)
     current = [problem for problem in problems if problem.shard in shards]
     rest = affected.clause()
@@ -210,10 +215,8 @@ def _is_no_shard_led(cluster: Cluster) -> bool:
     return total > 1 and leaderless == total
 
 
-def _present_problems(cluster: Cluster, problems: Sequence[Problem], affected: AffectedShards) -> Text:
+def _present_problems(labels: Labels, rule: type[Rule], problems: Sequence[Problem], affected: AffectedShards) -> Text:
     """Return the sentences about problems of one rule, in its own wording."""
-    labels = cluster.members.labels
-    rule = problems[0].traits
     if all(problem.has_ceased for problem in problems):
         title = problem_clause(rule.wording.ended, problems, labels)
         detail = ""
@@ -286,19 +289,20 @@ def _past_absences(
     """Return the sentences about nodes that were away."""
 
     def length_ms(absence: Absence) -> int:
-        return absence.end_ms(ended_ms) - absence.began_ms
+        return absence.end_ms(ended_ms) - absence.failed_ms
 
     absences = _unexplained(cause.absences, cause.problems)
     dead = [absence for absence in absences if past_kind(absence) == DEAD]
     longest = max(dead or absences, key=length_ms)
     removals = list(_removal_clauses(cluster, absences))
     are_restarts = len(absences) > 1 and all(absence.is_restart for absence in absences)
+    # Several restarts have no single duration, and a node that was removed has not come back.
     lasted_ms = 0 if removals or are_restarts else length_ms(longest)
 
     title = _failures_clause(cause, absences, links, cluster.members.labels, is_past=True)
     # "Did not answer" and "sent no data" are incomplete without their duration.
     is_single = len(absences) == 1 and not _has_several_clauses(title)
-    needs_duration = is_single and past_kind(longest) in (UNREACHABLE, SILENT) and lasted_ms >= 1_000
+    needs_duration = is_single and past_kind(longest) in (UNREACHABLE, SILENT) and lasted_ms >= _MIN_DURATION_MS
     suffix = f" for {duration_text(lasted_ms)}" if needs_duration else ""
     about_shards = impact or [_new_leaders_clause(cluster, absences, is_past=True)]
     return Text(

@@ -1,4 +1,4 @@
-"""The earlier versions of an incident or of the summary, so that ``at=`` answers what was known at that time.
+"""The earlier versions of an incident or of the summary, so that a client can ask what was known at a past time.
 
 Only the first version is stored completely. Each later one has the fields that differ from the one before.
 """
@@ -12,9 +12,9 @@ import msgspec
 __all__ = ["History"]
 
 _MAX_BYTES = 256 * 1024
-"""The size of the changes of one history: about an hour of a number that changes each second."""
+"""The limit for ``History.size_bytes``: about an hour of a number that changes each second."""
 _VERSION_BYTES = 20
-"""The size of a version without its fields."""
+"""What a version counts for that limit, beside its fields."""
 
 T = TypeVar("T")
 
@@ -61,25 +61,29 @@ class History(msgspec.Struct, array_like=True):
             self.versions.append(_Version(at_ms, _encode_fields(value, names)))
             return
         changed_names = [name for name in names if getattr(value, name) != getattr(before, name)]
-        version = _Version(max(at_ms, self.newest_ms), _encode_fields(value, changed_names))
+        # The versions must stay sorted, because they are searched by time.
+        since_ms = max(at_ms, self.newest_ms)
+        version = _Version(since_ms, _encode_fields(value, changed_names))
         self.versions.append(version)
         self.size_bytes += version.size_bytes
         while self.size_bytes > _MAX_BYTES and len(self.versions) > 2:
             self._merge_shortest()
 
-    def at(self, at_ms: int, kind: type[T]) -> T | None:
+    def at(self, at_ms: int, value_type: type[T]) -> T | None:
         """Return the version that held at an instant; ``None`` if there was none."""
         encoded_fields: dict[str, bytes] = {}
         for version in self.versions[: self._count_until(at_ms)]:
             encoded_fields |= version.changed
         if not encoded_fields:
             return None
+        # ``Raw`` joins the encoded fields into one map as they are, and msgspec makes the dataclass from that.
         encoded = msgspec.msgpack.encode({name: msgspec.Raw(value) for name, value in encoded_fields.items()})
-        return msgspec.msgpack.decode(encoded, type=kind)
+        return msgspec.msgpack.decode(encoded, type=value_type)
 
     def trim(self, before_ms: int) -> None:
         """Remove the versions that were replaced before ``before_ms``. Fast if there are none."""
         while len(self.versions) > 1 and self.versions[1].since_ms <= before_ms:
+            # The second version becomes the first, which does not count.
             self.size_bytes -= self.versions[1].size_bytes
             self._merge_into_next(0)
 
@@ -88,18 +92,19 @@ class History(msgspec.Struct, array_like=True):
         del self.versions[self._count_until(at_ms) :]
 
     def copy(self) -> "History":
-        """Return a copy for a keyframe."""
+        """Return a copy that later versions do not change."""
         return History(list(self.versions), self.size_bytes)
 
     def _count_until(self, at_ms: int) -> int:
         return bisect_right(self.versions, at_ms, key=lambda version: version.since_ms)
 
     def _merge_shortest(self) -> None:
-        """Merge a quarter of the versions into the next one: of every second version, the shorter half."""
+        """Merge about a quarter of the versions into their successors, preferring those that held for a short time."""
 
         def duration_ms(index: int) -> int:
             return self.versions[index + 1].since_ms - self.versions[index].since_ms
 
+        # Only every second version is a candidate, so that no long run of short ones disappears as a whole.
         candidates = sorted(range(1, len(self.versions) - 1, 2), key=duration_ms)
         shortest = candidates[: len(candidates) // 2 + 1]
         # From the end, so that the other indexes stay valid.
