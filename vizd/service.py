@@ -218,7 +218,7 @@ class Vizd(MultiService):
         config = self._config
         if not self._credentials.receivers:
             return None
-        from vizd.notify.schedule import Settings
+        from vizd.notify.inputs import Settings
         from vizd.notify.service import Notifier
         from vizd.notify.stores import FileStore, Memory, RedisStore
 

@@ -8,8 +8,9 @@ from tests.support.folds.scripted_cluster import START_MS, ScriptedCluster
 from tests.support.notifications import ThreadsClock
 from tests.support.web.webhook import Webhook
 from vizd.eventlog.window import SilenceRequest
+from vizd.notify.inputs import Settings
 from vizd.notify.receivers import read_receivers
-from vizd.notify.schedule import GIVE_UP_S, Settings
+from vizd.notify.schedule import GIVE_UP_S
 from vizd.notify.service import Notifier
 from vizd.notify.stores import FAILING_ELSEWHERE, Store
 from vizd.staleness import Staleness

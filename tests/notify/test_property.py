@@ -16,8 +16,8 @@ from tests.support.search import SEARCH
 from vizd.incidents.incident import Incident
 from vizd.notify.attempt import Attempt
 from vizd.notify.dispatcher import Dispatcher
+from vizd.notify.inputs import Settings, Situation
 from vizd.notify.notice import Message
-from vizd.notify.schedule import Settings, Situation
 from vizd.notify.stores import LEASE_MS, Store
 
 RUNS = round(8 * SEARCH)

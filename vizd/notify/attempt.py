@@ -1,8 +1,8 @@
 """Finds out what has happened to a message, which Apprise reduces to true or false.
 
 Apprise catches all errors and only logs them, and it does not show the answers of servers. So this module watches the
-log lines of the libraries and the requests of ``requests``, for each thread. A URL contains a secret, and both repeat
-it. Only our own words leave this module.
+log lines of the libraries and the requests of ``requests``, for each thread. Both contain the URL, which has a
+secret. So only our own words leave this module.
 """
 
 import logging
@@ -45,7 +45,7 @@ class Attempt:
     :ivar error: why it has failed; ``None`` if it has not.
     :ivar is_partly_sent: the URL has several recipients, and one has accepted the message.
     :ivar retry_after_s: the pause that the server has asked for.
-    :ivar trusts_redirects: the server redirects after it has accepted a message.
+    :ivar trusts_redirects: the URL says that a redirect is no sign of a lost message.
     """
 
     error: str | None = None
@@ -65,7 +65,10 @@ class _LostInRedirect(requests.RequestException):
 
 @contextmanager
 def observed_attempt(*, trusts_redirects: bool) -> Iterator[Attempt]:
-    """Record what the libraries do in this thread. The error is the last one, even if the message has arrived."""
+    """Yield an attempt that records what the libraries do in this thread.
+
+    Its ``error`` is the last one that occurred. The caller has to clear it if Apprise reports a success after all.
+    """
     _current.attempt = Attempt(trusts_redirects=trusts_redirects)
     try:
         yield _current.attempt
@@ -127,7 +130,10 @@ def _describe_error(error: OSError) -> str:
 
 
 def _send_observed(self: requests.Session, request: requests.PreparedRequest, **options: Any) -> requests.Response:
-    """Send a request as ``requests`` does, and note its answer in the current attempt."""
+    """Send a request as ``requests`` does, and note its answer in the current attempt.
+
+    :raises _LostInRedirect: a redirect has lost the message. Apprise takes this for an error of the connection.
+    """
     response = _send_request(self, request, **options)
     attempt = getattr(_current, "attempt", None)
     if attempt is None:

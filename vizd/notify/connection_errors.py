@@ -18,7 +18,7 @@ _WRONG_HOST = (62, 64)
 
 
 def causes_of(error: BaseException) -> Iterator[BaseException]:
-    """Yield an error, and those that have led to it."""
+    """Yield an error, and then those that have led to it; at most ``_MAX_CAUSES`` in all."""
     cause: BaseException | None = error
     for _ in range(_MAX_CAUSES):
         if cause is None:

@@ -15,8 +15,9 @@ from twisted.logger import Logger
 
 from vizd.incidents.incident import Incident
 from vizd.notify.attempt import Attempt
+from vizd.notify.inputs import Settings, Situation
 from vizd.notify.notice import Message
-from vizd.notify.schedule import Schedule, Settings, Situation
+from vizd.notify.schedule import Schedule
 from vizd.notify.state import Addressee
 from vizd.notify.stores import FAILING_ELSEWHERE, Store
 
@@ -30,7 +31,7 @@ most this time."""
 _STOP_S = 0.5
 """At the stop, answers are awaited for this time. A message without one is sent again after the restart."""
 _SAVE_S = 2
-"""The time for storing the state at the stop."""
+"""After that, the store gets this time to save the state and to release the lease."""
 _CATCH_UP_S = 10
 """A daemon that takes over has this time to read the incidents of the former sender from the log."""
 
@@ -62,6 +63,8 @@ class Dispatcher(Generic[R]):
     ) -> None:
         """
         :param incidents: returns the newest version of each incident. Later versions are passed to ``observe``.
+        :param situation: returns what else the schedule needs at each tick.
+        :param send: sends a message. It reports a failure in its result, and does not raise it.
         :param on_start: called when this daemon becomes the sender.
         :param on_drop: called with a receiver and the number of incidents that it will never be told about.
         """
@@ -86,9 +89,10 @@ class Dispatcher(Generic[R]):
         self._caught_up_s: float | None = None
         """From then on, an incident that the log does not have counts as lost; ``None`` when that has been checked."""
         self._trouble = ""
+        """The last warning, until a save has succeeded."""
         self._is_stopped = False
         self._deliveries: dict[str, Deferred[None]] = {}
-        """The newest one of each receiver."""
+        """The newest delivery to each receiver, by its key."""
         self._save_lock = DeferredLock()
 
     def observe(self, incident: Incident) -> None:
@@ -116,6 +120,7 @@ class Dispatcher(Generic[R]):
         self._start_saving()
 
     def _serve(self, schedule: Schedule, receiver: R) -> None:
+        """Report the incidents that were given up for a receiver, and start to send what is due for it."""
         dropped_count = schedule.dropped.pop(receiver.key, 0)
         if dropped_count:
             self._on_drop(receiver, dropped_count)
@@ -136,6 +141,7 @@ class Dispatcher(Generic[R]):
             self.is_failing = term == FAILING_ELSEWHERE
         if term == self._term:
             return
+        # The term is set last, so that the next tick loads the schedule again if this one fails.
         self.schedule = None
         if is_sender:
             self.schedule = await self._load()
@@ -159,7 +165,7 @@ class Dispatcher(Generic[R]):
         if self._caught_up_s is None:
             return
         if situation.caveat:
-            # A log that stores nothing may not be read either.
+            # While the log stores nothing, this daemon may be unable to read it, too. So the wait starts again.
             self._caught_up_s = self._monotonic() + _CATCH_UP_S
         elif self._monotonic() >= self._caught_up_s:
             schedule.end_lost({incident.id for incident in self._incidents()})
@@ -173,7 +179,7 @@ class Dispatcher(Generic[R]):
         self._start_saving()
 
     async def _wait_for(self, job: Deferred[Any], timeout_s: float) -> None:
-        """Wait until a job is done or a time has passed. Unlike with ``addTimeout``, the job goes on."""
+        """Wait until a job is done or a time has passed. The job is not cancelled then, and its errors are dropped."""
         waiting: Deferred[None] = Deferred()
 
         def end_waiting(_: object) -> None:
@@ -202,13 +208,13 @@ class Dispatcher(Generic[R]):
                 self._report_trouble(f"the sent notifications can't be recorded, so some may be repeated: {error}")
 
     def _report_trouble(self, text: str) -> None:
-        """Log a warning, unless it is the same as at the last tick."""
+        """Log a warning, unless it repeats the last one."""
         if text != self._trouble:
             self._trouble = text
             _logger.warn("{text}", text=text)
 
     async def stop(self) -> None:
-        """Store what has been sent, and let another daemon send. A receiver that does not answer is not awaited."""
+        """Store what has been sent, and let another daemon send. Answers are awaited only for ``_STOP_S``."""
         self._is_stopped = True
         await self._wait_for(DeferredList(list(self._deliveries.values())), _STOP_S)
         await self._wait_for(ensureDeferred(self._hand_over()), _SAVE_S)

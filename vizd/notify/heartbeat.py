@@ -7,7 +7,7 @@ import encodings.idna  # noqa: F401 -- imported at the first request otherwise, 
 import logging
 import ssl
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Literal
 
 import httpx
 from twisted.application.service import Service
@@ -26,11 +26,13 @@ _logger = Logger("vizd.notify")
 INTERVAL_S = 60
 """The time between two heartbeats."""
 _CHECK_S = 1
-"""A request that is held back is made within this time when the daemon works again."""
+"""The daemon is checked this often, so a request that was held back follows at once when it works again."""
+_START_GRACE_S = 10
+"""A daemon that starts has stored nothing yet. For this time, that is no reason for a warning."""
 _TIMEOUT_S = 10
 """For each step of a request, as Healthchecks recommends."""
 
-# These libraries log each URL.
+# These libraries log each URL, so their lines must not reach the daemon's log output.
 logging.getLogger("httpx").propagate = False
 logging.getLogger("httpcore").propagate = False
 
@@ -64,8 +66,7 @@ class Heartbeat(Service):
         """Make the first request as soon as the daemon works."""
         super().startService()
         self._due_s = self._monotonic()
-        # A daemon that starts has stored nothing yet. That is no reason for a warning.
-        self._overdue_s = self._due_s + _TIMEOUT_S
+        self._overdue_s = self._due_s + _START_GRACE_S
         self._loop.start(_CHECK_S).addErrback(lambda failure: _logger.failure("the heartbeat has stopped", failure))
 
     def stopService(self) -> None:
@@ -75,6 +76,7 @@ class Heartbeat(Service):
             self._loop.stop()
 
     def _check(self) -> None:
+        """Send the heartbeat if it is due and the daemon works. Count it as withheld once in each interval if not."""
         now_s = self._monotonic()
         # The check that is nearest to the due time counts, so that the minute does not become 61 s.
         if now_s + _CHECK_S / 2 < self._due_s:
@@ -115,8 +117,8 @@ class Heartbeat(Service):
         else:
             self._record("failed", f"could not send the heartbeat: {error}")
 
-    def _record(self, result: str, trouble: str | None) -> None:
-        """Count a result, and log it if it differs from the last one."""
+    def _record(self, result: Literal["sent", "failed", "withheld"], trouble: str | None) -> None:
+        """Count a result, and log it if it is the first or differs from the last one."""
         self.counts[result] += 1
         if trouble is None:
             is_first = self.counts["sent"] == 1

@@ -9,7 +9,7 @@ import re
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from enum import IntEnum
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 from urllib.parse import quote
 
 import msgspec
@@ -21,13 +21,16 @@ from vizd.verdicts.phrases import duration_text, inflected
 
 __all__ = ["Knowledge", "Message", "News", "Notice", "compose"]
 
-_KINDS_BY_LEVEL = {level_of("critical"): "failure", level_of("warning"): "warning"}
-_MAX_TITLE = 200
-_MAX_MESSAGE = 950
-"""Characters. ntfy accepts a title of 200, and Teams and PagerDuty a whole message of about 1,000."""
-_MAX_LISTED_TITLE = 80
+_Kind = Literal["failure", "warning", "info", "success"]
+_KINDS_BY_LEVEL: Mapping[int, _Kind] = {level_of("critical"): "failure", level_of("warning"): "warning"}
+_MAX_TITLE_CHARACTERS = 200
+"""ntfy accepts no longer title."""
+_MAX_MESSAGE_CHARACTERS = 950
+"""For the title and the body together. Teams and PagerDuty accept about 1,000."""
 _MAX_LISTED = 5
-"""A message about several incidents lists this many others, so that it stays within its size."""
+"""A message about several incidents lists at most so many others, so that it stays within its size."""
+_MAX_LISTED_CHARACTERS = 80
+"""For the line about each of these."""
 _MARKUP = re.compile(
     r"""
       [@<>*`~|\\\[\]]   # the start of a mention, a link or a style
@@ -86,10 +89,11 @@ class Knowledge(msgspec.Struct):
 class Notice(msgspec.Struct):
     """An incident that has reached the severity for notifications.
 
-    :ivar level: see ``Stake``.
+    :ivar level: its highest severity so far, as a result of ``level_of``; or ``ENDED``.
+    :ivar lines: the body of a message about it.
     :ivar is_ending: its problems are over.
     :ivar is_lost: it has ended because the log does not have it any more.
-    :ivar has_timed_out: it has ended because a timeout has passed.
+    :ivar has_timed_out: it has ended because a node was away for too long, and not by a recovery.
     :ivar ended_s: when the notifier learnt of its end.
     :ivar knowledge: that of each receiver, by its key.
     """
@@ -119,11 +123,11 @@ class Notice(msgspec.Struct):
         """Whether it has ended because its problems are known to be over."""
         return self.level == ENDED and not self.is_lost and not self.has_timed_out
 
-    def known_by(self, receiver: str) -> Knowledge:
-        """Return what the receiver with this key knows."""
-        if receiver not in self.knowledge:
-            self.knowledge[receiver] = Knowledge()
-        return self.knowledge[receiver]
+    def known_by(self, receiver_key: str) -> Knowledge:
+        """Return what a receiver knows, as an object that the caller may change. The first call creates it."""
+        if receiver_key not in self.knowledge:
+            self.knowledge[receiver_key] = Knowledge()
+        return self.knowledge[receiver_key]
 
     def alert_key(self, cluster_name: str | None) -> str:
         """Return the key of an alert for the present stake. Each daemon makes the same one."""
@@ -153,7 +157,8 @@ class Notice(msgspec.Struct):
             shards = impact.stopped_now + impact.at_risk_now
         self.outage.count(shards, now_s)
         # The text has to agree with the stake, which is lowered only after a wait.
-        if not (incident.open and self.outage.has_halved):
+        waits_for_lower_stake = incident.open and self.outage.has_halved
+        if not waits_for_lower_stake:
             self.describe(incident)
 
     def describe(self, incident: Incident) -> None:
@@ -178,6 +183,28 @@ class Notice(msgspec.Struct):
         self.is_ending = True
         self.is_lost = True
         self.lines = ["The daemon has lost this incident. The problem may still last."]
+
+    def reopen(self) -> None:
+        """Undo ``end_as_lost``. For a receiver that was sent the end, the next ``update`` makes it a new incident."""
+        self.level = NOTHING.level
+        self.is_lost = False
+        for knowledge in self.knowledge.values():
+            if knowledge.attempted.level == ENDED:
+                knowledge.confirmed = NOTHING
+                knowledge.attempted = NOTHING
+
+    def include(self, part: "Notice") -> None:
+        """Add the stake of an incident that has become a part of this one, and what the receivers know about it."""
+        stake = self.stake.merged_with(part.stake)
+        # The times and the series of stops continue from the larger outage.
+        if part.outage.shards > self.outage.shards:
+            self.outage = part.outage
+        self.outage.shards = stake.shards
+        self.outage.stops = stake.stops
+        self.level = stake.level
+        self.may_have_lost_data = stake.may_have_lost_data
+        for receiver_key, knowledge in part.knowledge.items():
+            self.known_by(receiver_key).merge(knowledge)
 
 
 def _impact_lines(incident: Incident) -> list[str]:
@@ -215,7 +242,7 @@ def _impact_sentences(incident: Incident) -> list[str]:
 class Message(NamedTuple):
     """Plain text for a receiver.
 
-    :ivar kind: the type in Apprise: ``failure``, ``warning``, ``info``, or ``success`` if all is well again.
+    :ivar kind: the type of notification in Apprise. ``success`` means that all is well again.
     :ivar alert: the key of the alert that it belongs to in a pager.
     :ivar closes_alert: a pager resolves that alert.
     :ivar is_update: it only adds to that alert, and should wake nobody.
@@ -223,7 +250,7 @@ class Message(NamedTuple):
 
     title: str
     body: str
-    kind: str
+    kind: _Kind
     alert: str = ""
     closes_alert: bool = False
     is_update: bool = False
@@ -252,7 +279,7 @@ def compose(
     title = _headline(first, first_news)
     if cluster_name:
         title = f"{cluster_name}: {title}"
-    title = _shortened(_plain(title), _MAX_TITLE)
+    title = _shortened(_plain(title), _MAX_TITLE_CHARACTERS)
 
     lines = [line for line in (caveat, _change(first, first_news), *first.lines) if line]
     lines += _lines_about_others(others, news, still_open)
@@ -260,8 +287,9 @@ def compose(
     if public_url:
         link = f"\n\n{public_url}/?incident={quote(first.id, safe='')}"
     # Only the text is shortened, so that the link works.
-    text = _shortened(_plain("\n".join(lines)), _MAX_MESSAGE - len(title) - len(link))
+    text = _shortened(_plain("\n".join(lines)), _MAX_MESSAGE_CHARACTERS - len(title) - len(link))
 
+    kind: _Kind
     if all(notice.has_recovered for notice in due) and not still_open and not caveat:
         kind = "success"
     elif first_news is News.BETTER:
@@ -311,7 +339,7 @@ def _lines_about_others(others: Sequence[Notice], news: Mapping[str, News], stil
     if others:
         lines += ["", f"{len(others):,} more:"]
         for notice in others[:_MAX_LISTED]:
-            lines.append(_shortened(_headline(notice, news[notice.id]), _MAX_LISTED_TITLE))
+            lines.append(_shortened(_headline(notice, news[notice.id]), _MAX_LISTED_CHARACTERS))
         if len(others) > _MAX_LISTED:
             lines.append("...")
     if still_open:

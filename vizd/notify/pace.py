@@ -11,14 +11,18 @@ import msgspec
 __all__ = ["MAX_RETRY_AFTER_S", "MAX_RETRY_S", "QUOTAS", "Pace", "Urgency"]
 
 _FIRST_RETRY_S = 1
+"""The delay after the first failure."""
 MAX_RETRY_S = 50
-"""The delay after a failure doubles up to this. A receiver that works again is up to date within a minute."""
+"""It doubles with each further failure, up to this. So a receiver that works again is up to date within a minute."""
 MAX_RETRY_AFTER_S = 600
 """A receiver may ask for a pause of this length. A longer one may be a mistake, and would hide an outage."""
 
 
 class Urgency(IntEnum):
-    """A message can use the quota of its urgency, and those of the lower ones."""
+    """A message can use the quota of its urgency, and those of the lower ones.
+
+    ``CRITICAL`` is bad news about a critical incident. It is ``OUTAGE`` if writes have stopped or may be lost.
+    """
 
     ANY = 0
     CRITICAL = 1
@@ -37,8 +41,10 @@ QUOTAS = {
     Urgency.CRITICAL: Quota(burst=1, refill_s=300),
     Urgency.OUTAGE: Quota(burst=5, refill_s=300),
 }
-"""The reserves keep warnings and ends from delaying a critical incident, and those from delaying a stop of writes. They
-refill slowly, so that a long storm is little more than one message a minute."""
+"""The last two are reserves: warnings and ends can't delay a critical incident, and that can't delay a stop of writes.
+
+They refill slowly, so that a long storm is little more than one message a minute.
+"""
 
 
 class Pace(msgspec.Struct):
@@ -62,17 +68,18 @@ class Pace(msgspec.Struct):
         return max(self.retry_s, self.paused_s)
 
     def may_request(self, now_s: float) -> bool:
-        """Return whether the delay after the last failure has passed."""
+        """Return whether the delay after the last failure has passed, and any pause that the receiver has asked for."""
         return now_s >= self._next_request_s
 
     def is_failing(self, now_s: float) -> bool:
-        """Return whether the last request has failed, and is still being tried."""
+        """Return whether the last request has failed. That is forgotten if no attempt follows, as in a silence."""
         return self.delay_s > 0 and now_s <= self._next_request_s + MAX_RETRY_S
 
     def start_message(self, now_s: float, urgency: Urgency, *, has_bad_news: bool) -> bool:
         """Return whether a message may be sent now, and count it if so.
 
-        :param has_bad_news: something is worse than in the last attempt. That does not wait for the next one.
+        :param has_bad_news: something is worse than in the last attempt. Such a message does not wait for the delay
+            after a failure, but uses a quota again.
         """
         if self.may_request(now_s):
             if self.is_paid:

@@ -21,8 +21,8 @@ class Pager:
     """How the plugin of one service identifies an alert.
 
     :ivar key_attribute: the attribute of the plugin that has the key.
-    :ivar alerts_table: for a service with Opsgenie's API, the name of the table in the module of the plugin that has
-        the URL for each region.
+    :ivar alerts_table: only for a service with Opsgenie's API. The module of its plugin has a dictionary with the URL
+        of the alerts in each region; this is its name.
     """
 
     key_attribute: str
@@ -43,7 +43,7 @@ class Pager:
         return key
 
     def prepare(self, plugin: Any, message: Message) -> None:
-        """Let a new plugin send a message with the key of its alert."""
+        """Set the key of the alert in a new plugin: that of its URL if there is one, and else that of the message."""
         setattr(plugin, self.key_attribute, self.fixed_key(plugin) or message.alert)
         if self.has_opsgenie_api:
             # A second request with the same alias only counts up, so one request has to name all responders.
@@ -60,6 +60,7 @@ class Pager:
         action = "close" if message.closes_alert else "notes"
         url = f"{urls_by_region[plugin.region_name]}/{alias}/{action}"
         payload = {"source": plugin.app_desc, "note": f"{message.title}\n{message.body}"}
+        # The plugin has no public method that sends a request with its credentials.
         is_accepted, _ = plugin._fetch(requests.post, url, payload, {"identifierType": "alias"})
         return bool(is_accepted)
 

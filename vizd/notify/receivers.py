@@ -26,12 +26,16 @@ __all__ = ["MAX_RECEIVERS", "Receiver", "read_receivers"]
 MAX_RECEIVERS = 20
 """Each one needs a thread while a message is sent."""
 _MAX_FILE_BYTES = 65_536
-"""Over 3 kB for each receiver. A longer file is something else."""
+"""Ample for ``MAX_RECEIVERS`` URLs. A longer file was probably named by mistake."""
 _LINE_END = re.compile(r"\r\n|\r|\n")
 _BEFORE_NEXT_URL = re.compile(r"[,;]\s*(?=[a-z0-9]+://)", re.IGNORECASE)
+_KEY_DIGITS = 8
+"""A key has so many digits of the hash of the URL: enough to tell receivers apart, and too few to reveal a secret."""
 _SLOW_ANSWER_S = 25
-"""Apprise waits 4 s for an answer. A receiver that has once needed more gets this time, or each further attempt would
-bring it another copy."""
+"""Apprise waits 4 s for an answer. A receiver that has once needed more gets this time from then on.
+
+Otherwise each attempt would count as failed, and bring it another copy.
+"""
 _NTFY_PRIORITIES = {"failure": "max", "warning": "high"}
 """By the type of a message. Only these two make a phone vibrate for long and show a pop-up."""
 
@@ -39,8 +43,10 @@ _NTFY_PRIORITIES = {"failure": "max", "warning": "high"}
 class Receiver:
     """One URL. It is an ``Addressee`` of the schedule.
 
-    :ivar key: identifies it across restarts. It is too short to confirm a guess of the URL.
+    :ivar key: identifies it across restarts.
     :ivar line: its line in the file.
+    :ivar is_pager: it keeps an alert open until a request with the same key closes it.
+    :ivar fixed_alert: the key that its URL sets for all alerts; or ``None``.
     :ivar service: such as ``Slack``.
     :ivar warning: why the URL probably does not do what its author wants; or ``None``.
     """
@@ -53,7 +59,7 @@ class Receiver:
                 f"line {line} is not a URL that Apprise accepts; use one without spaces, such as slack://A/B/C, or"
                 " jsons://HOST/PATH for a webhook"
             )
-        self.key = hashlib.sha256(url.encode()).hexdigest()[:8]
+        self.key = hashlib.sha256(url.encode()).hexdigest()[:_KEY_DIGITS]
         self.line = line
         self.service = str(plugin.service_name)
         self._url = url
@@ -62,6 +68,7 @@ class Receiver:
         self._parameters = {name.lower(): value for name, value in parse_qsl(query)}
         self._pager = PAGERS.get(type(plugin).__name__)
         self._logged_in_plugin: Any = None
+        """A plugin that is kept for the next message, because it has a session."""
         self._is_slow = False
         # A URL with an action of its own says what each message does, so the end is a message like the others.
         has_own_action = self._parameters.get("action", "map").lower() != "map" or "status" in self._parameters
@@ -101,6 +108,7 @@ class Receiver:
         return attempt
 
     def _notify(self, message: Message, attempt: Attempt) -> bool:
+        """Hand a message to Apprise, and return whether all recipients have accepted it."""
         plugin = self._plugin_for(message)
 
         def mark_delivered(recipient: object, per_message: bool = False) -> None:
@@ -118,7 +126,7 @@ class Receiver:
         # The text has no markup, so it is valid Markdown. A conversion would put backslashes into its link.
         body_format = "markdown" if plugin.resolve_format("text") == "markdown" else "text"
         is_sent = plugin.notify(body=message.body, title=message.title, notify_type=kind, body_format=body_format)
-        # With a password, Matrix counts its transaction ids up, and its servers allow only few logins.
+        # Matrix servers allow only few logins. With a password, its plugin can be kept: it uses new transaction ids.
         if is_sent and type(plugin).__name__ == "NotifyMatrix" and plugin.user and plugin.password:
             self._logged_in_plugin = plugin
         return bool(is_sent)
@@ -133,11 +141,13 @@ class Receiver:
         self._logged_in_plugin = None
         # This resets the throttle of a plugin that was kept.
         plugin._last_io_datetime = None
+        # ``rto`` is the parameter with which a URL sets its own timeout.
         if self._is_slow and "rto" not in self._parameters:
             plugin.socket_read_timeout = _SLOW_ANSWER_S
         if self._pager is not None:
             self._pager.prepare(plugin, message)
         if self.is_pager:
+            # The type of the message then decides whether it opens or closes the alert.
             plugin.action = "map"
         if type(plugin).__name__ == "NotifyNtfy" and "priority" not in self._parameters:
             plugin.priority = _NTFY_PRIORITIES.get(message.kind, plugin.priority)
@@ -146,6 +156,8 @@ class Receiver:
 
 def read_receivers(path: Path, cluster_name: str = "") -> list[Receiver]:
     """Return the receivers of a file, with their plugins loaded. Empty lines and lines that start with # are skipped.
+
+    This also takes over the logging of Apprise, which would show the URLs.
 
     :raises ValueError: the file can't be used. The text has no part of a URL.
     """
@@ -195,6 +207,7 @@ def _load_plugin(url: str) -> Any:
     try:
         return apprise.Apprise.instantiate(url, asset)
     except Exception:
+        # A plugin can raise anything for a malformed URL, and the text may contain the secret.
         return None
 
 

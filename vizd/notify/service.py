@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 from threading import Thread
-from typing import Any
+from typing import Any, Literal, get_args
 
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred, DeferredList, DeferredLock, ensureDeferred
@@ -19,9 +19,9 @@ from twisted.logger import Logger
 from vizd.folds import Folds
 from vizd.notify.attempt import Attempt
 from vizd.notify.dispatcher import Dispatcher
+from vizd.notify.inputs import Settings, Situation
 from vizd.notify.notice import Message
 from vizd.notify.receivers import Receiver
-from vizd.notify.schedule import Settings, Situation
 from vizd.notify.stake import level_of
 from vizd.notify.stale_alarm import StaleAlarm
 from vizd.notify.stores import Store
@@ -33,20 +33,23 @@ __all__ = ["Notifier"]
 _logger = Logger("vizd.notify")
 
 TICK_S = 0.5
-"""Incidents that start within this time are one message."""
+"""The dispatchers look this often for what is due. Incidents that start between two ticks are one message."""
 SEND_TIMEOUT_S = 30
 """Apprise limits each step. This limit is for a receiver that sends its answer byte by byte."""
 _MAX_TICK_AGE_S = 10
 """Notifications count as stopped if the store has not been reached for this time."""
 
+_Result = Literal["sent", "failed", "dropped"]
+
 
 class Notifier(Service):
     """Sends the notifications of one daemon. Each message is sent in a thread of its own.
 
-    It has two dispatchers. That of the incidents needs the lease in Redis, if daemons share a log. That of the
-    staleness is about this daemon alone, and works without Redis.
+    It has two dispatchers. That of the incidents needs the lease in Redis, if daemons share a log. The other reports
+    that this daemon is stale, which means that its log stores nothing. So it works without Redis.
 
-    :ivar counts: the messages by the line of the receiver, its service, and ``sent``, ``failed`` or ``dropped``.
+    :ivar counts: for the metrics, by the line of the receiver, its service, and the result. ``sent`` and ``failed``
+        count attempts, and ``dropped`` counts incidents that were given up.
     """
 
     name = "notifier"
@@ -67,7 +70,7 @@ class Notifier(Service):
         """:param stale_store: for the messages about the staleness. It must not depend on the log."""
         self.counts: dict[tuple[str, ...], float] = {}
         for receiver in receivers:
-            for result in ("sent", "failed", "dropped"):
+            for result in get_args(_Result):
                 self.counts[_count_key(receiver, result)] = 0
         self._receivers = receivers
         self._severity = settings.severity
@@ -118,7 +121,7 @@ class Notifier(Service):
             loop.start(TICK_S).addErrback(lambda failure: _logger.failure("notifications have stopped", failure))
 
     def stopService(self) -> Deferred[Any]:
-        """Store what has been sent. A receiver that does not answer is not awaited."""
+        """Store what has been sent. A receiver that does not answer delays this only for a moment."""
         super().stopService()
         for loop in self._loops:
             if loop.running:
@@ -168,6 +171,7 @@ class Notifier(Service):
         )
 
     def _resume_stale_alarm(self) -> None:
+        """Continue an alarm that was open when the last daemon stopped, so that its end is sent."""
         schedule = self._stale_dispatcher.schedule
         if schedule is not None:
             # A daemon that was never stale needs no file.
@@ -176,6 +180,7 @@ class Notifier(Service):
                 self._stale_alarm.resume(incident_id)
 
     async def _tick_staleness(self) -> None:
+        # The alarm waits until the first tick has loaded the schedule, which may have one to resume.
         if self._stale_dispatcher.schedule is not None:
             version = self._stale_alarm.check(self._staleness(), self._wall_ms())
             if version is not None:
@@ -222,5 +227,5 @@ class Notifier(Service):
         return attempt
 
 
-def _count_key(receiver: Receiver, result: str) -> tuple[str, str, str]:
+def _count_key(receiver: Receiver, result: _Result) -> tuple[str, str, str]:
     return str(receiver.line), receiver.service, result

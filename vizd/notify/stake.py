@@ -1,7 +1,8 @@
 """How much is at stake in an incident: its severity, the shards without writes, and a possible loss of data.
 
 A receiver gets a message for each change of the stake. The real number of shards changes too often for that, so
-``Outage`` makes it steady. Times are seconds.
+``Outage`` makes it steady. A *stop* is a time in which shards take no writes, and a *series* is stops that follow each
+other closely. Times are seconds.
 """
 
 import msgspec
@@ -21,13 +22,16 @@ _GROWTH_S = 5
 _RECOVERY_S = 10
 """For how long writes must work before they count as back. The last node often follows within this time."""
 LONG_RECOVERY_S = 45
-"""The same for writes that keep stopping, and for an incident that is about to end. By default, that takes 30 s."""
+"""The same for writes that keep stopping, and for an incident that is about to end.
+
+It is longer than an incident waits for its end by default, so that only the end is sent.
+"""
 _SEPARATE_STOPS = 4
 """So many stops of a series are reported one by one. More are a loop, and the receiver is awake by then."""
 _SERIES_GAP_S = 300
 """A series ends when writes have worked for this time, the longest delay of a restart in Kubernetes."""
 _LONG_STOP_S = 10
-"""A further stop of a series is reported if it lasts for this time, and twice as long as each earlier one."""
+"""After ``_SEPARATE_STOPS``, a stop is reported only if it lasts for this time, and twice as long as any before it."""
 
 
 def level_of(severity: str) -> int:
@@ -45,7 +49,7 @@ class Stake(msgspec.Struct, frozen=True):
 
     :ivar level: that of the highest severity so far, or ``ENDED``.
     :ivar shards: how many shards take no writes, or are at risk.
-    :ivar stops: how often writes have stopped, or the outage has doubled.
+    :ivar stops: how often it was reported that writes have stopped, or that the outage has doubled.
     """
 
     level: int = 0
@@ -80,7 +84,7 @@ class Outage(msgspec.Struct):
     """The shards of an incident that take no writes. Bad news counts at once, and good news when it has lasted.
 
     :ivar shards: the number that receivers are told. It changes when the real one has doubled, or halved.
-    :ivar stops: see ``Stake``.
+    :ivar stops: how often a stop or a doubling was reported. Each time, receivers are alerted.
     :ivar current: the real number.
     :ivar series: the number of stops that have followed each other closely.
     :ivar longest_s: the length of the longest finished stop of the series.
@@ -111,7 +115,7 @@ class Outage(msgspec.Struct):
         return self.shards > 0 and 2 * self.current <= self.shards
 
     def count(self, shards: int, now_s: float) -> None:
-        """Process the number of shards that take no writes now."""
+        """Process the number of shards that take no writes now, and raise the stake if that is due."""
         if shards and not self.current:
             self._note_stop(now_s)
         elif self.current and not shards:
@@ -139,7 +143,8 @@ class Outage(msgspec.Struct):
         is_long = now_s - self.began_s >= max(_LONG_STOP_S, 2 * self.longest_s)
         is_new_stop = not is_reported and (self.series <= _SEPARATE_STOPS or is_long)
         has_doubled = self.current >= 2 * self.shards and now_s - self.reported_s >= _GROWTH_S
-        if self.shards and not is_new_stop and not has_doubled:
+        counts_as_recovered = self.shards == 0
+        if not (counts_as_recovered or is_new_stop or has_doubled):
             return False
         self.shards = self.current
         self.stops += 1
@@ -150,7 +155,7 @@ class Outage(msgspec.Struct):
         """Lower the stake if that is due, and return whether it was.
 
         :param has_evidence: ``current`` has fallen because shards take writes, and not because they are unseen.
-        :param is_ending: the problems of the incident are over, so its end will bring the news.
+        :param is_ending: the problems of the incident are over, so its end will probably bring the news.
         """
         if not self.has_halved or not has_evidence:
             self.lower_s = None

@@ -13,7 +13,10 @@ __all__ = ["StaleAlarm"]
 _OPENS_AFTER_MS = 15_000
 """A restart or a failover of Redis takes some seconds, and must wake nobody."""
 _ENDS_AFTER_MS = 10_000
-"""For how long the log must store again. That is also longer than a new daemon needs to notice that it does not."""
+"""The incident ends when the log has stored events for this time.
+
+A restarted daemon needs less to notice that its log still stores nothing, so a restart does not end it.
+"""
 
 
 class StaleAlarm:
@@ -26,10 +29,10 @@ class StaleAlarm:
         """Since when the log stores events again."""
 
     def resume(self, incident_id: str) -> None:
-        """Continue the incident that an earlier daemon has left open."""
+        """Continue the incident that an earlier daemon has left open. Its id ends with the time of its start."""
         _, _, since_ms = incident_id.rpartition(".")
         # The id is kept, although the host may have had another name.
-        self._incident = replace(self._opened(int(since_ms)), id=incident_id)
+        self._incident = replace(self._new_incident(int(since_ms)), id=incident_id)
 
     @property
     def incidents(self) -> list[Incident]:
@@ -37,14 +40,17 @@ class StaleAlarm:
         return [] if self._incident is None else [self._incident]
 
     def check(self, staleness: Staleness | None, now_ms: int) -> Incident | None:
-        """Return the next version of the incident; ``None`` if there is none."""
+        """Open, update or end the incident. Return its new version; ``None`` if there is none.
+
+        :param staleness: ``None`` while the log stores events.
+        """
         if staleness is None:
             return self._check_end(now_ms)
         self._current_since_ms = None
         if self._incident is None:
             if staleness.duration_ms < _OPENS_AFTER_MS:
                 return None
-            self._incident = self._opened(staleness.since_ms)
+            self._incident = self._new_incident(staleness.since_ms)
         rest = f"{staleness.sentence} The state of the cluster is not known, and an outage would send no message."
         self._incident = replace(self._incident, rest=rest)
         return self._incident
@@ -69,7 +75,7 @@ class StaleAlarm:
         self._incident = None
         return ended
 
-    def _opened(self, since_ms: int) -> Incident:
+    def _new_incident(self, since_ms: int) -> Incident:
         return Incident(
             id=f"stale.{self._host}.{since_ms}",
             severity="critical",

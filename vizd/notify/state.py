@@ -12,6 +12,7 @@ from vizd.notify.pace import Pace
 __all__ = ["Addressee", "State", "decode_state"]
 
 _FORMAT = 2
+"""The format that is written. ``vizd.legacy`` converts the first one."""
 
 
 class Addressee(OldReceiver, Protocol):
@@ -31,9 +32,10 @@ class State(msgspec.Struct):
     """All that a restart needs.
 
     :ivar notices: by the id of their incident.
-    :ivar ended: the ids of the incidents whose end has been processed, the oldest first.
+    :ivar ended: the ids of the incidents whose end has been processed, the oldest first. It is a set with an order,
+        so the values mean nothing.
     :ivar paces: by the key of a receiver.
-    :ivar now_s: when it was stored.
+    :ivar now_s: when it was stored, in seconds since the Unix epoch.
     """
 
     format: int = _FORMAT

@@ -16,22 +16,35 @@ from vizd.notify.thread import in_thread
 __all__ = ["FAILING_ELSEWHERE", "LEASE_MS", "FileStore", "Memory", "RedisStore", "Store"]
 
 LEASE_MS = 5_000
-"""Another daemon takes over if the sender has not reached Redis for this time, as for its nodes."""
+"""Another daemon takes over if the sender has not reached Redis for this time."""
 FAILING_ELSEWHERE = -1
 """The result of ``acquire`` if another daemon sends, and none of its receivers works."""
 _KEY = "{norikv-vizd}:notifications"
+"""A hash with these fields:
+
+- ``sender``: the origin of the daemon that has the lease, and ``until``: when that ends, in ms by the clock of Redis.
+- ``term``: the number of changes of the sender.
+- ``failing``: 1 if none of the receivers of the sender works.
+- ``state``: what was saved last.
+"""
 _ACQUIRE = """
 -- KEYS notifications; ARGV origin, lease in ms, 1 if all receivers fail. The result is that of Store.acquire.
 local time = redis.call('TIME')
 local now = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
-local held = redis.call('HMGET', KEYS[1], 'sender', 'until', 'failing')
-if held[1] ~= ARGV[1] then
-  local left = tonumber(held[2] or '0') - now
-  if left > 0 and left <= tonumber(ARGV[2]) then return held[3] == '1' and -1 or 0 end
+local origin = ARGV[1]
+local lease_ms = tonumber(ARGV[2])
+local sender, held_until, failing = unpack(redis.call('HMGET', KEYS[1], 'sender', 'until', 'failing'))
+if sender ~= origin then
+  local left_ms = tonumber(held_until or '0') - now
+  -- More than a whole lease is left if the clock has gone back. Such a lease does not count.
+  if left_ms > 0 and left_ms <= lease_ms then
+    if failing == '1' then return -1 end
+    return 0
+  end
   redis.call('HINCRBY', KEYS[1], 'term', 1)
 end
-local until_ms = string.format('%.0f', now + tonumber(ARGV[2]))
-redis.call('HSET', KEYS[1], 'sender', ARGV[1], 'until', until_ms, 'failing', ARGV[3])
+local until_ms = string.format('%.0f', now + lease_ms)
+redis.call('HSET', KEYS[1], 'sender', origin, 'until', until_ms, 'failing', ARGV[3])
 return tonumber(redis.call('HGET', KEYS[1], 'term'))
 """
 _SET = """
@@ -72,7 +85,9 @@ class Store:
 class Memory:
     """What a process keeps when its daemon is replaced because Redis has lost the log.
 
-    :ivar origin: the holder of the lease. The next daemon continues it.
+    :ivar origin: identifies this process as the holder of the lease, so the next daemon continues that.
+    :ivar incidents: what was sent about the incidents of the log.
+    :ivar staleness: what was sent about a log that stores nothing.
     """
 
     origin: str = field(default_factory=lambda: secrets.token_hex(8))

@@ -27,7 +27,7 @@ class Job(NamedTuple, Generic[T]):
 
 
 def in_thread(reactor: Any, call: Callable[[], T]) -> Job[T]:
-    """Start a call in a new thread."""
+    """Start a call in a new thread. The result fails if the call raises an exception."""
     result: Deferred[T] = Deferred()
 
     def run() -> None:

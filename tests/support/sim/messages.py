@@ -3,8 +3,9 @@
 from dataclasses import dataclass
 
 from vizd.folds import Folds
+from vizd.notify.inputs import Settings, Situation
 from vizd.notify.notice import Message
-from vizd.notify.schedule import Schedule, Settings, Situation
+from vizd.notify.schedule import Schedule
 
 
 @dataclass

@@ -1,0 +1,43 @@
+"""What notifications depend on beside the incidents: the options of the daemon, and the situation at each tick."""
+
+from collections.abc import Callable, Collection
+from dataclasses import dataclass
+
+__all__ = ["Settings", "Situation"]
+
+
+@dataclass(frozen=True, slots=True)
+class Settings:
+    """The options of the daemon that notifications depend on.
+
+    :ivar severity: an incident is sent when it reaches this one.
+    :ivar repeat_s: the time until a reminder about a critical incident; 0 for none.
+    :ivar cluster_name: starts the title of each message.
+    :ivar public_url: the address of the page, for a link to the incident.
+    """
+
+    severity: str = "critical"
+    repeat_s: float = 0
+    cluster_name: str | None = None
+    public_url: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Situation:
+    """What is true of the cluster and the daemon at one tick.
+
+    :ivar count_unseen: returns how many of some shards are neither known to take writes nor known to take none.
+    :ivar is_silenced: an operator has silenced the whole cluster.
+    :ivar silenced_nodes: the nodes that operators have silenced.
+    :ivar caveat: a sentence which says that the daemon's knowledge is old; empty if it is not.
+    :ivar is_in_doubt: there is no evidence that all is well, so the end of an incident is not sent as a ``success``.
+    :ivar open_elsewhere: the number of open incidents in the daemon's other schedule. It has one for the incidents of
+        the log, and one for a log that stores nothing.
+    """
+
+    count_unseen: Callable[[Collection[int]], int] = lambda shards: 0
+    is_silenced: bool = False
+    silenced_nodes: frozenset[int] = frozenset()
+    caveat: str = ""
+    is_in_doubt: bool = False
+    open_elsewhere: int = 0
