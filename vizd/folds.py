@@ -70,7 +70,10 @@ PART_RETENTION_MS: Mapping[str, int | None] = {
 class Settings(msgspec.Struct, frozen=True):
     """The options of the daemon that its answers depend on. An incident file stores them.
 
-    :ivar coalesce_ms: the length of a window. The other three are the arguments of ``Folds``.
+    :ivar max_age_ms: the maximum age of the log.
+    :ivar incident_end_ms: an incident ends when its problems have been over for this time.
+    :ivar thresholds: those of the rules and the verdicts.
+    :ivar coalesce_ms: the length of a window.
     """
 
     max_age_ms: int = 3_600_000
@@ -89,7 +92,7 @@ class Fold(Protocol):
 class Folds:
     """All folds over one log.
 
-    :ivar settings: the arguments, for incident files.
+    :ivar settings: the arguments, for incident files. No fold depends on ``coalesce_ms``, so it has its default here.
     :ivar projection: the newest event of each key.
     :ivar coverage: when events of a node are missing.
     :ivar timeline: counts and measurements of each second.
@@ -97,7 +100,7 @@ class Folds:
     :ivar insight: the findings.
     :ivar incidents: the findings that belong together, as incidents.
     :ivar availability: when all shards took writes.
-    :ivar positions: what is stored of each publisher.
+    :ivar positions: which events of each publisher are stored, for one that reconnects after a restart.
     :ivar silences: the silences of operators.
     :ivar failed_ms: the end of the last window that a fold could not process; ``None``: there was none.
     """
@@ -123,6 +126,7 @@ class Folds:
             forget_after_ms=thresholds.forget_after_ms,
             replication_factor=thresholds.replication_factor,
         )
+        # These two need each other, so this can't be an argument.
         self.timeline.members = self.cluster.members
         self.insight = Insight(self.cluster, thresholds)
         self.incidents = Incidents(self.cluster, self.insight, incident_end_ms)
@@ -152,8 +156,8 @@ class Folds:
     def fold(self, window: Window, oldest_ms: int | None) -> None:
         """Fold the next window. Windows before it may be missing if the log could not read them.
 
-        :param oldest_ms: ``ILog.oldest_start_ms`` after the window was appended; ``None``: nothing has been trimmed
-            since.
+        :param oldest_ms: the start of the oldest window that the log still has. The folds then drop what is older.
+            ``None``: they drop nothing.
         """
         follows_missing_windows = 0 < self.projection.position.seq < window.seq - 1
         if follows_missing_windows:
@@ -171,7 +175,9 @@ class Folds:
     def _skip_to(self, window: Window) -> None:
         """Note that the windows between the last one and this one could not be read."""
         events_before = window.position.total_events - sum(window.counts)
-        self.projection.skip_unreadable(Position(window.seq - 1, events_before, self.projection.position.end_ms))
+        # The end of the missing windows is not known, so the time stays that of the last one that was read.
+        before_window = Position(window.seq - 1, events_before, self.projection.position.end_ms)
+        self.projection.skip_unreadable(before_window)
         self.coverage.skip_unreadable(window.start_ms)
 
     def trim(self, oldest_ms: int) -> None:
@@ -201,6 +207,7 @@ class Folds:
 
         :param whole: the keyframe must not depend on others, so it repeats what they contain.
         """
+        # All folds are asked now, and not when their pieces are read, so that the parts are of the same position.
         pieces_by_part = {
             STATE: encode_view(self.projection.view()),
             _COVERAGE: self.coverage.keyframe(),
@@ -224,12 +231,13 @@ class Folds:
 
         :param position: the position of the keyframe.
         :param newest: returns the pieces of a part; they raise ``ValueError`` if they cannot be read. The keyframe of
-            an earlier version may not have all parts. Then there are no pieces, or a ``LookupError`` is raised.
+            an older daemon may not have all parts. Then there are no pieces, or a ``LookupError`` is raised.
         :param history: returns the pieces of a part for each keyframe up to this one that is still kept, the oldest
             first.
         """
         try_part = partial(_try_to_restore, position)
         if not try_part(STATE, lambda: self._restore_projection(newest)):
+            # The old projection may be half restored. The new one tells its readers that it lacks events.
             self.projection = self.new_projection()
             self.projection.restore_position(position, position.end_ms or 0, lost_forever=True, lost_ms=None)
         try_part(_COVERAGE, lambda: self.coverage.restore(newest(_COVERAGE)))
@@ -291,7 +299,7 @@ def _try_to_restore(position: Position, part: str, restore: Callable[[], None]) 
 
 
 def _optional_part(newest: _PartReader, part: str) -> Iterable[bytes]:
-    """Return the pieces of a part that earlier versions did not store; none if it is missing."""
+    """Return the pieces of a part that older daemons did not store; none if it is missing."""
     try:
         return newest(part)
     except LookupError:

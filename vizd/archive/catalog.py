@@ -23,6 +23,7 @@ PARTS = (BEGIN, *OUTAGES, END)
 """The parts of an incident, each with a file. A short incident has only the first."""
 _ID_CHARACTERS = "A-Za-z0-9_.-"
 _MAX_ID_LENGTH = 100
+"""So many characters of an id are in a name, which keeps the names of files well below the usual limit of 255."""
 NAME = rf"\d{{8}}T\d{{6}}Z-[{_ID_CHARACTERS}]{{1,{_MAX_ID_LENGTH}}}"
 """Matches the name of an entry: the start of its incident, and the id. It is a valid id, and safe as a file name."""
 _INTERRUPTED = "Its end is not known: the daemon lost its log while the incident was open."
@@ -42,7 +43,9 @@ class Span(msgspec.Struct, frozen=True):
 class Entry(msgspec.Struct, frozen=True):
     """An incident in the archive. Times are those of the log.
 
-    :ivar epoch: that of the log, for the positions of the steps.
+    :ivar name: matches ``NAME``. The names of its files start with it.
+    :ivar epoch: identifies the log in which the positions of its steps are valid.
+    :ivar incident: the version that was saved last.
     :ivar first_ms: when it was first saved.
     :ivar saved_ms: when it was last saved.
     :ivar parts: the span of each file, by its name in ``PARTS``.
@@ -63,7 +66,7 @@ class Entry(msgspec.Struct, frozen=True):
 
     @property
     def parts_in_order(self) -> list[str]:
-        """The parts by the end of their time."""
+        """The parts, sorted by the end of their time. Those that end together are in the order of ``PARTS``."""
         parts = [part for part in PARTS if part in self.parts]
         return sorted(parts, key=lambda part: self.parts[part].to_ms)
 
@@ -97,7 +100,7 @@ def new_entry(incident: Incident, epoch: bytes, now_ms: int) -> Entry:
 
 
 class Usage(NamedTuple):
-    """When the files of an entry were last written, and their size."""
+    """When the files of an entry were last written, and their size. Usages sort by this time."""
 
     saved_ms: int
     size_bytes: int
@@ -108,7 +111,7 @@ class Catalog:
 
     :ivar entries: by name.
     :ivar usage: by name; also for the files whose entry can't be read.
-    :cvar MAX_ENTRIES: they are all in memory, with about 5 kB each.
+    :cvar MAX_ENTRIES: beyond this number the oldest are deleted, because all are in memory, with about 5 kB each.
     """
 
     MAX_ENTRIES = 5_000
@@ -125,7 +128,7 @@ class Catalog:
         return sum(usage.size_bytes for usage in self.usage.values())
 
     def entry_of(self, incident: Incident) -> Entry | None:
-        """Return the entry of an incident of the log."""
+        """Return the entry of an incident of the log; ``None`` if it has not been saved."""
         return next((entry for entry in self.entries.values() if entry.is_of(incident)), None)
 
     def find(self, id_or_name: str) -> tuple[Incident | None, Entry | None]:
@@ -149,7 +152,7 @@ class Catalog:
         return max(with_id, key=lambda entry: entry.first_ms, default=None)
 
     def between(self, from_ms: int | None, to_ms: int | None) -> list[tuple[Incident, Entry]]:
-        """Return the incidents of a time range that the log does not have, the newest first.
+        """Return the incidents of a time range that the log does not have, each with its entry; the newest first.
 
         If a newer incident has the same id, the name of the entry takes its place.
         """
@@ -166,13 +169,18 @@ class Catalog:
             if is_id_taken:
                 incident = replace(incident, id=entry.name)
             found.append((incident, entry))
-        return sorted(found, key=lambda pair: -pair[0].from_ms)
+        return sorted(found, key=_start_ms, reverse=True)
 
     def to_delete(self, before_ms: int, max_bytes: int) -> list[str]:
-        """Return the names that were last saved before a time, and the oldest others while there is too much."""
+        """Return the names of the entries to delete, the oldest first.
+
+        These are all that were last saved before ``before_ms``, and as many more as exceed ``max_bytes`` or
+        ``MAX_ENTRIES``.
+        """
         names: list[str] = []
         size_bytes = self.size_bytes
-        for name in sorted(self.usage, key=lambda name: self.usage[name]):
+        oldest_first = sorted(self.usage, key=lambda name: self.usage[name])
+        for name in oldest_first:
             usage = self.usage[name]
             is_too_much = size_bytes > max_bytes or len(self.usage) - len(names) > self.MAX_ENTRIES
             if usage.saved_ms >= before_ms and not is_too_much:
@@ -180,3 +188,8 @@ class Catalog:
             names.append(name)
             size_bytes -= usage.size_bytes
         return names
+
+
+def _start_ms(found: tuple[Incident, Entry]) -> int:
+    incident, _ = found
+    return incident.from_ms

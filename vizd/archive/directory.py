@@ -1,10 +1,10 @@
-"""The files of the archive. All methods block, and raise ``OSError``.
+"""The files of the archive. All methods block, and raise ``OSError`` unless they say otherwise.
 
     NAME.entry.json.gz   the ``Entry``; gzip has a checksum
     NAME.begin.vizd      the incident file of the start, or of a whole short incident
     NAME.outage-N.vizd   that of an outage in the middle
     NAME.end.vizd        that of the end
-    availability.json.gz the periods of the ``Record``
+    availability.json.gz the periods in which shards took writes, or did not
     .lock                locked by the daemon that writes
 
 A file is written under a temporary name, and renamed when it is on disk. Files with other names are left alone.
@@ -40,8 +40,8 @@ _FILE = re.compile(rf"(?P<name>{NAME})\.(?:{_ANY_SUFFIX})")
 _AVAILABILITY = "availability.json.gz"
 _TEMPORARY = ".saving"
 """One is enough: only one file is written at a time."""
-_MAX_ENTRY_BYTES = 4 << 20
-"""Far more than an incident with the longest lists, and than the longest record of availability."""
+_MAX_JSON_BYTES = 4 * 1024 * 1024
+"""No more of a JSON file is unpacked. It is far more than the largest entry, or the longest record of availability."""
 _PIECE_BYTES = 64 * 1024
 """An incident file is read into memory in pieces of this size."""
 
@@ -49,7 +49,8 @@ _PIECE_BYTES = 64 * 1024
 class Listing(NamedTuple):
     """What a directory contains.
 
-    :ivar entries: as in ``Catalog``, like ``usage``.
+    :ivar entries: by name.
+    :ivar usage: by name; also for the files whose entry can't be read.
     :ivar problems: a sentence about each entry that can't be read.
     """
 
@@ -101,7 +102,7 @@ class Directory:
             return True
 
     def release(self) -> None:
-        """Let another daemon write."""
+        """Delete a file that was not committed, and let another daemon write."""
         self.discard()
         self._lock.release()
 
@@ -119,25 +120,26 @@ class Directory:
             size_bytes = sum(stat.st_size for stat in stats)
             try:
                 with gzip.open(path) as file:
-                    entry = msgspec.json.decode(file.read(_MAX_ENTRY_BYTES), type=Entry)
+                    entry = msgspec.json.decode(file.read(_MAX_JSON_BYTES), type=Entry)
             except (OSError, EOFError, zlib.error, ValueError, msgspec.DecodeError) as error:
                 problems.append(f"{path} can't be read, so this incident is not listed: {error}")
                 modified_ms = max(stat.st_mtime_ns for stat in stats) // 1_000_000
                 usage[name] = Usage(modified_ms, size_bytes)
             else:
+                # The name of the file counts, because the paths of the other files are made from it.
                 entries[name] = msgspec.structs.replace(entry, name=name)
                 usage[name] = Usage(entry.saved_ms, size_bytes)
         return Listing(entries, usage, problems)
 
     def read_availability(self) -> list[Period]:
-        """Return the record of availability. An archive of an earlier version has none.
+        """Return the record of availability. An archive of an older daemon has none.
 
         :raises ValueError: the file is damaged.
         """
         path = self.path / _AVAILABILITY
         try:
             with gzip.open(path) as file:
-                return msgspec.json.decode(file.read(_MAX_ENTRY_BYTES), type=list[Period])
+                return msgspec.json.decode(file.read(_MAX_JSON_BYTES), type=list[Period])
         except FileNotFoundError:
             return []
         except (gzip.BadGzipFile, EOFError, zlib.error, ValueError, msgspec.DecodeError) as error:
@@ -160,7 +162,7 @@ class Directory:
         return stats
 
     def size(self, name: str) -> int:
-        """Return the size of the files of an entry, in bytes."""
+        """Return the size of the files of an entry, in bytes. It raises no error."""
         size_bytes = 0
         for suffix in _SUFFIXES:
             with suppress(OSError):
@@ -172,7 +174,10 @@ class Directory:
         return self.path / f"{name}.{part}.vizd"
 
     def read_part(self, name: str, part: str, max_bytes: int) -> BinaryIO:
-        """Return an incident file as a stream in memory. A file with more than ``max_bytes`` is not read."""
+        """Return an incident file as a stream in memory.
+
+        :raises OSError: it can't be read, or has more than ``max_bytes``.
+        """
         with self.part_path(name, part).open("rb") as file:
             if os.fstat(file.fileno()).st_size > max_bytes:
                 raise OSError(errno.EFBIG, f"it needs more than {max_bytes >> 20:,} MiB of memory")
@@ -209,21 +214,24 @@ class Directory:
         return self._writing
 
     def append(self, data: bytes) -> None:
-        """Append to the new file."""
+        """Append to the new file. The first call creates it.
+
+        :raises OSError: also if this would leave less than ``min_free_bytes``.
+        """
         file = self._writing or self._start_file()
         if self._min_free_bytes and shutil.disk_usage(self.path).free - len(data) < self._min_free_bytes:
             raise OSError(errno.ENOSPC, f"the last {self._min_free_bytes >> 20} MiB of the disk are left to the log")
         file.write(data)
 
     def commit(self, path: Path) -> None:
-        """Give the new file its name, when it is on disk."""
+        """Wait until the new file is on disk, and give it its name."""
         file = self._writing or self._start_file()
         file.flush()
         os.fsync(file.fileno())
         (self.path / _TEMPORARY).replace(path)
 
     def discard(self) -> None:
-        """Close the new file, and delete it unless it was committed."""
+        """Close the new file, and delete it unless it was committed. It raises no error."""
         if self._writing is None:
             return
         with suppress(OSError):
@@ -232,6 +240,6 @@ class Directory:
         self.delete_leftover()
 
     def delete_leftover(self) -> None:
-        """Delete a file that was not committed, such as one of a daemon that was killed."""
+        """Delete a file that was not committed, such as one of a daemon that was killed. It raises no error."""
         with suppress(OSError):
             (self.path / _TEMPORARY).unlink()

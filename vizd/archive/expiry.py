@@ -16,8 +16,10 @@ __all__ = ["Expiry"]
 _logger = Logger("vizd.archive")
 
 _SETTLE_MS = 3_600_000
-"""Nothing expires for this time after the start, at which a wrong clock looks the same as a long stop. A machine
-synchronises its clock well within it."""
+"""Nothing expires for this time after the start of the daemon.
+
+At the start, a clock that is far ahead looks the same as a long stop. A machine corrects its clock well within this.
+"""
 
 
 class Expiry:
@@ -37,17 +39,20 @@ class Expiry:
         self._has_reported_jump = False
 
     def cutoff_ms(self) -> int:
-        """Return the time before which incidents are too old, in milliseconds since the Unix epoch."""
+        """Return the Unix time before which incidents are too old; 0 during ``_SETTLE_MS``.
+
+        Each call also compares the two clocks. The first large jump forward is logged.
+        """
         wall_ms = self._wall_ms()
         monotonic_ms = self._monotonic_ms()
         offset_ms = wall_ms - monotonic_ms
         if self._least_offset_ms is None or offset_ms < self._least_offset_ms:
             self._least_offset_ms = offset_ms
-        now_ms = monotonic_ms + self._least_offset_ms
-        self._report_jump(wall_ms - now_ms)
+        trusted_now_ms = monotonic_ms + self._least_offset_ms
+        self._report_jump(wall_ms - trusted_now_ms)
         if monotonic_ms - self._started_ms < _SETTLE_MS:
             return 0
-        return now_ms - self._max_age_ms
+        return trusted_now_ms - self._max_age_ms
 
     def _report_jump(self, jump_ms: int) -> None:
         if jump_ms >= DAY_MS and not self._has_reported_jump:

@@ -1,4 +1,4 @@
-"""The lock that lets only one daemon at a time write to a directory. It ends with the process."""
+"""The lock that lets only one daemon at a time write to a directory. It ends with the process, even at a crash."""
 
 import fcntl
 import os
@@ -21,6 +21,7 @@ class Lock:
         """
         if self._is_held():
             return True
+        # This object may still lock a file that has been deleted.
         self.release()
         descriptor = os.open(self._path, os.O_RDWR | os.O_CREAT, 0o600)
         try:

@@ -13,14 +13,15 @@ from vizd.incidents.incident import Incident
 __all__ = ["MAX_EVENTS", "Available", "is_due", "is_final", "parts_to_keep", "spans_to_write"]
 
 MAX_EVENTS = 1_000_000
-"""A busy cluster counts as if the log kept only this many events, so that a file opens within seconds."""
+"""The plan treats the log as if it kept about this many events at most, so that a file opens within seconds."""
 _MARGIN_MS = 60_000
 """The time before and after an incident that is kept. Its measurements are compared with the minute before it."""
 _MAX_LENGTH_MS = 600_000
 """The length of the file of the start or of an outage. That of the end starts half of this before the end."""
 _MIN_INTERVAL_MS = 10_000
+"""The time between two saves of an open incident that is young, or whose outages have changed."""
 _MAX_INTERVAL_MS = 120_000
-"""An open incident is saved whenever its age has tripled, but within these limits."""
+"""The same for an old one. Between the two, an incident is saved whenever its age has tripled."""
 _PAUSE_FACTOR = 4
 """Those saves also wait this many times as long as the last ones took, so that many incidents do not occupy a core."""
 
@@ -29,6 +30,8 @@ _PAUSE_FACTOR = 4
 class Available:
     """What the log has.
 
+    :ivar oldest_ms: the start of its oldest window.
+    :ivar now_ms: the end of its newest window.
     :ivar reach_ms: for how long it keeps a window, at least.
     """
 
@@ -55,7 +58,7 @@ def _ended_ms(incident: Incident) -> int | None:
 def is_due(incident: Incident, entry: Entry, log: Available, last_work: Span) -> bool:
     """Return whether an incident has to be saved again.
 
-    :param last_work: the last time in which incidents were saved.
+    :param last_work: from when to when the archive last saved incidents.
     """
     if entry.incident.open != incident.open:
         return True
@@ -102,13 +105,14 @@ def spans_to_write(incident: Incident, entry: Entry, log: Available, *, is_stopp
 
     spans = _span_of_begin(Span(from_ms, to_ms), entry.parts.get(BEGIN), log)
     for outage in incident.impact.outages:
-        spans |= _span_of_outage(outage, entry.parts | spans, log, to_ms)
+        spans |= _span_of_outage(outage, entry.parts | spans, log, until_ms=to_ms)
 
+    # The end needs a file of its own unless the first file reaches it.
     begin = (entry.parts | spans).get(BEGIN)
     is_complete = begin is not None and begin.to_ms >= to_ms
     ended_ms = _ended_ms(incident)
     last_ms = ended_ms or log.now_ms
-    has_end_to_save = (ended_ms or is_stopping) and log.oldest_ms < last_ms
+    has_end_to_save = (bool(ended_ms) or is_stopping) and log.oldest_ms < last_ms
     if has_end_to_save and not is_complete:
         end_from_ms = max(from_ms, last_ms - log.max_length_ms // 2, log.oldest_ms)
         spans[END] = Span(end_from_ms, to_ms)
@@ -168,7 +172,7 @@ def _span_of_outage(
 
 
 def parts_to_keep(incident: Incident, entry: Entry) -> dict[str, Span]:
-    """Return the parts of an entry without those that other files have made unnecessary."""
+    """Return the parts that an entry still needs: none after a merge, and no ``END`` that ``BEGIN`` has reached."""
     if incident.part_of:
         return {}
     parts = dict(entry.parts)

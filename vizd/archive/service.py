@@ -1,6 +1,6 @@
 """The archive as a service: saves the incidents as ``plan`` decides, one at a time, and deletes old ones.
 
-It also keeps the record of availability for longer than the log does.
+It also keeps the record of availability, which says when all shards took writes, for longer than the log does.
 """
 
 from collections.abc import Awaitable, Callable
@@ -33,24 +33,34 @@ _logger = Logger("vizd.archive")
 
 T = TypeVar("T")
 WriteFile = Callable[[BytesIO, int, int | None, Callable[[], Awaitable[None]]], Awaitable[None]]
-"""Writes the incident file from one time to another, or to the head. It awaits its last argument between two slices."""
+"""``write_file(buffer, from_ms, to_ms, flush)`` writes the incident file of a time range into the buffer.
+
+``to_ms`` is ``None`` for the newest window. It works in slices, and awaits ``flush`` between them to empty the buffer.
+"""
 
 _MINUTE_MS = 60_000
 _CHECK_INTERVAL_MS = 1_000
 """How often the plan is asked. Its own intervals are at least some seconds."""
-_RETRY_MS = 5_000
+_CLEAN_INTERVAL_MS = 60_000
+"""Old incidents are deleted at least this often, and after each save."""
+_FIRST_RETRY_MS = 5_000
+"""The delay after the first failure to save an incident."""
 _MAX_RETRY_MS = 300_000
-"""The delay after a failure doubles within these limits."""
+"""It doubles with each further failure, up to this."""
 _MAX_FAILURES = 20
 """An incident that has ended is given up after this many failures, which take more than an hour."""
 _STANDBY_INTERVAL_MS = 10_000
-"""While another daemon writes, the lock is tried and the directory is read this often. Even the shortest history has
-the events of this time."""
+"""While another daemon writes, the lock is tried and the directory is read this often.
+
+Even the shortest log keeps its events for this time, so they are still there when this daemon takes over.
+"""
 _AVAILABILITY_INTERVAL_MS = 300_000
-"""The record of availability is saved this often, and when the daemon stops. After a kill, a stored log has the rest.
-Each save makes a daemon that stands by read the directory."""
+"""The record of availability is saved this often, and when the daemon stops.
+
+After a crash, a stored log has the rest. More saves would make a daemon that stands by read the directory more often.
+"""
 _COPY_INTERVAL_MS = 10_000
-"""The record of the log is copied this often. Even the shortest history has this time."""
+"""The availability is copied from the log this often, before even the shortest log deletes it."""
 _STOP_TIMEOUT_S = 8.0
 """For saving the open incidents when the daemon stops; a part of ``DRAIN_TIMEOUT_S``."""
 
@@ -59,6 +69,8 @@ _STOP_TIMEOUT_S = 8.0
 class Retention:
     """The options that the archive depends on.
 
+    :ivar max_age_ms: an incident is deleted this long after its last save.
+    :ivar max_bytes: the size of all incidents. One file may have half of it.
     :ivar history_ms: the maximum age of the log.
     """
 
@@ -89,7 +101,8 @@ class _Pending:
 
     :ivar incident: its newest version; the log may remove it before it is saved for the last time.
     :ivar entry: ``None`` until it has been saved.
-    :ivar retry_ms: when it is saved, whatever the plan says; ``None``: as planned.
+    :ivar retry_ms: when it is saved, whatever the plan says; 0: at once; ``None``: as planned.
+    :ivar failures: the number of saves that have failed in a row.
     """
 
     incident: Incident
@@ -105,6 +118,7 @@ class Archive(Service):
 
     :ivar availability: the saved record, and that of the log up to some seconds ago.
     :ivar error_count: the number of failures to write, read or delete since the start.
+    :ivar last_error: the text of the last of them.
     """
 
     name = "archive"
@@ -140,7 +154,7 @@ class Archive(Service):
         """By the id of the incident."""
         self._working: Deferred[None] | None = None
         self._last_work = Span(0, 0)
-        """The last time in which incidents were saved."""
+        """From when to when incidents were last saved."""
         self._is_standby = False
         self._read_changed_ns: int | None = None
         """``Directory.changed_ns`` when it was last read on standby."""
@@ -239,7 +253,7 @@ class Archive(Service):
             return
         self._checked_ms = now_ms
         due = [pending for pending in self._pending.values() if self._is_due(pending, now_ms)]
-        is_cleaning_due = now_ms - self._cleaned_ms >= _MINUTE_MS
+        is_cleaning_due = now_ms - self._cleaned_ms >= _CLEAN_INTERVAL_MS
         if due or is_cleaning_due or self._is_standby:
             self._cleaned_ms = now_ms
             # Those that were never saved come first.
@@ -258,7 +272,8 @@ class Archive(Service):
         """Return what the log has now, for the plan."""
         log = self._log
         now_ms = self._now_ms
-        events_per_minute = log.head.total_events - log.position_before_ms(now_ms - _MINUTE_MS).total_events
+        minute_ago = log.position_before_ms(now_ms - _MINUTE_MS)
+        events_per_minute = log.head.total_events - minute_ago.total_events
         minutes_in_file = max(1, MAX_EVENTS // max(1, events_per_minute))
         reach_ms = min(self._retention.history_ms, minutes_in_file * _MINUTE_MS)
         if log.is_trimmed_by_size:
@@ -266,7 +281,7 @@ class Archive(Service):
         return Available(oldest_ms=log.oldest_start_ms or now_ms, now_ms=now_ms, reach_ms=reach_ms)
 
     async def _work(self, due: list[_Pending]) -> None:
-        """Save these incidents, unless another daemon writes to the directory."""
+        """Save these incidents and the availability, and delete old ones; or stand by, if another daemon writes."""
         is_standby = not await self.on_disk(self.directory.acquire)
         # A daemon that takes over reads once more, for what the other one has saved last.
         if is_standby or self._is_standby:
@@ -300,6 +315,7 @@ class Archive(Service):
                 self._read_changed_ns = changed_ns
                 for period in await self.on_disk(self.directory.read_availability):
                     self.availability.add(period)
+        # The entries may have been replaced.
         for pending in self._pending.values():
             pending.entry = self.catalog.entry_of(pending.incident)
 
@@ -340,7 +356,7 @@ class Archive(Service):
     def _retry_later(self, pending: _Pending, error: Exception) -> None:
         incident = pending.incident
         self.report_error(f"the incident {incident.id} can't be saved in {self.directory.path}: {_reason(error)}")
-        delay_ms = min(_RETRY_MS * 2**pending.failures, _MAX_RETRY_MS)
+        delay_ms = min(_FIRST_RETRY_MS * 2**pending.failures, _MAX_RETRY_MS)
         pending.retry_ms = self._now_ms + delay_ms
         pending.failures += 1
         if pending.failures >= _MAX_FAILURES and not incident.open:
@@ -353,7 +369,7 @@ class Archive(Service):
         entry = pending.entry or new_entry(incident, self._log.epoch, log.now_ms)
         entry = replace(entry, incident=incident, epoch=self._log.epoch, saved_ms=log.now_ms, is_final=False)
         for part, span in spans_to_write(incident, entry, log, is_stopping=not self.running).items():
-            # The entry is first, so that the incident is kept even if its events are not.
+            # The entry is written first, so that the incident is kept even if its events are not.
             await self._write_entry(pending, entry)
             to_ms = None if span.to_ms == log.now_ms else span.to_ms
             is_written = await self._write_part(entry, part, span.from_ms, to_ms)
@@ -370,6 +386,7 @@ class Archive(Service):
             del self._pending[incident.id]
 
     async def _write_entry(self, pending: _Pending, entry: Entry) -> None:
+        """Put an entry into the catalog and into ``pending``, and then write it."""
         catalog = self.catalog
         catalog.entries[entry.name] = entry
         catalog.usage.setdefault(entry.name, Usage(entry.saved_ms, size_bytes=0))
@@ -383,7 +400,8 @@ class Archive(Service):
     async def _write_part(self, entry: Entry, part: str, from_ms: int, to_ms: int | None) -> bool:
         """Write a file. Return false, and keep the previous file, if the log has deleted its first windows meanwhile.
 
-        :param to_ms: ``None``: up to the head of the log.
+        :param to_ms: ``None``: up to the newest window.
+        :raises OSError: the file can't be written, or is too large.
         """
         buffer = BytesIO()
         size_bytes = 0
@@ -409,6 +427,7 @@ class Archive(Service):
                 return False
             await self.on_disk(partial(self.directory.commit, self.directory.part_path(entry.name, part)))
         finally:
+            # Not awaited, so that a save that is cancelled ends at once. The thread runs its jobs in order.
             self.on_disk(self.directory.discard)
         return True
 
@@ -448,6 +467,7 @@ class Archive(Service):
             self.availability.add(period)
 
     async def _save_availability(self) -> None:
+        """Write the record of availability, if its interval has passed or the daemon stops."""
         now_ms = self._now_ms
         saved_ms = self._availability_saved_ms
         is_recent = saved_ms is not None and now_ms - saved_ms < _AVAILABILITY_INTERVAL_MS

@@ -1,7 +1,7 @@
 """Adds up the times with and without writes, for a time range and for each of its days.
 
-The main source is the record of periods. Incidents add two things: the true start of each outage, and the outages of a
-time for which there is no record.
+The main source is the record of periods, each of which says whether all shards took writes. Incidents add two
+things: the true start of each outage, and the outages of a time for which there is no record.
 """
 
 from collections import Counter
@@ -23,7 +23,8 @@ class Totals:
 
     def __init__(self, periods: Iterable[Period], incidents: Iterable[Incident], now_ms: int) -> None:
         """
-        :param periods: the record. Of two that overlap, the later one counts.
+        :param periods: the record. Where two overlap, the one counts that comes later in this list.
+        :param incidents: those that overlap the range.
         :param now_ms: the end of outages that last.
         """
         self._recorded = Record(periods)
@@ -36,6 +37,7 @@ class Totals:
     def _correct_starts(self, incident: Incident, end_ms: int) -> None:
         """Count each outage from its start. The record has it only from the verdict, which can be seconds later."""
         impact = incident.impact
+        # If shards were at risk at any time, it is not certain that the added seconds had no writes.
         had_risk = impact.unknown_ms != 0 or impact.at_risk_ms is not None
         state: State = "risk" if had_risk else "no"
         for from_ms, to_ms in impact.outages:
@@ -45,7 +47,10 @@ class Totals:
                     self._recorded.add(period._replace(state=state))
 
     def _add_unrecorded(self, incident: Incident, end_ms: int) -> None:
-        """Add the outage of an incident from before the record. Only its length is known, so it is put at the start."""
+        """Add the outage of an incident of which the record has nothing.
+
+        Only its lengths are used: the time without writes is put at its start, and the time at risk after that.
+        """
         if self._recorded.between(incident.from_ms, end_ms):
             return
         impact = incident.impact
@@ -56,10 +61,10 @@ class Totals:
         self._unrecorded.add(Period(incident.from_ms, min(end_ms, stopped_to_ms), "no"))
 
     def times(self, from_ms: int, to_ms: int) -> Times:
-        """Return the sums of a part of the range."""
+        """Return for how long each state held between two times, and the share of the time with writes."""
         recorded = _sum_by_state(self._recorded.between(from_ms, to_ms))
         unrecorded = _sum_by_state(self._unrecorded.between(from_ms, to_ms))
-        # Of the time before the record, only the outages are known. They would make the share far too low.
+        # The share counts only the record. Of other times only the outages are known, which would make it far too low.
         judged_ms = recorded["yes"] + recorded["no"] + recorded["risk"]
         share = None
         if judged_ms:
@@ -84,9 +89,9 @@ def _sum_by_state(periods: Iterable[Period]) -> Counter[State]:
 
 
 def split_into_days(from_ms: int, to_ms: int, midnight_ms: int) -> Iterator[tuple[int, int]]:
-    """Yield the start and the end of each day of a range, cut to it.
+    """Yield the start and the end of each day of a range. The first and the last day are cut to the range.
 
-    :param midnight_ms: the start of any day, which sets the time zone.
+    :param midnight_ms: the time of one midnight, no matter which. It sets the time zone.
     """
     while from_ms < to_ms:
         time_of_day_ms = (from_ms - midnight_ms) % DAY_MS

@@ -15,11 +15,14 @@ from vizd.verdicts.status import UNUSED_REASONS, Statuses
 __all__ = ["Availability"]
 
 _MAX_STEP_MS = 5_000
-"""A working daemon stores a window each second. After a longer time than this, it was stopped, paused or stale."""
+"""A working daemon stores a window each second. If none ends for longer than this, the daemon has seen nothing."""
 
 
 class _Stored(msgspec.Struct, array_like=True):
-    """The content of a keyframe."""
+    """The content of a keyframe, from which a restart continues.
+
+    :ivar newest_ms: the end of the last window; ``None`` before the first.
+    """
 
     newest_ms: int | None
     periods: list[Period]
@@ -40,7 +43,7 @@ class Availability:
         self._newest_ms: int | None = None
 
     def fold(self, window: Window) -> None:
-        """Process the next window of the log."""
+        """Record the time since the last window, with the state that the verdicts have now."""
         from_ms = self._newest_ms
         self._newest_ms = window.end_ms
         if from_ms is not None and window.end_ms - from_ms <= _MAX_STEP_MS:
@@ -53,7 +56,7 @@ class Availability:
     def restore(self, pieces: Iterable[bytes]) -> None:
         """Restore the content from a keyframe, before the first window is folded.
 
-        :param pieces: none if an earlier version has stored the keyframe.
+        :param pieces: none if an older daemon has stored the keyframe.
         :raises ValueError: the keyframe is invalid; then nothing changes.
         """
         pieces = list(pieces)
@@ -68,8 +71,9 @@ def _state_of(statuses: Statuses) -> State:
         return "no"
     if statuses.shards_at_risk:
         return "risk"
-    working = statuses.shards_by_reason["majority"]
-    unused = sum(statuses.shards_by_reason[reason] for reason in UNUSED_REASONS)
-    if working and working + unused == len(statuses.shards):
+    # A shard is known to take writes if its leader has a majority.
+    working_count = statuses.shards_by_reason["majority"]
+    unused_count = sum(statuses.shards_by_reason[reason] for reason in UNUSED_REASONS)
+    if working_count and working_count + unused_count == len(statuses.shards):
         return "yes"
     return "unknown"

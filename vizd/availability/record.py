@@ -10,8 +10,13 @@ from typing import Literal, NamedTuple
 __all__ = ["Period", "Record", "State"]
 
 State = Literal["yes", "no", "risk", "unknown"]
-"""``yes``: all shards that are in use take writes. ``no``: at least one takes none. ``risk``: at least one is at risk.
-``unknown``: the daemon runs, but lacks the evidence for any of these."""
+"""Whether the cluster takes writes. The first of these that applies counts:
+
+- ``no``: at least one shard takes none.
+- ``risk``: at least one shard probably takes none.
+- ``yes``: all shards that are in use take writes.
+- ``unknown``: the daemon runs, but lacks the evidence for any of these.
+"""
 
 
 class Period(NamedTuple):
@@ -25,8 +30,8 @@ class Period(NamedTuple):
 class Record:
     """Periods in the order of time, which do not overlap. Between them, the daemon saw nothing.
 
-    :cvar MAX_PERIODS: about 1.5 MB of memory, and enough for 150 outages a day in 30 days. Beyond it the oldest are
-        dropped, and their time is no longer known.
+    :cvar MAX_PERIODS: beyond this number the oldest are dropped, and their time is no longer known. It needs about
+        1.5 MB of memory, and is enough for 150 outages a day in 30 days.
     """
 
     MAX_PERIODS = 10_000
@@ -37,7 +42,7 @@ class Record:
             self.add(period)
 
     def add(self, period: Period) -> None:
-        """Add a period. It replaces what was known about its time."""
+        """Add a period. It replaces what was known about its time. An empty one is ignored."""
         if period.to_ms <= period.from_ms:
             return
         # Periods that only touch the new one are included, so that they are joined with it.
@@ -49,7 +54,9 @@ class Record:
         if touched:
             after = _cut(touched, period.to_ms, touched[-1].to_ms)
         self.periods[first:end] = _joined([*before, period, *after])
-        del self.periods[: -self.MAX_PERIODS]
+        excess = len(self.periods) - self.MAX_PERIODS
+        if excess > 0:
+            del self.periods[:excess]
 
     def trim(self, before_ms: int) -> None:
         """Forget the time before ``before_ms``."""
@@ -59,7 +66,7 @@ class Record:
             self.periods[0] = self.periods[0]._replace(from_ms=before_ms)
 
     def between(self, from_ms: int, to_ms: int) -> list[Period]:
-        """Return the periods of a time, cut to it."""
+        """Return the periods between two times. The first and the last one are cut to these."""
         first = bisect_right(self.periods, from_ms, key=_end_of)
         end = bisect_left(self.periods, to_ms, key=_start_of)
         return _cut(self.periods[first:end], from_ms, to_ms)
@@ -80,7 +87,7 @@ def _cut(periods: Sequence[Period], from_ms: int, to_ms: int) -> list[Period]:
 
 
 def _joined(periods: Sequence[Period]) -> list[Period]:
-    """Return adjacent periods, with those of the same state as one."""
+    """Join the neighbours that have the same state. There must be at least one period, and no time between them."""
     joined = [periods[0]]
     for period in periods[1:]:
         if period.state == joined[-1].state:

@@ -12,7 +12,7 @@ __all__ = ["new_file"]
 
 @contextmanager
 def new_file(path: Path, may_replace: bool = False) -> Iterator[BinaryIO]:
-    """Open a new file for writing and reading.
+    """Open a new file for writing and reading. It appears at ``path`` when the ``with`` block ends without an error.
 
     It is written under a temporary name in the same directory, and renamed when all of it is on disk. After an error,
     the temporary file is deleted. If ``path`` is a symbolic link, the file that it points to is written.

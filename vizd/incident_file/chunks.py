@@ -38,6 +38,7 @@ __all__ = [
 ]
 
 MAGIC = b"norikvIN"
+"""The first bytes of every incident file."""
 FORMAT = 1
 """The version of the format. Files of another version are rejected."""
 _FILE_HEADER = struct.Struct(">8sI")
@@ -49,19 +50,23 @@ _PREFIX = struct.Struct(">8sIIII")
 MAX_HEAD_BYTES = 4 * 1024
 """Far more than a head needs, which is under 100 bytes."""
 MAX_BODY_BYTES = 16 * 1024 * 1024
-"""The maximum size, packed and unpacked. The writer ends a chunk at 256 KiB, and a window has at most 2 MiB."""
+"""The limit for a body, packed and unpacked. It is far more than ``writer.CHUNK_BYTES`` and the largest window."""
 MAX_FILE_BYTES = 1 << 30
-"""The size of an opened file in memory: about 50 million events."""
+"""The limit for the memory of an opened file: about 50 million events."""
 _MAX_COVERAGE_VALUES = 3_000_000
-"""The coverage is not divided. With this many values, it has more than ``MAX_BODY_BYTES``."""
+"""Replaces ``MAX_VALUES`` for the coverage, which lists the times without events of all nodes in a single chunk.
+
+A real coverage reaches ``MAX_BODY_BYTES`` before it has this many values.
+"""
 _PIECE_BYTES = 64 * 1024
 """How much is read or decompressed at a time."""
 _ZSTD_LEVEL = 3
 """The default of zstd."""
-_GZIP = b"\x1f\x8b"
+_GZIP_MAGIC = b"\x1f\x8b"
 _GZIP_WBITS = zlib.MAX_WBITS | 16
 """Makes zlib expect the header of gzip."""
 _OTHER_COMPRESSIONS = {b"\x28\xb5\x2f\xfd": "zstd", b"\xfd7zXZ": "xz", b"BZh": "bzip2", b"PK\x03\x04": "zip"}
+"""By their first bytes. Such files are not read, but the error says what to do."""
 _DECODE_ERRORS = (msgspec.DecodeError, RecursionError, UnicodeDecodeError)
 _CUT_OFF = "the file ends within a chunk"
 
@@ -86,9 +91,9 @@ class Head(msgspec.Struct, frozen=True, kw_only=True):
 
     :ivar number: 0, 1, ...; if a number is skipped, a chunk is missing.
     :ivar kind: such as ``header``, ``windows`` or ``end``. Readers skip kinds that they do not know.
-    :ivar from_ms: start of the first window.
-    :ivar to_ms: end of the last window.
-    :ivar events: number of events.
+    :ivar from_ms: the start of its first window, as Unix time; ``None`` if it is about no window.
+    :ivar to_ms: the end of its last window.
+    :ivar events: the number of events in these windows, or in this part of the state.
     """
 
     number: int
@@ -142,21 +147,21 @@ class PackedChunk:
         except zstandard.ZstdError as error:
             raise ValueError(f"the chunk cannot be unpacked ({error})") from None
 
-    def items(self, kind: type[T]) -> list[T]:
+    def items(self, item_type: type[T]) -> list[T]:
         """Return the items, which must have this type.
 
-        :raises ValueError: they cannot be unpacked, or are too many. The text is the reason.
+        :raises ValueError: they cannot be unpacked, have another type, or are too many. The text is the reason.
         """
         body = self.unpacked_body()
         max_values = _MAX_COVERAGE_VALUES if self.head.kind == "coverage" else MAX_VALUES
         check_value_count(body, max_values)
         try:
-            return msgspec.msgpack.decode(body, type=list[kind])  # type: ignore[valid-type]
+            return msgspec.msgpack.decode(body, type=list[item_type])  # type: ignore[valid-type]
         except _DECODE_ERRORS as error:
             raise ValueError(f"the chunk cannot be unpacked ({error})") from None
 
     def unpack(self) -> Chunk | DamagedPart:
-        """Return the chunk with its items."""
+        """Return the chunk with its items; or a damaged part, if they cannot be unpacked."""
         try:
             return Chunk(self.head, self.items(object))
         except ValueError as error:
@@ -205,7 +210,8 @@ class ChunkFinder:
         """
         self._buffer += piece
         is_at_end = not piece
-        if self._offset == 0:
+        needs_file_header = self._offset == 0
+        if needs_file_header:
             if len(self._buffer) < _FILE_HEADER.size and not is_at_end:
                 return
             _check_file_header(bytes(self._buffer[: _FILE_HEADER.size]))
@@ -257,6 +263,7 @@ class ChunkFinder:
         if len(buffer) < head_end:
             return damaged(_CUT_OFF), head_end
         packed_head = bytes(buffer[_PREFIX.size : head_end])
+        # Making the prefix again checks the checksum of the head.
         if _pack_prefix(packed_head, body_bytes, body_checksum) != buffer[: _PREFIX.size]:
             return damaged("the head of a chunk is damaged"), head_end
         try:
@@ -276,6 +283,7 @@ class ChunkFinder:
 
 
 def _check_file_header(opening: bytes) -> None:
+    """Raise ``NotAnIncident`` unless these are the first bytes of a readable file. A short file has fewer of them."""
     if not opening:
         raise NotAnIncident("this is not an incident file: it is empty")
     for magic, name in _OTHER_COMPRESSIONS.items():
@@ -314,7 +322,7 @@ def _pieces(file: BinaryIO) -> Iterator[bytes]:
     if not first:
         return
     pieces = chain([first], iter(partial(file.read, _PIECE_BYTES), b""))
-    if first.startswith(_GZIP):
+    if first.startswith(_GZIP_MAGIC):
         yield from _gunzip(pieces)
     else:
         yield from pieces

@@ -10,7 +10,7 @@ from vizd.incident_file.chunks import DamagedPart, NotAnIncident, PackedChunk, f
 __all__ = ["ContentCounter", "Exported", "Progress", "read_content"]
 
 Progress = Callable[[int, int], None]
-"""Called while a file is written, with the end of its newest window and the start of its first one."""
+"""``progress(at_ms, from_ms)`` is called while a file is written: it has the windows from ``from_ms`` to ``at_ms``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,8 +19,10 @@ class Exported:
 
     :ivar from_ms: the start of the first window.
     :ivar to_ms: the end of the last window.
-    :ivar keys: the number of events in the state.
-    :ivar gaps: the number of parts that the daemon no longer had.
+    :ivar windows: the number of windows in it.
+    :ivar events: the number of events in these.
+    :ivar keys: the number of events in the state before the first window, which has one for each key.
+    :ivar gaps: the number of places at which the daemon no longer had the windows.
     """
 
     from_ms: int
@@ -36,7 +38,7 @@ class ContentCounter:
 
     :ivar from_ms: the start of the first window; 0 before the header.
     :ivar to_ms: the end of the newest window so far; 0 before the header.
-    :ivar exported: the result after the last chunk; ``None`` before it, and if a chunk is damaged.
+    :ivar exported: the result after the chunk ``end``; ``None`` before it, and if an earlier chunk is damaged.
     """
 
     def __init__(self) -> None:
@@ -47,14 +49,18 @@ class ContentCounter:
         self._is_damaged = False
 
     def add(self, chunk: PackedChunk | DamagedPart) -> None:
-        """Count the next chunk."""
+        """Count the next chunk. After a damaged part, nothing more is counted.
+
+        :raises ValueError: the header or the end has correct checksums, but cannot be decoded.
+        """
         if isinstance(chunk, DamagedPart) or self._is_damaged:
             self._is_damaged = True
             return
         match chunk.head.kind:
             case "header":
                 header = chunk.items(dict[str, Any])[0]
-                self.from_ms = self.to_ms = header["from_ms"]
+                self.from_ms = header["from_ms"]
+                self.to_ms = self.from_ms
             case "state":
                 self._keys += chunk.head.events
             case "index" | "windows":

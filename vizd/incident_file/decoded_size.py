@@ -9,14 +9,15 @@ import msgpack
 __all__ = ["MAX_VALUES", "check_value_count", "decoded_bytes"]
 
 MAX_VALUES = 1_000_000
-"""How many values are decoded at once: up to about 120 MiB. A chunk with the largest window has under half as many."""
+"""At most so many values are decoded at once. A chunk with the largest window has under half as many."""
 _CONTAINER_BYTES = 200
-"""A dictionary with few items. A list or an object is smaller."""
+"""The memory of a dictionary with few items. A list or an object is smaller."""
 _VALUE_BYTES = 60
-"""A number or an empty string, and the reference to it."""
+"""The memory of a number or an empty string, and of the reference to it."""
+
+# The bytes with which an array or a map can start in MessagePack: the short forms, and those with 16 and 32 bits.
 _ARRAYS = frozenset([*range(0x90, 0xA0), 0xDC, 0xDD])
 _MAPS = frozenset([*range(0x80, 0x90), 0xDE, 0xDF])
-"""The first bytes of these types."""
 
 
 def check_value_count(data: bytes, max_values: int = MAX_VALUES) -> None:
@@ -30,7 +31,7 @@ def check_value_count(data: bytes, max_values: int = MAX_VALUES) -> None:
 
 
 def decoded_bytes(data: bytes, max_values: int = MAX_VALUES) -> int:
-    """Return the estimated memory of ``data`` after decoding. Invalid data counts up to its first error.
+    """Return the estimated memory of ``data`` after decoding, in bytes. Invalid data counts up to its first error.
 
     :raises ValueError: it has too many values.
     """

@@ -35,7 +35,7 @@ async def export(
 
     :param from_ms: ``None``: from the oldest window.
     :param to_ms: ``None``: until now.
-    :raises DaemonError: a request failed, or the daemon has no events of this time span.
+    :raises DaemonError: a request failed, the daemon has no events of this time span, or the file is not complete.
     :raises OSError: the file cannot be written.
     """
     try:
@@ -57,6 +57,7 @@ async def download(api: Api, incident_id: str, file: Writable, progress: Progres
 
 
 async def _receive(api: Api, pieces: AsyncGenerator[bytes, None], file: Writable, progress: Progress) -> Exported:
+    """Write the pieces of an answer to a file, and return what it contains."""
     finder = ChunkFinder()
     counter = ContentCounter()
     async with aclosing(pieces):
@@ -69,7 +70,8 @@ async def _receive(api: Api, pieces: AsyncGenerator[bytes, None], file: Writable
                     counter.add(chunk)
             except NotAnIncident as error:
                 raise DaemonError(f"{api.address.url}: the answer cannot be read: {error}") from None
-            if counter.to_ms:
+            has_header = counter.to_ms > 0
+            if has_header:
                 progress(counter.to_ms, counter.from_ms)
             file.write(piece)
     if counter.exported is None:

@@ -1,9 +1,11 @@
 """Infers the windows of a log from the events and the coverage of a file.
 
-This is for files of earlier versions, which have nothing else, and for those whose folds are damaged. A window also
-needs marks: the records of what happened to the stream of each node. They are made from the coverage, which does not
-say why a stream ended, whether a node has restarted, or what the daemon knew before the file. Nothing of this is
-assumed: a stream just ends, and later continues.
+This is for files of older daemons, which have nothing else, and for those whose stored verdicts are damaged.
+
+Beside its events, a window needs marks: the records of what happened to the stream of each node. They are made from
+the coverage, which lists the times in which events of a node are missing. It does not say why a stream ended, whether a
+node has restarted, or what the daemon knew before the file. None of this is guessed: a stream just ends, and later
+continues.
 """
 
 from collections import deque
@@ -28,7 +30,7 @@ from vizd.wire.vizd_pb2 import VizEvent
 __all__ = ["FileCoverage", "FileEvent", "FileWindow", "InferredWindows"]
 
 MAX_EMPTY_WINDOWS = 100_000
-"""More than a day. After that, a time without events is one window, as if the daemon had been paused."""
+"""At one a second, more than a day. After so many, a time without events is one window, as if the daemon had paused."""
 _NODE_LIMIT = 2**32
 """The number of a node has 32 bits."""
 
@@ -46,12 +48,20 @@ class FileWindow(msgspec.Struct):
 
 
 class _Span(msgspec.Struct):
+    """A time without events of a node. ``events`` is the number of those that were lost, if it is known."""
+
     from_ms: Ms
     to_ms: Ms
     events: Annotated[int, msgspec.Meta(ge=0)] | None = None
 
 
 class _NodeCoverage(msgspec.Struct):
+    """The fields of a node in ``/api/coverage`` that are needed here.
+
+    :ivar connected: it has a stream at the end of the file.
+    :ivar received: the number of its events. By default, it has some.
+    """
+
     node: _Node
     name: Annotated[str, msgspec.Meta(max_length=1_024)]
     connected: bool = True
@@ -67,7 +77,11 @@ class FileCoverage(msgspec.Struct):
 
 
 class _StreamChange(NamedTuple):
-    """What the coverage says about the stream of a node at one time. The last two are as in ``PublisherMark``."""
+    """What the coverage says about the stream of a node at one time.
+
+    :ivar connected: whether it has opened or ended; ``None`` for neither.
+    :ivar lost: the number of events that were lost.
+    """
 
     at_ms: int
     node: int
@@ -105,20 +119,28 @@ class InferredWindows:
         self._decoders: dict[int, Decoder] = {}
         self._introduced_nodes: set[int] = set()
         self._watchers: set[int] = set()
+        """The publishers that are no nodes, but watch them."""
         self._empty_window_count = 0
         # The bounds of the newest window.
         self._start_ms = 0
         self._end_ms = 0
 
     def start(self, from_ms: int, state: Sequence[FileEvent]) -> WindowDraft:
-        """Return a window before ``from_ms`` in which the nodes restate the state, which has the newest event first."""
+        """Return a window just before ``from_ms``, in which the nodes connect and send the state again.
+
+        :param state: the newest event first.
+        """
+        # This also finds the watchers, which the marks have to know.
         publishing_nodes = [event["node"] for event in state if self._decoder(event)]
         marks = [mark for node in (*self._quiet_nodes, *publishing_nodes) for mark in self._introduction(node)]
-        draft = self._window(from_ms - 1, from_ms, state[::-1], restated=True)
+        draft = self._window(from_ms - 1, from_ms, reversed(state), restated=True)
         return replace(draft, marks=[*marks, *draft.marks])
 
     def add(self, window: FileWindow, *, follows_gap: bool) -> Iterator[WindowDraft]:
-        """Yield the windows without events before this window, and then this window."""
+        """Yield the windows without events before this window, and then this window.
+
+        :param follows_gap: the time before it is missing in the file, so it must not be filled with empty windows.
+        """
         if not follows_gap:
             yield from self._empty_windows_until(window.window_start)
         yield self._window(window.window_start, window.window_end, window.events)
@@ -165,7 +187,13 @@ class InferredWindows:
             fragments += decoded.fragments
             marks += self._introduction(node)
             marks.append(self._mark(node, events=len(decoded.facets), restated=restated))
-        return WindowDraft(self._start_ms, self._end_ms - self._start_ms, facets, fragments, marks + closing_marks)
+        return WindowDraft(
+            opened_ms=self._start_ms,
+            length_ms=self._end_ms - self._start_ms,
+            facets=facets,
+            fragments=fragments,
+            marks=marks + closing_marks,
+        )
 
     def _take_changes(self, until_ms: int) -> tuple[list[PublisherMark], list[PublisherMark]]:
         """Return the marks for the changes up to a time: those before the events of a window, and those after them.
@@ -187,7 +215,10 @@ class InferredWindows:
         return marks, list(closing_marks.values())
 
     def _decoder(self, event: FileEvent) -> Decoder | None:
-        """Return the decoder for the publisher of an event; ``None`` if it has none, or there are too many."""
+        """Return the decoder for the publisher of an event; ``None`` if it has none, or there are too many.
+
+        The first event of a publisher also decides whether it counts as a watcher.
+        """
         node = event.get("node")
         # ``isinstance`` would also accept a boolean.
         if type(node) is not int or not 0 <= node < _NODE_LIMIT:
@@ -199,17 +230,18 @@ class InferredWindows:
         return self._decoders.get(node)
 
     def _introduction(self, node: Any) -> list[PublisherMark]:
-        """Return the mark that a node has connected, if it has not occurred yet."""
+        """Return the mark that a node has connected at the first call for this node, and later an empty list."""
         if node in self._introduced_nodes:
             return []
         self._introduced_nodes.add(node)
         return [self._mark(node, connected=True)]
 
-    def _mark(self, node: Any, **values: Any) -> PublisherMark:
+    def _mark(self, node: Any, **fields: Any) -> PublisherMark:
+        """Return a mark of a node with these further fields."""
         incarnation = WATCHER if node in self._watchers else 1
         publisher = PublisherId(node, self._names.get(node, f"node-{node}"), incarnation)
-        # The seqs are not known. With the seq 0, the process would count as one that has just started.
-        return PublisherMark(publisher, first_seq=2, last_seq=1, **values)
+        # The seqs are not known, so their range is empty. At 0, the process would count as one that has just started.
+        return PublisherMark(publisher, first_seq=2, last_seq=1, **fields)
 
 
 def _parse(event: FileEvent) -> VizEvent | None:

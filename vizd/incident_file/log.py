@@ -1,6 +1,7 @@
 """An incident file as a read-only log, so that the daemon's own endpoints and sessions can serve it.
 
-Its chunks stay compressed in memory. A window is converted when it is read, so opening a file costs nothing per event.
+A log consists of blocks of consecutive windows. Those of a file stay compressed in memory, and only their headers are
+decoded. A window is converted when it is read, so opening a file costs nothing per event.
 """
 
 from array import array
@@ -35,17 +36,19 @@ from vizd.incident_file.stored import Index
 
 __all__ = ["FileLog", "PackedBlock", "Unpack"]
 
-Unpack = Callable[[], Callable[[int], Window]]
-"""Unpacks a block, and returns a function from an index in the block to the window. Both can raise ``ValueError``."""
+_WindowAt = Callable[[int], Window]
+"""Returns the window with this index in one block. It raises ``ValueError`` if the window is damaged."""
+Unpack = Callable[[], _WindowAt]
+"""Decompresses one block. It raises ``ValueError`` if the block is damaged."""
 _Wanted = Callable[[WindowContents], bool]
 """Returns whether a reader wants the windows that may have these contents."""
 
 _KEPT_BLOCKS = 4
 """The number of blocks that stay unpacked, for readers that continue in the same block."""
 _MAX_CHUNKS = 2
-"""The number of chunks with the events of one block. The writer ends a block where it ends a chunk."""
+"""The events of one block are in at most so many chunks, because an export ends a block when a chunk is full."""
 _SCANNED_PER_BLOCK = 500
-"""What a block counts for ``PageLimits.scanned``. Unpacking one takes about a millisecond, so a page has up to four."""
+"""For ``PageLimits.scanned``, a block counts as so many windows, because unpacking it takes about a millisecond."""
 _WINDOW_BYTES = 100
 """The memory for a window in the header of its block."""
 _SUBJECT_BYTES = 70
@@ -81,7 +84,7 @@ class PackedBlock:
 
     @property
     def is_complete(self) -> bool:
-        """Whether the chunks have all events of the index."""
+        """Whether the chunks have all events of the index, or no further chunk can belong to it."""
         event_count = sum(chunk.head.events for chunk in self.chunks)
         return event_count >= self._event_count or len(self.chunks) >= _MAX_CHUNKS
 
@@ -91,8 +94,9 @@ class PackedBlock:
         return sum(len(chunk.body) for chunk in (self._packed_index, *self.chunks))
 
     def make_header(self, latest_before_ms: int) -> BlockHeader:
-        """Return the header of the block, and release the unpacked index.
+        """Return the header of the block. Call it only once: it releases the unpacked index.
 
+        :param latest_before_ms: the latest end of all earlier windows.
         :raises ValueError: the index is not consistent.
         """
         index = self._index
@@ -115,8 +119,12 @@ class PackedBlock:
             memory_bytes=self.packed_bytes + _WINDOW_BYTES * len(index.starts) + _SUBJECT_BYTES * subject_count,
         )
 
-    def unpack(self, header: BlockHeader) -> Callable[[int], Window]:
-        """Decompress the chunks. Return the function that converts one window; see ``Unpack``."""
+    def unpack(self, header: BlockHeader) -> _WindowAt:
+        """Decompress the chunks, and return the function that converts one window.
+
+        :param header: the result of ``make_header``.
+        :raises ValueError: a chunk is damaged.
+        """
         index = self._packed_index.items(Index)[0]
         return _UnpackedBlock(header, index, self.chunks, self._facets).window
 
@@ -172,7 +180,10 @@ def _split_list(packed: msgspec.Raw) -> list[msgspec.Raw]:
 
 
 class _GrowingPage:
-    """The windows that have been read for a page, and the position that reading has reached."""
+    """The windows that have been read for a page, and the position that reading has reached.
+
+    :ivar scan_room: what is left of ``PageLimits.scanned``.
+    """
 
     def __init__(self, position: Position, limits: PageLimits) -> None:
         self.position = position
@@ -215,9 +226,9 @@ class FileLog(BaseLog):
         self._unpackers: list[Unpack] = []
         """One for each block, in the order of ``_headers``."""
         self._keyframes: list[Keyframe] = []
-        self._unpacked = lru_cache(_KEPT_BLOCKS)(self._unpack)
+        self._unpack_cached = lru_cache(_KEPT_BLOCKS)(self._unpack)
 
-    def _unpack(self, block: int) -> Callable[[int], Window]:
+    def _unpack(self, block: int) -> _WindowAt:
         return self._unpackers[block]()
 
     # Loading.
@@ -230,7 +241,7 @@ class FileLog(BaseLog):
     def add_block(self, header: BlockHeader, unpack: Unpack) -> None:
         """Add the next windows. Windows before them may be missing.
 
-        :raises ValueError: they are not after those of the log.
+        :raises ValueError: their position is invalid, or they are not after those of the log.
         """
         _check_position(header.before)
         if header.before.seq < self.head.seq or header.starts[0] <= (self._newest_start_ms() or -1):
@@ -283,6 +294,7 @@ class FileLog(BaseLog):
         return super().memory_bytes + sum(keyframe.memory_bytes for keyframe in self._keyframes)
 
     def position_after(self, seq: int) -> Position | None:
+        # Unlike other logs, a damaged file can lack windows between two blocks.
         block = self._block_index(seq)
         is_between_blocks = block < len(self._headers) and seq < self._headers[block].before.seq
         if is_between_blocks and seq > self.oldest.seq:
@@ -341,7 +353,9 @@ class FileLog(BaseLog):
         if wanted(header.everything):
             for index in range(first_index, end_index):
                 if wanted(_summary_of(header, index)):
-                    page.add(self._unpacked(block)(index))
+                    # A block is unpacked only for a window that is wanted.
+                    window_at = self._unpack_cached(block)
+                    page.add(window_at(index))
                     if page.is_full:
                         return
         page.position = header.position(end_index - 1)
@@ -349,8 +363,8 @@ class FileLog(BaseLog):
 
 def _summary_of(header: BlockHeader, index: int) -> StoredSummary:
     """Return what a window may contain, without unpacking it: its own types, and the subjects of its whole block."""
-    types = sum(1 << type_index for type_index, count in enumerate(header.counts(index)) if count)
-    return StoredSummary(types, header.everything.nodes, header.everything.shards)
+    type_bits = sum(1 << type_index for type_index, count in enumerate(header.counts(index)) if count)
+    return StoredSummary(type_bits, header.everything.nodes, header.everything.shards)
 
 
 def _gap_page(start: Position, unreadable_until: Position, stop: Position, header: BlockHeader) -> Page:

@@ -9,15 +9,18 @@ from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from itertools import chain, islice
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import Any, BinaryIO, Literal
 
 from vizd.client.timestamps import time_text
 from vizd.incident_file.chunks import Chunk, DamagedPart, Head, PackedChunk, find_chunks
 
-__all__ = ["IncidentReader", "check_incident", "is_of_watcher", "open_source"]
+__all__ = ["IncidentReader", "Item", "check_incident", "is_of_watcher", "open_source"]
 
 MAX_DAMAGES = 100
-"""The number of problems that are described. A badly damaged file can have one for every few bytes."""
+"""At most so many problems are described. A badly damaged file can have one for every few bytes."""
+
+Item = tuple[Literal["coverage", "state", "window", "gap"], Any]
+"""The kind of an item of a file, and its decoded content."""
 
 
 @contextmanager
@@ -27,17 +30,20 @@ def open_source(name: str) -> Iterator[BinaryIO]:
     :raises OSError: it cannot be opened, or is a terminal.
     """
     with ExitStack() as stack:
-        # The standard input is not closed.
-        file = sys.stdin.buffer if name == "-" else stack.enter_context(Path(name).open("rb"))
+        if name == "-":
+            # The standard input is not closed.
+            file = sys.stdin.buffer
+        else:
+            file = stack.enter_context(Path(name).open("rb"))
         if file.isatty():
             raise OSError("it is a terminal; use a file or a pipe")
         yield file
 
 
 def check_incident(path: Path) -> None:
-    """Check that a file can be read, also a second time, and is an incident file.
+    """Check that a file starts like an incident file, and is no pipe, which could not be read a second time.
 
-    :raises ValueError: it is not.
+    :raises ValueError: it can't be used. The text is the reason.
     """
     try:
         if path.is_fifo():
@@ -50,9 +56,10 @@ def check_incident(path: Path) -> None:
 
 
 def is_of_watcher(event: Mapping[str, Any]) -> bool:
-    """Return whether a valid event is from the own stream of a watcher, whose ``node`` is no node of the cluster."""
+    """Return whether a valid event was published by a watcher in its own name, and not in that of a node."""
     type_name = event["event"]["type"]
     data = event["event"]["data"]
+    # A node counts only its own requests.
     if type_name == "Requests":
         return bool(data["node"] != event["node"])
     return type_name == "Watch" and data["kind"]["kind"] in ("Trouble", "TroubleOver")
@@ -61,8 +68,9 @@ def is_of_watcher(event: Mapping[str, Any]) -> bool:
 class IncidentReader:
     """One incident file, which is read once.
 
-    :ivar damage: the problems found so far.
-    :ivar header: ``{"version", "url", "from_ms", "to_ms", "at_ms"}``; empty if it is damaged.
+    :ivar damage: a sentence about each problem so far. After ``MAX_DAMAGES``, a last one says that there are more.
+    :ivar header: what ``IncidentWriter.start`` has written, such as ``version`` and ``from_ms``. It is empty until
+        ``items`` has read it, and if it is damaged.
     """
 
     def __init__(self, file: BinaryIO, max_bytes: float = math.inf) -> None:
@@ -79,9 +87,9 @@ class IncidentReader:
         self._found = chain(first, self._found)
 
     def chunks(self) -> Iterator[PackedChunk]:
-        """Yield the undamaged chunks in order.
+        """Yield the undamaged chunks in order, and add all that is damaged or missing to ``damage``.
 
-        :raises NotAnIncident: as ``find_chunks``.
+        :raises NotAnIncident: the file is not an incident file, has another version, or has more than ``max_bytes``.
         """
         next_number = 0
         has_end = False
@@ -118,10 +126,10 @@ class IncidentReader:
         else:
             self.damage.append(problem)
 
-    def items(self) -> Iterator[tuple[str, Any]]:
-        """Yield the items in order: ``coverage`` (a map), ``state`` (an event), ``window`` and ``gap`` (maps, mixed).
+    def items(self) -> Iterator[Item]:
+        """Yield each item with its kind: the ``coverage``, each event of the ``state``, and each ``window`` or ``gap``.
 
-        :raises NotAnIncident: as ``find_chunks``.
+        :raises NotAnIncident: as ``chunks``.
         """
         for packed in self.chunks():
             if packed.head.kind in ("header", "coverage", "state", "windows"):
@@ -131,11 +139,14 @@ class IncidentReader:
                 else:
                     yield from self._items_of(chunk)
 
-    def _items_of(self, chunk: Chunk) -> Iterator[tuple[str, Any]]:
+    def _items_of(self, chunk: Chunk) -> Iterator[Item]:
+        """Yield the items of a chunk. A header is stored instead."""
         kind = chunk.head.kind
         for item in chunk.items:
-            if kind in ("coverage", "state"):
-                yield kind, item
+            if kind == "coverage":
+                yield "coverage", item
+            elif kind == "state":
+                yield "state", item
             elif not isinstance(item, dict):
                 continue
             elif kind == "header":

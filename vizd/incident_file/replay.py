@@ -29,19 +29,20 @@ from vizd.wire.vizd_pb2 import VizEvent
 __all__ = ["MAX_NODES", "CannotReplay", "Replay", "ReplayResult"]
 
 MAX_NODES = 1_000
-"""Each node needs a connection and a stream."""
+"""At most so many nodes publish at the same time, since each needs a connection."""
 MAX_RUN_EVENTS = 1_000
 """The maximum number of events that one node sends at a time. Its publisher can buffer a hundred times as many."""
 WELCOME_TIMEOUT_S = 10.0
-"""The maximum time to wait for the first stream. There is no limit for later streams."""
+"""The maximum time to wait for a stream while no other is open. If one is, the daemon exists, and there is no limit."""
+_WELCOME_POLL_S = 0.01
 FLUSH_TIMEOUT_S = 30.0
 """The maximum time to wait for the last acks of a node."""
 _TIMING = StreamTiming(linger_s=0.0, confirms=True)
 """Events are sent at once, and the daemon confirms their receipt, for which the next node waits."""
 
+# The publishers get a logger that drops all lines. The result of the replay contains all that matters.
 _log = logging.getLogger("vizd.incident")
 _log.addHandler(logging.NullHandler())
-# The publishers log nothing: the result of the replay contains all that matters.
 _log.propagate = False
 
 
@@ -60,9 +61,11 @@ class CannotReplay(Exception):
 class ReplayResult:
     """The result of a replay.
 
-    :ivar skipped: number of events that are invalid or of a kind that this version does not know.
-    :ivar stored: whether the daemon has acked all other events.
+    :ivar windows: the number of windows that were published.
+    :ivar events: the number of events that the daemon has received, including those of the state.
+    :ivar skipped: the number of events that are invalid or of a kind that this version does not know.
     :ivar behind_s: the maximum delay relative to the requested speed, in seconds.
+    :ivar stored: whether the daemon has acked all events of the streams that were open at the end.
     """
 
     windows: int = 0
@@ -91,7 +94,7 @@ class Replay:
         :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
         :param speed: a multiple of real time; ``None``: as fast as the daemon accepts the events.
         :param shift: whether to move the times of the events so that the incident starts now.
-        :param token: see ``Publisher``, also for ``credentials`` and ``tls_name``.
+        :param token: is passed to each ``Publisher``, as are ``credentials`` and ``tls_name``.
         :param progress: called in another thread, with the end of the next window.
         """
         self._incident = incident
@@ -106,8 +109,10 @@ class Replay:
         self._disconnects: dict[int, deque[_Disconnect]] = {}
         """By node, those that have not passed yet, in order."""
         self._first_ms = 0
+        """The time of the file that was due at ``_started_s`` of the monotonic clock."""
         self._started_s = 0.0
         self._shift_ms = 0
+        """Is added to the time of each event."""
         self.result = ReplayResult()
 
     def start(self) -> "Future[None]":
@@ -185,7 +190,7 @@ class Replay:
             await asyncio.sleep(left_s)
 
     async def _end_disconnected(self, at_ms: int) -> None:
-        """End the streams of the nodes that were disconnected at this time. The times of the calls increase."""
+        """End the streams of the nodes that were disconnected at this time. The time must never go back."""
         for node in list(self._publishers):
             disconnects = self._disconnects.get(node)
             while disconnects and disconnects[0].to_ms < at_ms:
@@ -233,14 +238,14 @@ class Replay:
             return self._publishers[node]
         if len(self._publishers) >= MAX_NODES:
             raise CannotReplay(f"the incident has more than {MAX_NODES} nodes at the same time")
-        is_first = not self._publishers
+        is_only_stream = not self._publishers
         publisher = Publisher(
             self._target, node, self._node_name(node), thread=self._thread, timing=_TIMING, log=_log, **self._options
         )
         self._publishers[node] = publisher
-        # This method must not be called in the thread of the publisher, which is the one of this event loop.
+        # ``start`` must not be called in the thread of the publisher, and this event loop runs in that thread.
         await asyncio.to_thread(publisher.start)
-        if is_first:
+        if is_only_stream:
             await self._wait_for_welcome(publisher)
         return publisher
 
@@ -252,4 +257,4 @@ class Replay:
             has_failed = error and not error.startswith("DEADLINE")
             if has_failed or time.monotonic() > give_up_s:
                 raise CannotReplay(f"no daemon at {self._target} accepted a stream ({error or 'no answer'})")
-            await asyncio.sleep(0.01)
+            await asyncio.sleep(_WELCOME_POLL_S)

@@ -27,14 +27,16 @@ FOLD_PARTS = ("coverage", "insight", "incidents")
 StoredFolds = tuple[Position, Mapping[str, Iterable[bytes]]]
 """A position, and the pieces of ``FOLD_PARTS`` there."""
 _LONG_BEFORE_MS = 120_000
-"""More than the widest record of a timeline."""
+"""``start_timeline`` puts its events this long before the file: more than the widest record of a timeline covers."""
 
 
 class LogHeader(msgspec.Struct, frozen=True):
     """The value of ``log`` in the header.
 
+    :ivar epoch: identifies the log in which the positions of the file are valid.
     :ivar before: the position before the first window.
-    :ivar exact: the folds are those of a daemon, and were not computed from a file without them.
+    :ivar settings: the options of the daemon that has made the file.
+    :ivar exact: the stored folds are those of a daemon. Otherwise they were inferred from a file that had only events.
     """
 
     epoch: Annotated[bytes, msgspec.Meta(min_length=8, max_length=8)]
@@ -54,10 +56,14 @@ class Piece(msgspec.Struct, array_like=True):
 class Index(msgspec.Struct):
     """The item of an ``index`` chunk: consecutive windows without their events, which are in the next chunk.
 
+    :ivar before: the position before the first of the windows.
+    :ivar starts: when each window starts, as Unix time in milliseconds.
+    :ivar ends: when each window ends.
     :ivar counts: for each window, the number of events of each type.
+    :ivar summary: the types, nodes and shards of all their events, so that a filter can skip the windows unread.
     :ivar facets: a list of ``FacetRow``; a facet is the kind and the subject of an event. Like the next two fields, it
         is decoded only when a window is read.
-    :ivar indexes: for each window, the index of each event's facet.
+    :ivar indexes: for each window, the index of each event's facet in ``facets``.
     :ivar marks: for each window, its marks, which say what happened to the streams of the nodes.
     """
 

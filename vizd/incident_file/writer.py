@@ -4,6 +4,7 @@ The memory that this needs does not depend on the length of the file.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any
 
 import msgspec
@@ -18,10 +19,22 @@ CHUNK_BYTES = 256 * 1024
 A damaged chunk loses about this much."""
 
 
+@dataclass(slots=True)
+class _OpenChunk:
+    """The items that have not been written yet, and what the ``Head`` of their chunk will say."""
+
+    kind: str
+    items: list[msgspec.Raw] = field(default_factory=list)
+    size_bytes: int = 0
+    events: int = 0
+    from_ms: int | None = None
+    to_ms: int | None = None
+
+
 class IncidentWriter:
     """Writes one file. Call ``start``, add the state, add windows and gaps in order, and call ``end``.
 
-    Items are passed as MessagePack, since a caller may have them in this form.
+    Events, windows and gaps are passed as MessagePack, since a caller may have them in this form.
 
     :ivar windows: the number of windows so far.
     :ivar events: the number of events in them.
@@ -38,7 +51,7 @@ class IncidentWriter:
         self.gaps = 0
         self.chunks = 0
         self._file = file
-        self._start_chunk("state")
+        self._open = _OpenChunk("state")
 
     def start(
         self,
@@ -52,7 +65,17 @@ class IncidentWriter:
         coverage: Mapping[str, Any],
         log: object = None,
     ) -> None:
-        """Write everything before the state. ``docs/reference/incident-file.md`` describes the values."""
+        """Write everything before the state. ``docs/reference/incident-file.md`` has the details of the values.
+
+        :param url: the address of the daemon.
+        :param from_ms: the start of the first window.
+        :param to_ms: the requested end; ``None``: until the export.
+        :param at_ms: the time of the export.
+        :param state_is_truncated: the state lacks events.
+        :param unknown: the nodes without an open stream at ``from_ms``.
+        :param coverage: the times in which events of nodes are missing.
+        :param log: a ``LogHeader``, if the file will have an index and keyframes.
+        """
         write_file_header(self._file)
         header: dict[str, object] = {
             "version": __version__,
@@ -83,46 +106,44 @@ class IncidentWriter:
         self.gaps += 1
         self._add_item("windows", gap, events=0)
 
-    def add_chunk(self, kind: str, items: Sequence[Any], **span: Any) -> None:
-        """Write the items that were added so far, and then a chunk of another kind."""
+    def add_chunk(self, kind: str, items: Sequence[Any], **head_fields: Any) -> None:
+        """Write the items that were added so far, and then a whole chunk of another kind, such as ``index``.
+
+        :param items: not encoded yet.
+        :param head_fields: ``from_ms``, ``to_ms`` and ``events`` of its ``Head``, if it is about windows.
+        """
         self.flush()
-        self._write_chunk(kind, items, **span)
+        self._write_chunk(kind, items, **head_fields)
 
     def end(self) -> None:
         """Write the rest of the file."""
         self.flush()
         self._write_chunk("end", [{"windows": self.windows, "events": self.events, "gaps": self.gaps}])
 
-    def _start_chunk(self, kind: str) -> None:
-        self._kind = kind
-        self._items: list[msgspec.Raw] = []
-        self._bytes = 0
-        self._events = 0
-        self._from_ms: int | None = None
-        self._to_ms: int | None = None
-
     def _add_item(
         self, kind: str, item: bytes, events: int, from_ms: int | None = None, to_ms: int | None = None
     ) -> None:
-        if kind != self._kind:
+        if kind != self._open.kind:
             self.flush()
-            self._start_chunk(kind)
-        self._items.append(msgspec.Raw(item))
-        self._bytes += len(item)
-        self._events += events
-        if self._from_ms is None:
-            self._from_ms = from_ms
+            self._open = _OpenChunk(kind)
+        chunk = self._open
+        chunk.items.append(msgspec.Raw(item))
+        chunk.size_bytes += len(item)
+        chunk.events += events
+        if chunk.from_ms is None:
+            chunk.from_ms = from_ms
         if to_ms is not None:
-            self._to_ms = to_ms
-        if self._bytes >= CHUNK_BYTES:
+            chunk.to_ms = to_ms
+        if chunk.size_bytes >= CHUNK_BYTES:
             self.flush()
 
     def flush(self) -> None:
         """Write the items that were added so far."""
-        if self._items:
-            self._write_chunk(self._kind, self._items, from_ms=self._from_ms, to_ms=self._to_ms, events=self._events)
-            self._start_chunk(self._kind)
+        chunk = self._open
+        if chunk.items:
+            self._write_chunk(chunk.kind, chunk.items, from_ms=chunk.from_ms, to_ms=chunk.to_ms, events=chunk.events)
+            self._open = _OpenChunk(chunk.kind)
 
-    def _write_chunk(self, kind: str, items: Sequence[Any], **span: Any) -> None:
-        write_chunk(self._file, Head(number=self.chunks, kind=kind, **span), items)
+    def _write_chunk(self, kind: str, items: Sequence[Any], **head_fields: Any) -> None:
+        write_chunk(self._file, Head(number=self.chunks, kind=kind, **head_fields), items)
         self.chunks += 1

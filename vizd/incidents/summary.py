@@ -3,8 +3,8 @@
 While problems last, it repeats the title of the worst one. Otherwise it counts nodes and shards. In both cases it says
 at once if shards take no writes, even before a rule has found the reason.
 
-The *stake* says whether shards take no writes, or probably none. A ``Lead`` is a problem that lasts.
-In a template, ``[is|are]`` has the forms for one subject and for several.
+A ``Lead`` is a problem that lasts, with its sentences. Its *stake* says whether shards take no writes, or probably
+none. In a template, ``[is|are]`` has the forms for one subject and for several.
 """
 
 from collections.abc import Collection, Iterator, Sequence

@@ -1,4 +1,4 @@
-"""Readers of formats that only earlier builds wrote. They keep the data of these builds usable after an upgrade.
+"""Readers of formats that only older daemons wrote. They keep the data of these daemons usable after an upgrade.
 
 - ``insight_v1`` and ``incidents_v1`` convert the parts of a keyframe that have version 1; ``tables_v1`` has what both
   need. ``Folds.restore`` calls them.

@@ -1,6 +1,7 @@
 """Makes an incident file from the answers of a daemon that has no ``/api/export``.
 
-The file has the state, the coverage and the events, but no folds. Its verdicts are computed when it is opened.
+The file has the events, the state before them, and the coverage: the times in which events are missing. It has no
+verdicts or incidents. These are computed when it is opened.
 """
 
 import time
@@ -19,7 +20,7 @@ from vizd.incident_file.writer import IncidentWriter
 __all__ = ["export_events"]
 
 _MAX_STATE_ATTEMPTS = 5
-"""The log may delete its oldest window before the state in front of it is requested. Then the next one is tried."""
+"""The log can delete its oldest window just before its state is requested. So many windows are tried as the first."""
 
 _encode = msgspec.msgpack.Encoder().encode
 
@@ -27,7 +28,13 @@ _encode = msgspec.msgpack.Encoder().encode
 async def export_events(
     api: Api, file: Writable, *, from_ms: int | None, to_ms: int | None, progress: Progress
 ) -> Exported:
-    """Write the file. The arguments and errors are those of ``vizd.incident_file.export.export``."""
+    """Write the windows that start at or after ``from_ms`` and before ``to_ms``, and the state before them.
+
+    :param from_ms: ``None``: from the oldest window.
+    :param to_ms: ``None``: until now.
+    :raises DaemonError: a request failed, or the daemon has no events of this time span.
+    :raises OSError: the file cannot be written.
+    """
     first_ms, state = await _read_initial_state(api, from_ms, to_ms)
     coverage = await api.coverage(from_ms=first_ms, to_ms=to_ms)
     writer = IncidentWriter(file)
@@ -50,7 +57,8 @@ async def export_events(
                 writer.add_gap(_encode(item))
             elif "events" in item:
                 last_ms = item["window_end"]
-                writer.add_window(_encode(item), item["window_start"], last_ms, len(item["events"]))
+                event_count = len(item["events"])
+                writer.add_window(_encode(item), from_ms=item["window_start"], to_ms=last_ms, events=event_count)
                 progress(last_ms, first_ms)
     writer.end()
     return Exported(

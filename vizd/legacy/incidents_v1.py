@@ -1,4 +1,6 @@
-"""Reads the part ``incidents`` of a keyframe of version 1, and converts it to today's incidents.
+"""Reads the part ``incidents`` of a keyframe of version 1, and converts it to the current format.
+
+A keyframe is the saved state from which a restart continues. So this runs once, at the first start after an upgrade.
 
 An incident that has ended keeps its sentences. An open one keeps its problems and its steps, and is described anew.
 Version 1 had no impact, headline, history or absences, so these are derived from what it had.
@@ -25,7 +27,7 @@ _ORDINARY_OPENINGS = ("Node", "Shard", "The ", "A ", "Two ")
 
 
 class _OldProblem(msgspec.Struct, array_like=True):
-    """The first fields of a problem. The others are not needed."""
+    """A problem as version 1 stored it. Its array has further fields, which are skipped."""
 
     finding: str
     rule: str
@@ -50,7 +52,10 @@ class _OldProblem(msgspec.Struct, array_like=True):
 
 
 class _OldRecord(msgspec.Struct, array_like=True):
-    """The first fields of a record. The others are not needed."""
+    """The record of an incident as version 1 stored it. Its array has further fields, which are skipped.
+
+    :ivar closed_ms: the time from which the wait for its end counts; ``None`` while a problem lasts.
+    """
 
     id: str
     from_ms: int
@@ -60,7 +65,7 @@ class _OldRecord(msgspec.Struct, array_like=True):
 
 
 def read_incidents(pieces: Sequence[bytes], cluster: Cluster) -> StoredIncidents:
-    """Return the content of the part in today's types.
+    """Return the content of the part in the current types.
 
     :param cluster: the verdicts, restored from the same keyframe.
     :raises ValueError: the pieces can't be read.
@@ -93,6 +98,7 @@ def _new_record(incident: Incident, old_record: _OldRecord | None, now_ms: int) 
 
     outages = [problem for problem in record.problems if problem.shard in record.stopped_shards]
     record.outages = join_spans((problem.from_ms, problem.to_ms) for problem in outages)
+    # The longest outage of a shard stands for the time without writes. While one lasts, the new record counts it.
     if outages and all(problem.to_ms for problem in outages):
         record.no_writes_ms = max((problem.to_ms or 0) - problem.from_ms for problem in outages)
     return record
@@ -125,6 +131,7 @@ def _history_of(incident: Incident) -> History:
         version = replace(incident, open=True, to_ms=None, part_of=None, steps=steps)
         history.append(at_ms, version, previous)
         previous = version
+    # A history moves an earlier time to that of its newest version, so an open incident holds since its last step.
     history.append(incident.to_ms or 0, incident, previous)
     return history
 

@@ -1,4 +1,7 @@
-"""Reads the part ``insight`` of a keyframe of version 1, and converts it to the evidence of today's verdicts.
+"""Reads the part ``insight`` of a keyframe of version 1, and converts it to the current format.
+
+A keyframe is the saved state from which a restart continues. This part has the evidence about nodes and shards, and
+what the rules remember.
 
 Two releases wrote this version. The first stored the leaders in the memory of the rule ``shard-without-leader``. The
 second stored statuses, and had the replicas and the reports of Swim in the part ``incidents``.
@@ -51,7 +54,11 @@ _ReplicaRow = tuple[int, list[int], list[int]]
 
 
 class OldHeader(Struct, array_like=True, tag="place"):
-    """The first piece."""
+    """The first piece. Its times and its position are those of ``LogTime``.
+
+    :ivar changes: the number of changes of findings so far.
+    :ivar seen: the inputs of rules that have occurred.
+    """
 
     now_ms: int
     start_ms: int
@@ -64,13 +71,23 @@ class OldHeader(Struct, array_like=True, tag="place"):
 
 
 class _Statuses(Struct, array_like=True, tag="statuses"):
+    """A piece with statuses of nodes and shards.
+
+    :ivar before: those that held at the start of the log.
+    :ivar log: the later ones.
+    """
+
     changes: int
     before: list[SubjectStatus]
     log: list[SubjectStatus]
 
 
 class _Leader(Struct, array_like=True):
-    """A shard as the second release stored it."""
+    """A shard as the second release stored it.
+
+    :ivar witness: the node that is taken as the winner of its last election, if there is one.
+    :ivar lead: its newest term.
+    """
 
     status: ShardStatus
     witness: int | None
@@ -106,7 +123,7 @@ class _FirstLeader(Struct, array_like=True):
             return "elected"
         if " stepped down " in self.why:
             return "stepped-down"
-        last_word = self.why.rpartition(" ")[2]
+        _, _, last_word = self.why.rpartition(" ")
         return last_word if last_word in _REASONS else "elected"
 
 
@@ -115,7 +132,7 @@ codec: KeyframeCodec[Any] = KeyframeCodec(1, OldHeader | _Statuses | _Tables | R
 
 
 def read_insight(pieces: Sequence[bytes], incident_pieces: Callable[[], Iterable[bytes]]) -> StoredInsight:
-    """Return the content of the part in today's types.
+    """Return the content of the part in the current types.
 
     :param incident_pieces: returns the pieces of the part ``incidents``. If they can't be read, the result has no
         replicas and no reports.
@@ -148,7 +165,11 @@ def read_insight(pieces: Sequence[bytes], incident_pieces: Callable[[], Iterable
     _add_replicas(shards, replica_rows, old_header.second)
 
     time = LogTime(
-        old_header.now_ms, old_header.start_ms, old_header.position, old_header.second, old_header.second_before
+        now_ms=old_header.now_ms,
+        window_start_ms=old_header.start_ms,
+        position=old_header.position,
+        second=old_header.second,
+        previous_second=old_header.second_before,
     )
     return StoredInsight(
         header=InsightHeader(time, findings=old_header.changes, statuses=status_changes, seen=old_header.seen),
@@ -164,6 +185,7 @@ def _has_first_leaders(content: object) -> bool:
 
 
 def _is_still_of_a_rule(content: object) -> bool:
+    """Return whether a piece is restored into a rule as it is. The leaders have moved from a rule to the verdicts."""
     return isinstance(content, RuleContent) and not _has_first_leaders(content)
 
 
@@ -241,6 +263,7 @@ def _leadership(old: _Leader, members: Mapping[int, Member]) -> RaftEvidence:
 
 
 def _add_replicas(shards: dict[int, Shard], rows: Iterable[_ReplicaRow], now_s: int) -> None:
+    """Add the stored replicas to ``shards``, and the shards that are known only from them."""
     for node, numbers, slots in rows:
         for number, slot in zip(numbers, slots, strict=False):
             group = shards.setdefault(number, Shard(now_s)).group

@@ -1,7 +1,7 @@
 """Reads the first format of what the notifier stores, so that an upgrade repeats no message and closes old alerts.
 
-That format has only the highest level that each receiver has got. The rest of the stake is read from the text of the
-message, and the key of an alert is computed again from its title.
+That format has only the highest severity that each receiver has got. Whether shards took no writes, or data may be
+lost, is read from the text of the message. The key of an alert in a pager is computed again from its title.
 """
 
 import hashlib
@@ -47,7 +47,11 @@ class _OldNotice(msgspec.Struct):
 
 
 class OldState(msgspec.Struct):
-    """The stored JSON. ``ended`` is the same as in today's ``State``."""
+    """The stored JSON.
+
+    :ivar notices: by the id of their incident.
+    :ivar ended: the ids of the incidents whose end has been processed, as keys.
+    """
 
     notices: dict[str, _OldNotice] = {}
     ended: dict[str, None] = {}
@@ -55,7 +59,7 @@ class OldState(msgspec.Struct):
     def converted_notices(
         self, receivers: Sequence[OldReceiver], cluster_name: str | None, now_s: float
     ) -> dict[str, Notice]:
-        """Return the notices in today's form, by the id of their incident."""
+        """Return the notices in the current format, by the id of their incident."""
         notices = {}
         for incident_id, old in self.notices.items():
             notice = _converted_notice(old, now_s)
@@ -71,7 +75,8 @@ def _converted_notice(old: _OldNotice, now_s: float) -> Notice:
     outage = Outage(began_s=now_s, reported_s=now_s)
     match = _STOPPED_SHARDS.search(text)
     if match:
-        outage.shards = outage.current = int(match["count"].replace(",", ""))
+        outage.shards = int(match["count"].replace(",", ""))
+        outage.current = outage.shards
         outage.stops = min(outage.shards, 1)
     return Notice(
         id=old.id,
@@ -103,14 +108,14 @@ def _opening_title(old: _OldNotice, level: int, cluster_name: str | None) -> str
     """Return the title of the message that has opened the alert."""
     opening = Notice(old.id, min(level, CRITICAL), old.title)
     message = compose([opening], still_open=0, cluster_name=cluster_name, public_url=None, news={old.id: News.NEW})
-    # That version replaced each ampersand, not only those that start an entity.
+    # The old daemon replaced each ampersand, not only those that start an entity.
     return message.title.replace("&", "-")
 
 
 def old_alert_key(plugin: Any, title: str, cluster_name: str) -> str | None:
     """Return the key that an alert got in a pager; ``None`` if the alert can't be found again.
 
-    That version gave only PagerDuty a key. Some other plugins of Apprise made one themselves.
+    The old daemon gave only PagerDuty a key. Some other plugins of Apprise made one themselves.
     """
     match type(plugin).__name__:
         case "NotifyPagerDuty":

@@ -1,4 +1,4 @@
-"""The tables in keyframes of version 1.
+"""The tables in keyframes of version 1, which ``insight_v1`` and ``incidents_v1`` both read.
 
 Most pieces of such a keyframe are a tag, which names a table, and some of its rows. The rows are decoded only on
 request, so tables that are not needed any more are skipped.
@@ -19,7 +19,10 @@ T = TypeVar("T")
 
 
 def table_types(*tags: str) -> Any:
-    """Return the union of the types of the tables with these tags. Each type is named after its tag."""
+    """Return the type that msgspec needs to decode pieces with these tags: a union with one struct for each.
+
+    Each struct is named after its tag, which is how ``rows_of`` finds it.
+    """
     types = [msgspec.defstruct(tag, [("rows", msgspec.Raw)], array_like=True, tag=tag) for tag in tags]
     return reduce(or_, types)
 
@@ -38,4 +41,4 @@ def rows_of(contents: Iterable[Any], tag: str, row_type: type[T] | Any) -> Itera
 incidents_codec: KeyframeCodec[Any] = KeyframeCodec(
     1, table_types("place", "changes", "reports", "ended", "copies", "records", "incidents")
 )
-"""Decodes the part ``incidents``. It also has some evidence that is in the part ``insight`` today."""
+"""Decodes the part ``incidents``. It also has the replicas and Swim's reports, which later moved to ``insight``."""

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
-from typing import Any, BinaryIO, NoReturn
+from typing import BinaryIO, NoReturn
 
 import click
 import grpc
@@ -22,7 +22,7 @@ from vizd.client.address import Token
 from vizd.client.connected_nodes import NotListed, conflict_message, request_connected_nodes
 from vizd.client.errors import DaemonError
 from vizd.incident_file.chunks import NotAnIncident
-from vizd.incident_file.reader import IncidentReader, open_source
+from vizd.incident_file.reader import IncidentReader, Item, open_source
 from vizd.incident_file.replay import CannotReplay, Replay, ReplayResult
 
 __all__ = ["replay_file"]
@@ -42,7 +42,7 @@ class _CheckedIncident(IncidentReader):
         self._target = target
         self.connected: dict[int, str] = {}
 
-    def items(self) -> Iterator[tuple[str, Any]]:
+    def items(self) -> Iterator[Item]:
         """Yield the items of the file, as ``IncidentReader`` does.
 
         :raises CannotReplay: a node in the file is connected.
