@@ -32,7 +32,7 @@ class NewestTransitionsTests(TestCase):
         newest = NewestTransitions()
         expected: dict[bytes, bytes] = {}
         for each in sent:
-            newest.note(framed_event(each.event))
+            newest.add(framed_event(each.event))
             key = state_key(each)
             expected.pop(key, None)
             expected[key] = framed_event(each.event)
@@ -41,20 +41,20 @@ class NewestTransitionsTests(TestCase):
     def test_above_the_maximum_the_key_that_changed_least_recently_is_deleted(self) -> None:
         newest = NewestTransitions(max_keys=2)
         for event in (swim(1), swim(2), swim(1, SWIM_KIND_SUSPECT), swim(3)):
-            newest.note(event)
+            newest.add(event)
         self.assertEqual(list(newest), [swim(1, SWIM_KIND_SUSPECT), swim(3)])
 
     def test_a_transition_that_is_too_large_deletes_the_previous_one(self) -> None:
         newest = NewestTransitions()
-        newest.note(swim(1))
+        newest.add(swim(1))
         unknown_field = (
             b"\x9a\x06" + bytes([MAX_EVENT_BYTES & 0x7F | 0x80, MAX_EVENT_BYTES >> 7]) + b"x" * MAX_EVENT_BYTES
         )
-        newest.note(framed(VizEvent(swim=SwimEvt(node=1, kind=SWIM_KIND_SUSPECT)).SerializeToString() + unknown_field))
+        newest.add(framed(VizEvent(swim=SwimEvt(node=1, kind=SWIM_KIND_SUSPECT)).SerializeToString() + unknown_field))
         self.assertEqual(list(newest), [])
 
     def test_events_of_other_classes_are_ignored(self) -> None:
         newest = NewestTransitions()
         for encoded in (b"", b"\xff", VizEvent(cache=CacheEvt(name="block")).SerializeToString()):
-            newest.note(framed(encoded))
+            newest.add(framed(encoded))
         self.assertEqual(list(newest), [])

@@ -28,12 +28,12 @@ from tests.support.tcp_proxy import Proxy
 from tests.support.web.scripted_daemon import ScriptedDaemon, closing
 from vizd.client.errors import DaemonError
 from vizd.client.follower import ConnectionEnded, Follower
-from vizd.client.handshake import CLOSE_WITHIN_S, MAX_WAITING_MESSAGES
 from vizd.client.messages import Batch, Connected, Disconnected, Gap, HistoryEnd, Message, Pong
-from vizd.client.subscriber import MAX_SILENCES, PING_AFTER_S, Subscriber
+from vizd.client.subscriber import MAX_PONG_WAITS, PING_AFTER_S, Subscriber
 from vizd.client.subscription import Subscription
 from vizd.client.tx.connection import WebSocket
 from vizd.client.tx.subscriber import TxSubscriber
+from vizd.client.websocket_connection import CLOSE_WITHIN_S, MAX_WAITING_MESSAGES
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent
 
 
@@ -466,7 +466,7 @@ class AsyncioTests(Cases, TestCase):
                     await loop.advance(PING_AFTER_S)
                     await loop.until(lambda: not socket.pending_pings)
                 proxy.stall(proxy.up, proxy.down)
-                for _ in range(MAX_SILENCES + 1):
+                for _ in range(MAX_PONG_WAITS + 1):
                     self.assertFalse(message.done())
                     await loop.advance(PING_AFTER_S)
                 await loop.advance(CLOSE_WITHIN_S)

@@ -1,1 +1,25 @@
-"""The client library for nodes and tools. ``docs/reference/client.md`` describes its public modules."""
+"""The client library: it reads from a daemon, and publishes to one. Only ``tx`` imports Twisted.
+
+Programs start with ``api``, ``subscriber`` or ``publisher``. ``docs/reference/client.md`` says which names are public.
+
+Requests over HTTP
+    ``api`` has a coroutine for each endpoint, and ``incidents`` has the types of some answers.
+
+The live stream over WebSocket
+    ``subscriber`` is for asyncio, and ``tx.subscriber`` for Twisted. Both extend ``follower``, which reconnects, and
+    each brings its own ``websocket_connection``. A program passes a ``subscription``, and receives ``messages``.
+
+Publishing over gRPC
+    A ``publisher`` turns each event into bytes with ``encode``, and adds it to its ``outbox``: a lock around the
+    ``buffer`` and the ``newest_transitions``. On a ``thread``, a ``stream`` sends them at the times of the
+    ``window_clock``. ``reconnect`` waits between two streams, and ``stats`` has the counters.
+
+Single calls over gRPC
+    ``operator_requests`` and ``connected_nodes`` serve ``vizctl`` and the simulator, by means of ``grpc_calls``.
+
+Shared by several of these
+    ``address``, ``credentials``, ``errors``, ``backoff`` and ``timestamps``.
+
+Old names
+    ``handshake``, ``moments`` and ``trouble`` have no code of their own. They keep programs for version 0.1.0 working.
+"""

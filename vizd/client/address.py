@@ -18,7 +18,7 @@ _WEBSOCKET_SCHEMES = {"http": "ws", "https": "wss"}
 class Address:
     """The address of a daemon and the credentials for it.
 
-    :ivar url: such as ``http://127.0.0.1:9090``, without user name, query and fragment.
+    :ivar url: such as ``http://127.0.0.1:9090``. It can have a path, but no user name, query or fragment.
     :ivar token: never part of ``repr`` or of an error message.
     :ivar ca: PEM file with the CA that signed the daemon's certificate; ``None``: the CAs that the machine trusts.
     """
@@ -28,9 +28,8 @@ class Address:
     ca: Path | None = None
 
     def __post_init__(self) -> None:
-        """
-        :raises ValueError: the URL is invalid, or ``ca`` cannot be read.
-        """
+        """:raises ValueError: the URL is invalid, or it is ``https`` and ``ca`` cannot be read."""
+        # The class is frozen, so a plain assignment would raise an error.
         object.__setattr__(self, "url", _normalize_url(self.url))
         # Report an unusable ``ca`` now, and not at the first connection.
         self.tls()
@@ -91,9 +90,10 @@ def _normalize_url(url: str) -> str:
 
 
 def _without_secrets(url: str) -> str:
-    """Return the part of an invalid URL that is neither a user name or password, nor in its query or fragment.
+    """Return the part of a URL that an error may quote: after any password, and before any query or fragment.
 
-    A password can contain ``?`` and ``#``, and a token ``@``. Then no part is certain to be harmless, and none is left.
+    The URL may be invalid, so it is not parsed. If a password contains ``?``, or a query contains ``@``, there is no
+    such part, and the result is ``...``.
     """
     after_password = url.rfind("@") + 1
     query = re.search("[?#]", url)

@@ -5,7 +5,7 @@
         async for item in api.history(types=["raft"]):
             ...
 
-All errors are ``DaemonError``, with a text of one line for the user.
+A request that fails raises ``DaemonError``, with a text of one line for the user. It is never retried.
 """
 
 import ssl
@@ -29,11 +29,13 @@ __all__ = ["Api"]
 
 _MIB = 1024 * 1024
 MAX_ANSWER_BYTES = 256 * _MIB
-"""The maximum size of an answer that is read as a whole. A history is read line by line and has no limit."""
+"""The maximum size of an answer that is read as a whole. Histories and files are read in pieces, and have none."""
 MAX_LINE_BYTES = 64 * _MIB
-"""The maximum size of a line of a history. A window has at most about 2 MiB."""
+"""The maximum size of a line of a history. A line has one window, and the daemon's windows have at most a few MiB."""
 _MAX_REFUSAL_BYTES = 64 * 1024
-"""The daemon's refusals are far smaller. Of those of another server, no more is read."""
+"""Reading a refusal stops after this size. Only another server than the daemon sends such a large one."""
+_OLDER_INCIDENT_DEFAULTS = {"impact": None, "archived": False}
+"""The fields of an incident that older daemons do not send."""
 
 _Parameters = Mapping[str, str | int | None]
 """The query of a request. Parameters that are ``None`` are left out."""
@@ -42,7 +44,11 @@ _decode_json = msgspec.json.Decoder().decode
 
 
 class Api:
-    """A client of one daemon. All times are milliseconds since the Unix epoch. Requests can raise ``DaemonError``."""
+    """A client of one daemon.
+
+    All times are milliseconds since the Unix epoch. ``from_ms`` and ``to_ms`` limit an answer to a time range, and
+    ``nodes``, ``types`` and ``shards`` filter it. What is ``None`` or empty is left to the default of the endpoint.
+    """
 
     def __init__(
         self, url: str, *, token: Token | None = None, ca: Path | None = None, timeout_s: float = 10.0
@@ -73,7 +79,7 @@ class Api:
         await self._http.aclose()
 
     async def stats(self) -> dict[str, Any]:
-        """Return ``/api/stats``."""
+        """Return ``/api/stats``: the counters of the daemon itself, and those of each publisher."""
         return await self._get_map("/api/stats", {})
 
     async def health(self) -> dict[str, Any]:
@@ -137,16 +143,16 @@ class Api:
         if only_open:
             parameters["open"] = "true"
         answer = await self._get_newer_map("/api/incidents", parameters)
-        # Older daemons do not report these fields.
         for incident in answer.get("incidents", ()):
-            incident.setdefault("impact", None)
-            incident.setdefault("archived", False)
+            for name, default in _OLDER_INCIDENT_DEFAULTS.items():
+                incident.setdefault(name, default)
+        # Here and below, answers are not validated, so that the additional fields of a newer daemon are kept.
         return cast(Incidents, answer)
 
     async def incident_file(self, incident_id: str) -> AsyncGenerator[bytes, None]:
         """Yield the incident file of one incident in pieces, as they arrive. ``vizctl replay`` can read it.
 
-        A caller that may stop early has to close the generator, as that of ``history``.
+        A caller that may stop early has to close the generator, for example with ``contextlib.aclosing``.
 
         :param incident_id: the ``id`` of the incident.
         """
@@ -162,7 +168,10 @@ class Api:
             raise
 
     def export_file(self, *, from_ms: int | None = None, to_ms: int | None = None) -> AsyncGenerator[bytes, None]:
-        """Yield the incident file of a time range in pieces, as ``incident_file``. An older daemon answers with 404."""
+        """Yield the incident file of a time range in pieces, as ``incident_file`` does.
+
+        :raises DaemonError: with the status 404, if the daemon is too old to export.
+        """
         return self._get_pieces("/api/export", {"from": from_ms, "to": to_ms})
 
     async def incident_report(self, incident_id: str) -> str:
@@ -173,9 +182,7 @@ class Api:
         try:
             body = await self._get_body(f"{_incident_path(incident_id)}/report", {})
         except DaemonError as error:
-            # For an unknown path, the daemon lists the paths that it has. For an unknown incident, it does not.
-            lists_paths = error.status == HTTPStatus.NOT_FOUND and "/api/stats" in str(error)
-            if lists_paths and "{id}/report" not in str(error):
+            if _shows_lack_of_reports(error):
                 raise self._older_daemon_error("reports", error) from None
             raise
         return body.decode(errors="replace")
@@ -231,6 +238,8 @@ class Api:
         Each item is a map: a batch (``window_start``, ``window_end``, ``events``, ``summary``), a gap
         (``{"gap": {...}}``), or as the last item the totals (``{"total_events": .., "next_from": ..}``). An answer
         without totals is incomplete and raises ``DaemonError``.
+
+        :param limit: stop after the window that reaches this number of events. ``next_from`` then tells where to go on.
         """
         path = "/api/history"
         url = self._url(path)
@@ -247,7 +256,7 @@ class Api:
         if not is_complete:
             raise _incomplete_error(url)
 
-    # Requests.
+    # Sending requests, and explaining why they fail.
 
     def _url(self, path: str) -> str:
         return f"{self.address.url}{path}"
@@ -300,7 +309,7 @@ class Api:
         try:
             return await self._get_map(path, parameters)
         except DaemonError as error:
-            # Only norikv-vizd sends a code.
+            # Without an error code, the 404 is from another server, and an update would not help.
             if error.status == HTTPStatus.NOT_FOUND and error.code is not None:
                 raise self._older_daemon_error(path, error) from None
             raise
@@ -324,6 +333,13 @@ class Api:
 
 def _incident_path(incident_id: str) -> str:
     return "/api/incidents/" + quote(incident_id, safe="")
+
+
+def _shows_lack_of_reports(error: DaemonError) -> bool:
+    """Return whether a report was refused because the daemon has no such endpoint, and not for an unknown incident."""
+    # Both are a 404. But only for an unknown path does the daemon list its paths, such as /api/stats.
+    lists_paths = error.status == HTTPStatus.NOT_FOUND and "/api/stats" in str(error)
+    return lists_paths and "{id}/report" not in str(error)
 
 
 def _filter_parameters(nodes: Iterable[int] = (), types: Iterable[str] = (), shards: Iterable[int] = ()) -> _Parameters:

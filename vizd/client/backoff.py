@@ -30,11 +30,11 @@ class Backoff:
         self._bound_s = self._first_s
 
     def slow_down(self) -> None:
-        """Use the longest bound for the next delay, because another attempt alone will not help."""
+        """Use the longest bound until ``reset``, after a failure that a quick retry cannot mend."""
         self._bound_s = self._longest_s
 
     def next_s(self) -> float:
-        """Return the next delay, in seconds."""
+        """Return the next delay, in seconds, and double the bound for the one after it."""
         bound_s = self._bound_s
         self._bound_s = min(self._longest_s, bound_s * 2)
         return bound_s * self._rng.uniform(0.5, 1)

@@ -5,13 +5,16 @@
             dropped    rewind v  | take
                             to resend
 
-Events wait without a sequence number, in one queue for each class. If the buffer is full, waiting events are dropped
-and counted, the least important class first. ``take`` merges the queues in the order of ``add``, and assigns the
-sequence numbers. From then on an event is never dropped: it is kept until the daemon has stored it, and each new stream
-sends it again.
+``add`` gives each event an *ordinal*, which counts all added events, and puts it into the queue of its class. If the
+buffer is full, waiting events are dropped and counted, the least important class first. ``take`` merges the queues by
+their ordinals, and assigns the *sequence numbers* that the daemon sees. These have no holes, so from then on an event
+is never dropped: it is *unacked* until the daemon has stored it, and each new stream sends it again.
 
 The order has two exceptions. Transitions that the daemon requests again, *restated* ones, wait in front of all others.
 And while the daemon is backed up, gauges wait after all others. See ``docs/reference/grpc.md``.
+
+Three places run for each event, in the process of a node: ``add``, the inner loop of ``_take_waiting``, and the loop of
+``acked``. For their sake, entries are plain tuples, totals are kept in counters, and these places avoid calls.
 
 Events are opaque bytes. The buffer uses no clock, lock, thread or gRPC; callers in several threads need a lock.
 """
@@ -29,10 +32,9 @@ _DROP_ORDER = (EventClass.GAUGE, EventClass.LOG, EventClass.PHASE, EventClass.TR
 """A dropped gauge is replaced by the next one. Transitions are the state of the cluster, and are dropped last."""
 
 _Entry = tuple[int, bytes]
-"""The event's number among all emitted ones, which is not its sequence number, and the event. One is made for each
-event, so it is a plain tuple."""
+"""The ordinal of an event, and the event."""
 _RESTATED = 0
-"""The number of all restated events. It is lower than the number of any other event."""
+"""The ordinal that all restated events share. Those of the other events start at 1."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,7 +47,7 @@ class Batch:
 
 
 class SendBuffer:
-    """Each added event is either acked, in flight, waiting or dropped.
+    """The events of one publisher. Each added event is either waiting, dropped, unacked or acked.
 
     :ivar emitted: number of added events, including restated ones.
     :ivar restated: number of events added by ``restate``.
@@ -58,7 +60,7 @@ class SendBuffer:
 
     def __init__(self, max_events: int, max_bytes: int, *, continues: bool = False) -> None:
         """
-        :param max_events: the maximum number of events, waiting and in flight together; at least 1.
+        :param max_events: the maximum number of events, waiting and unacked together; at least 1.
         :param max_bytes: the maximum size of these events; at least 1. The overhead of Python, about 120 bytes an
             event, is not counted.
         :param continues: an earlier buffer may have sent events of this incarnation. The first ``rewind`` then decides
@@ -75,20 +77,25 @@ class SendBuffer:
         self.last_seq = 0
         self.acked_through = 0
         self._continues = continues
+
+        # The limits.
         self._max_events = max_events
         self._max_bytes = max_bytes
         self._max_event_bytes = max_bytes
-        # Half of the buffer is only for waiting events. If all events were in flight, there would be no gauge to
+        # Half of the buffer is only for waiting events. If all events were unacked, there would be no gauge to
         # drop for a new transition while the daemon is slow.
         self._max_unacked_events = max(1, max_events // 2)
         self._max_unacked_bytes = max_bytes // 2
+
+        # The content. "Buffered" events are the waiting and the unacked ones together.
         self._buffered_events = 0
         self._buffered_bytes = 0
         self._unacked_bytes = 0
         self._waiting: dict[EventClass, deque[_Entry]] = {event_class: deque() for event_class in _DROP_ORDER}
         self._sent: deque[_Entry] = deque()
         self._to_resend: deque[_Entry] = deque()
-        # The flow control of the current stream.
+
+        # The flow control of the current stream. An event is "in flight" from ``take`` until the daemon receives it.
         self._max_in_flight = 0
         self._advised_in_flight = 0
         self._is_backed_up = False
@@ -107,11 +114,12 @@ class SendBuffer:
 
     @property
     def sendable(self) -> int:
-        """The number of events that ``take`` can return now. Limits in bytes can reduce this number, but not to 0."""
+        """The number of events that ``take`` can return now. Limits in bytes can make it return fewer, but not 0."""
         ready = len(self._to_resend)
         if self.waiting:
+            # Entries compare by their ordinals, so this is the oldest one.
             _, next_event = min(entries[0] for entries in self._next_queues())
-            if self._fits_in_flight(next_event):
+            if self._fits_unacked_bytes(next_event):
                 free_unacked = max(0, self._max_unacked_events - self.unacked)
                 ready += min(self.waiting, free_unacked)
         return min(ready, self._free_in_flight)
@@ -123,15 +131,16 @@ class SendBuffer:
 
     @property
     def oldest(self) -> int:
-        """The number, from 1, of the oldest event that is neither acked nor dropped; ``emitted + 1`` if there is none.
+        """The ordinal of the oldest event that is neither acked nor dropped; ``emitted + 1`` if there is none.
 
-        0 if the oldest event is a restated one. An event that has overtaken gauges counts as the first of them.
+        All events with a lower ordinal are done, which is what a flush waits for. While a restated event is the oldest,
+        the result is 0.
         """
         for entries in (self._sent, self._to_resend):
             if entries:
-                return _first_number(entries)
-        first_numbers = [_first_number(entries) for entries in self._waiting.values() if entries]
-        return min(first_numbers, default=self.emitted + 1)
+                return _first_ordinal(entries)
+        ordinals = [_first_ordinal(entries) for entries in self._waiting.values() if entries]
+        return min(ordinals, default=self.emitted + 1)
 
     @property
     def _free_in_flight(self) -> int:
@@ -145,13 +154,16 @@ class SendBuffer:
     def _next_queues(self) -> list[deque[_Entry]]:
         """Return the queues of waiting events among which the oldest event is sent next."""
         queues = [entries for entries in self._waiting.values() if entries]
+        # A daemon that is backed up gets gauges only if nothing else waits.
         if self._is_backed_up and len(queues) > 1:
             return [entries for entries in queues if entries is not self._waiting[EventClass.GAUGE]]
         return queues
 
-    def _fits_in_flight(self, event: bytes) -> bool:
-        """Whether ``event`` can be in flight in addition to the others, within the limit in bytes."""
+    def _fits_unacked_bytes(self, event: bytes) -> bool:
+        """Return whether ``event`` fits beside the unacked events. A single one always fits."""
         return not self.unacked or self._unacked_bytes + len(event) <= self._max_unacked_bytes
+
+    # Adding and dropping events.
 
     def add(self, event: bytes, event_class: EventClass) -> None:
         """Append ``event`` to the waiting events, and drop events while the buffer is too full: O(1), amortized.
@@ -175,6 +187,7 @@ class SendBuffer:
 
         Events that are still in the buffer are left out. Call this after ``rewind``.
         """
+        # The keys of a dict serve as a set that keeps its order.
         missing = dict.fromkeys(events)
         waiting = self._waiting[EventClass.TRANSITION]
         for _, event in chain(self._sent, self._to_resend, waiting):
@@ -201,23 +214,24 @@ class SendBuffer:
 
     def _drop_larger_waiting(self, max_event_bytes: int) -> None:
         for event_class, entries in self._waiting.items():
-            # One full rotation of the queue keeps the order.
+            # Each entry is taken from the front and appended again, which keeps the order.
             for _ in range(len(entries)):
-                number, event = entries.popleft()
+                ordinal, event = entries.popleft()
                 if len(event) <= max_event_bytes:
-                    entries.append((number, event))
+                    entries.append((ordinal, event))
                 else:
                     self._drop_waiting(event, event_class)
 
     def _replace_larger_unacked(self, max_event_bytes: int, replacement: bytes) -> None:
+        # After ``rewind``, all unacked events are in this queue.
         for _ in range(len(self._to_resend)):
-            number, event = self._to_resend.popleft()
+            ordinal, event = self._to_resend.popleft()
             if len(event) > max_event_bytes:
                 saved_bytes = len(event) - len(replacement)
                 self._buffered_bytes -= saved_bytes
                 self._unacked_bytes -= saved_bytes
                 event = replacement
-            self._to_resend.append((number, event))
+            self._to_resend.append((ordinal, event))
 
     def refuse(self, event_class: EventClass) -> None:
         """Count an event as emitted and dropped, without adding it."""
@@ -225,6 +239,7 @@ class SendBuffer:
         self._count_dropped(event_class)
 
     def _drop_one(self) -> None:
+        """Drop the oldest waiting event of the least important class."""
         for event_class in _DROP_ORDER:
             entries = self._waiting[event_class]
             if entries:
@@ -242,8 +257,10 @@ class SendBuffer:
         self.dropped[event_class] += 1
         self.dropped_total += 1
 
+    # The answers of the daemon.
+
     def rewind(self, stored_through: int, max_in_flight: int) -> None:
-        """Start a new stream: ``take`` returns all events that are not stored again, with the same numbers.
+        """Start a new stream: ``take`` returns the unacked events again, with the same sequence numbers.
 
         :param stored_through: ``Welcome.stored_through``. A value below an earlier ack (from a daemon that lost its
             log) has no effect, because acked events are no longer in the buffer.
@@ -270,15 +287,15 @@ class SendBuffer:
         """
         if stored_through > self.last_seq:
             raise ValueError(f"stored_through {stored_through}: no event beyond {self.last_seq} was ever sent")
-        size = 0
+        acked_bytes = 0
         for _ in range(stored_through - self.acked_through):
             # The daemon can also ack events of an earlier stream, before they are sent again.
             entries = self._sent or self._to_resend
             _, event = entries.popleft()
-            size += len(event)
+            acked_bytes += len(event)
             self._buffered_events -= 1
-        self._buffered_bytes -= size
-        self._unacked_bytes -= size
+        self._buffered_bytes -= acked_bytes
+        self._unacked_bytes -= acked_bytes
         self.acked_through = max(self.acked_through, stored_through)
         self._sent_through = max(self._sent_through, stored_through)
         self.received(stored_through)
@@ -289,9 +306,15 @@ class SendBuffer:
         self._received_through = max(self._received_through, received_through)
 
     def follow_advice(self, advised_in_flight: int, *, is_backed_up: bool) -> None:
-        """Process these fields of a ``Welcome`` or an ``Ack``. They hold until the next call."""
+        """Follow the advice in a ``Welcome`` or an ``Ack``, until the next call.
+
+        :param advised_in_flight: a further limit on the events in flight; 0: none.
+        :param is_backed_up: whether all other events overtake gauges.
+        """
         self._advised_in_flight = advised_in_flight
         self._is_backed_up = is_backed_up
+
+    # Taking batches.
 
     def take(self, max_events: int, max_bytes: int) -> Batch:
         """Return the next events to send, in the order in which they were added, within the limit of the daemon.
@@ -305,14 +328,15 @@ class SendBuffer:
         limit = min(max_events, self._free_in_flight)
         # Restated events are transitions, and wait in front of the other ones.
         next_entries = self._to_resend or self._waiting[EventClass.TRANSITION]
-        restated = bool(next_entries) and _first_number(next_entries) == _RESTATED
+        restated = bool(next_entries) and _first_ordinal(next_entries) == _RESTATED
         events = self._take_to_resend(limit, max_bytes, restated)
         # New sequence numbers can only follow when all older ones are sent.
         if not self._to_resend:
             resent_count = len(events)
-            new_limit = min(limit - resent_count, self._max_unacked_events - len(self._sent))
+            free_unacked = self._max_unacked_events - len(self._sent)
+            max_length = min(limit, resent_count + free_unacked)
             free_bytes = max_bytes - sum(map(len, events))
-            self._take_waiting(events, resent_count + new_limit, free_bytes, restated)
+            self._take_waiting(events, max_length, free_bytes, restated)
             new_events = events[resent_count:]
             self.waiting -= len(new_events)
             self._unacked_bytes += sum(map(len, new_events))
@@ -321,12 +345,15 @@ class SendBuffer:
         return Batch(first_seq, events, restated=restated and bool(events))
 
     def _take_to_resend(self, max_events: int, max_bytes: int, restated: bool) -> list[bytes]:
-        """Return the next events that an earlier stream has sent, and count them as sent."""
+        """Return the next events that an earlier stream has sent, and move them to ``_sent``.
+
+        :param restated: whether the batch is one of restated events. It ends before an event of the other sort.
+        """
         events: list[bytes] = []
         size = 0
         while self._to_resend and len(events) < max_events:
-            number, event = self._to_resend[0]
-            is_restated = number == _RESTATED
+            ordinal, event = self._to_resend[0]
+            is_restated = ordinal == _RESTATED
             if is_restated != restated:
                 break
             if events and size + len(event) > max_bytes:
@@ -337,49 +364,55 @@ class SendBuffer:
         return events
 
     def _take_waiting(self, batch: list[bytes], max_length: int, free_bytes: int, restated: bool) -> None:
-        """Append waiting events to ``batch``, the oldest first, and count them as sent.
+        """Append waiting events to ``batch``, the oldest first, and move them to ``_sent``.
 
-        The inner loop runs for each event. Gauges form long runs, so the queues are compared only once for each run.
+        A *run* is a series of events from the same queue. Gauges form long runs, so the outer loop compares the queues
+        only once for each run. The inner loop runs for each event, and uses only local variables.
+
+        :param restated: as for ``_take_to_resend``.
         """
         sent = self._sent
         gauges = self._waiting[EventClass.GAUGE]
         free_unacked_bytes = self._max_unacked_bytes - self._unacked_bytes
         while len(batch) < max_length:
-            queues = sorted(self._next_queues(), key=_first_number)
+            queues = sorted(self._next_queues(), key=_first_ordinal)
             if not queues:
                 return
             queue = queues[0]
-            is_restated = _first_number(queue) == _RESTATED
+            is_restated = _first_ordinal(queue) == _RESTATED
             if is_restated != restated:
                 return
             run_end = self._end_of_run(queues, restated)
             while queue and len(batch) < max_length:
                 entry = queue[0]
-                number, event = entry
-                if number >= run_end:
+                ordinal, event = entry
+                if ordinal >= run_end:
                     break
                 size = len(event)
-                # The first event of a batch, and the only one in flight, may exceed these limits.
+                # The first event of a batch, and the only unacked one, may exceed these limits.
                 if (batch and size > free_bytes) or (sent and size > free_unacked_bytes):
                     return
                 queue.popleft()
-                # An event that overtakes gauges takes the number of the first one, so that ``oldest`` stays right.
-                if queue is not gauges and gauges and gauges[0][0] < number:
-                    entry = (gauges[0][0], event)
+                if queue is not gauges and gauges:
+                    # While events are unacked, ``oldest`` looks only at them. So an event that overtakes a gauge
+                    # takes the ordinal of that gauge, or a flush would not wait for the gauge.
+                    gauge_ordinal, _ = gauges[0]
+                    if gauge_ordinal < ordinal:
+                        entry = (gauge_ordinal, event)
                 sent.append(entry)
                 batch.append(event)
                 free_bytes -= size
                 free_unacked_bytes -= size
 
     def _end_of_run(self, queues: list[deque[_Entry]], restated: bool) -> int:
-        """Return the number before which all events come from the first of the sorted queues."""
+        """Return the ordinal at which the run of ``queues[0]`` ends. The queues are sorted by their first ordinals."""
         if restated:
             return _RESTATED + 1
         if len(queues) > 1:
-            return _first_number(queues[1])
+            return _first_ordinal(queues[1])
         return self.emitted + 1
 
 
-def _first_number(entries: deque[_Entry]) -> int:
-    number, _ = entries[0]
-    return number
+def _first_ordinal(entries: deque[_Entry]) -> int:
+    ordinal, _ = entries[0]
+    return ordinal

@@ -14,17 +14,17 @@ from vizd.client.errors import DaemonError
 from vizd.client.grpc_calls import SERVICE, call_daemon, status_text
 from vizd.wire.vizd_pb2 import ListConnectedNodesRequest, ListConnectedNodesResponse
 
-__all__ = ["NotListed", "conflict_message", "request_connected_nodes"]
+__all__ = ["ListingNotOffered", "conflict_message", "request_connected_nodes"]
 
 METHOD = f"{SERVICE}/ListConnectedNodes"
 MAX_NAMES = 5
 """An error message names this many nodes, and counts the others."""
 _NOT_OFFERED = (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.PERMISSION_DENIED)
-"""The answers of an older daemon, and of a proxy that passes on only ``Publish``."""
+"""The statuses with which an older daemon, or a proxy that passes on only ``Publish``, refuses this method."""
 
 
-class NotListed(Exception):
-    """The gRPC port answers, but does not list its nodes. The text is a warning for the user."""
+class ListingNotOffered(Exception):
+    """The gRPC port answers, but has no method that lists the connected nodes. The text is a warning for the user."""
 
 
 def request_connected_nodes(
@@ -33,10 +33,13 @@ def request_connected_nodes(
     credentials: grpc.ChannelCredentials | None,
     is_cancelled: Callable[[], bool] = lambda: False,
 ) -> dict[int, str]:
-    """Return the names of the connected nodes by their numbers. ``call_daemon`` describes the parameters.
+    """Ask a daemon, and return the names of its connected nodes by their numbers.
 
-    :raises DaemonError: no daemon has answered, or it has refused the call.
-    :raises NotListed: the daemon, or a proxy in front of it, does not offer this call.
+    :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
+    :param credentials: those for TLS; ``None``: no TLS.
+    :param is_cancelled: is called during the wait for the answer. If it returns true, the wait ends.
+    :raises ListingNotOffered: the daemon, or a proxy in front of it, does not offer this method.
+    :raises DaemonError: the call has failed in any other way, the token file cannot be read, or the wait was cancelled.
     """
     try:
         response = call_daemon(
@@ -51,7 +54,7 @@ def request_connected_nodes(
     except grpc.RpcError as error:
         if error.code() in _NOT_OFFERED:
             warning = f"the daemon at {target} does not list its nodes, so a connected one may be replaced"
-            raise NotListed(warning) from None
+            raise ListingNotOffered(warning) from None
         raise DaemonError(status_text(error)) from None
     return {entry.node: entry.node_name for entry in response.nodes}
 
@@ -72,7 +75,8 @@ def conflict_message(target: str, connected: Mapping[int, str], nodes: Collectio
 
 
 def _printable(name: str) -> str:
-    """Return a name in which control characters are escaped, so that it cannot control the terminal."""
+    """Return a name with the escapes of ``repr``, but without its quotes, so that it cannot control the terminal."""
     if name.isprintable():
         return name
-    return repr(name)[1:-1]
+    quoted = repr(name)
+    return quoted[1:-1]

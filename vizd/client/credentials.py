@@ -23,7 +23,7 @@ Token = str | Callable[[], str]
 def bearer_authorization(token: Token | None) -> str | None:
     """Return the value of the ``Authorization`` header, for HTTP and gRPC; ``None`` without a token.
 
-    :raises ValueError: the token file cannot be read.
+    :raises ValueError: ``token`` is a function that raises it, as ``first_token`` does for an unreadable file.
     """
     if callable(token):
         token = token()
@@ -33,7 +33,7 @@ def bearer_authorization(token: Token | None) -> str | None:
 
 
 def first_token(path: Path) -> str:
-    """Return the first token of a token file.
+    """Return the first token of a token file, which has one token per line.
 
     :raises ValueError: the file cannot be read, or has no token.
     """
@@ -54,6 +54,7 @@ def read_authorities(path: Path) -> str:
     try:
         # ``ssl`` accepts only ASCII, but the comments in a PEM file can have other characters.
         text = to_utf8(path.read_bytes()).decode("ascii", errors="ignore")
+        # The context serves only to check the certificates.
         ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=text)
     except (OSError, ValueError) as error:  # SSLError is a subclass of OSError.
         reason = getattr(error, "strerror", None) or error
@@ -68,7 +69,7 @@ def tls_credentials(ca: Path, cert: Path | None = None, key: Path | None = None)
     :param cert: PEM file with the certificate of this node and its chain, if the daemon requires one. The name in the
         certificate is the name of the node.
     :param key: PEM file with the key of ``cert``.
-    :raises ValueError: a file is invalid, or ``key`` does not belong to ``cert``.
+    :raises ValueError: a file is invalid, ``key`` does not belong to ``cert``, or only one of the two is given.
     """
     import grpc  # Imported here because it loads slowly, and a program that only needs a token does not use it.
 
@@ -78,11 +79,12 @@ def tls_credentials(ca: Path, cert: Path | None = None, key: Path | None = None)
     if cert is None or key is None:
         return grpc.ssl_channel_credentials(authorities)
     try:
+        # The context serves only to check the two files.
         ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(cert, key, password=_no_password)
     except OSError as error:
         reason = error.strerror or error
         raise ValueError(f"{str(cert)!r} and {str(key)!r} are not a PEM certificate and its key: {reason}") from None
-    return grpc.ssl_channel_credentials(authorities, key.read_bytes(), cert.read_bytes())
+    return grpc.ssl_channel_credentials(authorities, private_key=key.read_bytes(), certificate_chain=cert.read_bytes())
 
 
 def _no_password() -> str:

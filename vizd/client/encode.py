@@ -3,8 +3,8 @@
 An event is encoded once, when it is emitted. Until the ack it then needs little memory and has an exact size, and the
 caller can reuse the message. A batch joins encoded events, so sending them again costs almost nothing.
 
-For this, the module writes the framing of protobuf itself: each message in a field is preceded by the tag of the
-field and by its length, both as varints.
+For this, the module writes the framing of protobuf itself. A *framed* event is preceded by the tag of its field and by
+its length, both as varints.
 """
 
 from collections.abc import Iterable
@@ -24,7 +24,7 @@ __all__ = [
 ]
 
 ENVELOPE_BYTES = 64
-"""An upper limit for what an Events message adds to its events: three varints, two tags with their lengths."""
+"""An upper limit for what ``events_message`` adds to its events: its other fields, and its own tag and length."""
 
 _LENGTH_DELIMITED = 2
 """The wire type of a field that contains a message."""
@@ -80,7 +80,7 @@ def framed(encoded: bytes) -> bytes:
 
 
 EMPTY_EVENT = framed(b"")
-"""An event without a kind, which the daemon rejects and counts."""
+"""An event without a kind. It keeps the sequence number of one that is too large. The daemon rejects and counts it."""
 
 
 def hello_message(hello: Hello) -> bytes:
@@ -93,13 +93,13 @@ def events_message(
 ) -> bytes:
     """Return a batch or a heartbeat as an encoded ``PublishRequest``.
 
-    :param first_seq: the number of the first event; in a heartbeat, of the next event.
+    :param first_seq: the sequence number of the first event; in a heartbeat, of the next event.
     :param sent_ms: the node's clock, in milliseconds since the Unix epoch.
     :param dropped: total number of events dropped before they had a sequence number.
-    :param framed_events: from ``framed_event``.
+    :param framed_events: from ``framed_event``; none for a heartbeat.
     :param restated: whether the daemon has requested these events again.
     """
-    # Protobuf allows the fields of a message in any order, and a repeated field in several parts.
+    # Protobuf allows the fields of a message in any order, so the events can simply follow the other fields.
     head = Events(first_seq=first_seq, sent_ms=sent_ms, dropped=dropped, restated=restated).SerializeToString()
     body = b"".join((head, *framed_events))
     return b"".join((_EVENTS_TAG, _varint(len(body)), body))

@@ -1,4 +1,7 @@
-"""Errors between a client and a daemon. Each has a text of one line for the user."""
+"""``DaemonError``, and the functions that make one from an HTTP refusal or from a failure of TLS or of a socket.
+
+The text of each error is one line for the user. Where the remedy is known, the text names it.
+"""
 
 import json
 import os
@@ -13,11 +16,13 @@ _DEFAULT_REASONS = {
 }
 """By HTTP status, for a refusal that gives no reason."""
 _RETRYABLE_STATUSES = {429, 500, 502, 503, 504}
+"""Too many requests, and the errors of a daemon or a proxy that is busy, starting or stopping."""
 _MAX_REASON_LENGTH = 300
 """The server may be another program than norikv-vizd, and its text must not fill the terminal."""
 
 # OpenSSL's codes for invalid certificates, ``X509_V_ERR_...``.
 _UNKNOWN_ISSUER_CODES = range(18, 22)
+"""The certificate is self-signed, or its authority is not trusted."""
 _STRICT_CODES = range(79, 94)
 """The certificate does not conform to RFC 5280. Python 3.13 and newer check this, earlier versions do not."""
 
@@ -33,7 +38,7 @@ _NO_TLS_TEXTS = ("wrong version number", "packet length too long", "record layer
 
 
 class DaemonError(Exception):
-    """The daemon could not be reached, or refused a request. The text is one line with the address and the reason.
+    """A request has failed: it could not be sent, or its answer is missing, a refusal, or not understood.
 
     :ivar status: the HTTP status, if there is one.
     :ivar code: the error code of the daemon, if there is one.
@@ -51,7 +56,10 @@ class DaemonError(Exception):
         retry_after_s: float = 0.0,
         may_pass: bool = False,
     ) -> None:
-        """:param may_pass: the name of ``retryable`` in version 0.1.0."""
+        """
+        :param text: one line for the user.
+        :param may_pass: the name of ``retryable`` in version 0.1.0.
+        """
         super().__init__(text)
         self.status = status
         self.code = code
@@ -100,7 +108,7 @@ def _parse_refusal(body: bytes) -> tuple[str | None, str | None]:
 
 
 def _one_line(text: str) -> str:
-    """Return ``text`` as one printable line of limited length."""
+    """Return ``text`` as one printable line, cut after ``_MAX_REASON_LENGTH`` characters."""
     line = "".join(map(_printable_or_space, text))
     if len(line) > _MAX_REASON_LENGTH:
         return line[:_MAX_REASON_LENGTH] + "..."
@@ -140,7 +148,7 @@ def tls_error(url: str, error: ssl.SSLError) -> DaemonError:
 def _certificate_error_text(error: ssl.SSLCertVerificationError) -> str:
     """Return why a certificate was refused, and what to do about it if that is known."""
     code = getattr(error, "verify_code", 0)
-    # The errors of the client for Twisted have no code.
+    # The errors that ``tx.connection`` makes have no code, so they get the advice for the usual cause.
     if not code:
         return f"{system_error_text(error)}; {_UNKNOWN_ISSUER_ADVICE}"
     reason = f"certificate verify failed: {error.verify_message}"

@@ -11,45 +11,23 @@ from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Iterable
 from pathlib import Path
 from types import TracebackType
-from typing import Protocol, Self
+from typing import Self
 
 from vizd.client.address import Address, Token
 from vizd.client.backoff import Backoff
 from vizd.client.errors import DaemonError
 from vizd.client.messages import Disconnected, FromDaemon, Message
 from vizd.client.subscription import Subscription, SubscriptionState, encode_message
+from vizd.client.websocket_connection import Connection, ConnectionEnded
 
 __all__ = ["Connection", "ConnectionEnded", "Follower"]
 
 FIRST_BACKOFF_S = 0.2
+"""By default, the first reconnect follows within this time. The bound doubles with each further attempt."""
 LONGEST_BACKOFF_S = 10.0
-"""The bounds of the delay before a reconnect. A longer ``Retry-After`` of the daemon is shortened to the second one."""
+"""The longest default delay before a reconnect. A longer ``Retry-After`` of the daemon is shortened to it."""
 STEADY_S = 1.0
 """After a connection that lasted at least this long, the delays start again with short ones."""
-
-
-class ConnectionEnded(Exception):
-    """The connection has ended. The text is the reason."""
-
-
-class Connection(Protocol):
-    """One WebSocket connection."""
-
-    async def receive(self) -> str | bytes:
-        """Return the next message.
-
-        :raises ConnectionEnded: the connection has ended.
-        :raises CancelledError: of asyncio, if the task is cancelled.
-        """
-
-    async def send(self, message: bytes) -> None:
-        """Send a binary message.
-
-        :raises ConnectionEnded: the message cannot be sent.
-        """
-
-    async def close(self) -> None:
-        """Close the connection. Further calls have no effect."""
 
 
 class Follower(ABC):
@@ -74,18 +52,20 @@ class Follower(ABC):
     ) -> None:
         """
         :param url: such as ``http://127.0.0.1:9090``.
+        :param subscription: what to receive; by default the state, and then all new events.
         :param token: the token, or a function that returns it.
         :param ca: PEM file with the CA that signed the daemon's certificate; ``None``: the CAs that the machine trusts.
         :param wait: whether to retry if the first connection fails, as after a lost connection.
         :param timeout_s: the maximum time to connect, in seconds.
-        :param backoff: the delays before reconnects; ``None``: from 0.2 s to 10 s.
+        :param backoff: the delays before reconnects; ``None``: from ``FIRST_BACKOFF_S`` to ``LONGEST_BACKOFF_S``.
         :raises ValueError: ``url`` or ``ca`` is invalid.
         """
         self.subscription = SubscriptionState(subscription)
         self._address = Address(url, token, ca)
         self._wait = wait
         self._timeout_s = timeout_s
-        self._backoff = backoff or Backoff(FIRST_BACKOFF_S, LONGEST_BACKOFF_S, random.Random())  # noqa: S311
+        jitter = random.Random()  # noqa: S311 -- no secret depends on it
+        self._backoff = backoff or Backoff(FIRST_BACKOFF_S, LONGEST_BACKOFF_S, jitter)
         self._connection: Connection | None = None
         self._connected_at_s: float | None = None
         self._is_closed = False
@@ -95,19 +75,13 @@ class Follower(ABC):
         """The position after the last message. A later ``Subscription`` can continue there."""
         return self.subscription.position
 
-    @property
-    def course(self) -> SubscriptionState:
-        """The name of ``subscription`` in version 0.1.0."""
-        return self.subscription
-
-    @course.setter
-    def course(self, subscription: SubscriptionState) -> None:
-        self.subscription = subscription
+    # What a subclass does with its event loop.
 
     @abstractmethod
     async def _open_connection(self, query: str, headers: dict[str, str]) -> Connection:
         """Open a connection.
 
+        :param query: the query string of the URL, without ``?``.
         :param headers: additional headers for the handshake.
         :raises DaemonError: the connection cannot be opened.
         """
@@ -118,7 +92,9 @@ class Follower(ABC):
 
     @abstractmethod
     def _end_wait(self) -> None:
-        """End a call of ``_wait_for_retry``."""
+        """End the current call of ``_wait_for_retry``, if there is one."""
+
+    # Connecting and reading.
 
     async def __aenter__(self) -> Self:
         """Connect. If ``wait`` is set, the iteration connects instead.
@@ -149,11 +125,12 @@ class Follower(ABC):
     async def __aiter__(self) -> AsyncIterator[Message]:
         """Yield the messages of all connections until ``close``. After a ``break`` the caller can iterate again.
 
-        :raises DaemonError: the daemon refuses the connection, and waiting does not help.
+        :raises DaemonError: another attempt would not help, as after a wrong token or an invalid message.
         """
         while not self._is_closed:
             try:
                 connection = self._connection or await self._connect()
+                # This loop ends only with a ``DaemonError``, also after ``close``.
                 async for message in self._read_messages(connection):
                     yield message
             except DaemonError as error:
@@ -179,7 +156,7 @@ class Follower(ABC):
         return max(self._backoff.next_s(), requested_s)
 
     async def _read_messages(self, connection: Connection) -> AsyncIterator[FromDaemon]:
-        """Yield the messages of one connection.
+        """Yield the messages of one connection, without those of a type that only a newer daemon knows.
 
         :raises DaemonError: the connection has ended, or a message is invalid.
         """
@@ -195,6 +172,7 @@ class Follower(ABC):
                 yield message
 
     async def _connect(self) -> Connection:
+        """Open a connection for the current subscription, and make it the current connection."""
         requested = self.subscription.wanted
         was_paused = self.subscription.is_paused
         connection = await self._open_connection(self.subscription.query(), self._address.headers())
@@ -204,6 +182,11 @@ class Follower(ABC):
         if self._is_closed:
             await self._close_connection()
             raise DaemonError(f"{self._address.url}: the stream is closed")
+        await self._send_changes_since(requested, was_paused=was_paused)
+        return connection
+
+    async def _send_changes_since(self, requested: Subscription, *, was_paused: bool) -> None:
+        """Bring a new connection up to date, which was opened with this subscription and this state of the pause."""
         wanted = self.subscription.wanted
         if wanted != requested:
             await self._send_change(self.subscription.set_filter(wanted.nodes, wanted.types, wanted.shards))
@@ -212,7 +195,8 @@ class Follower(ABC):
         elif was_paused and not self.subscription.is_paused:
             # The connection starts at the position of the pause, so catching up skips nothing.
             await self._send_change(self.subscription.resume(catch_up=True))
-        return connection
+
+    # Messages to the daemon.
 
     async def filter(self, *, nodes: Iterable[int] = (), types: Iterable[str] = (), shards: Iterable[int] = ()) -> None:
         """Replace the filter. Without arguments, all events pass."""
@@ -235,11 +219,12 @@ class Follower(ABC):
 
         If the connection is lost, the history ends.
 
+        :param from_ms: the start, in milliseconds since the Unix epoch; ``to_ms`` is the end.
         :param speed: a multiple of real time; ``None``: as fast as the client reads.
         :param state: whether to receive the state as of ``from_ms`` first.
         :raises DaemonError: there is no connection.
         """
-        # A field that is ``None`` is left out.
+        # ``encode_message`` leaves out ``None``, and the daemon's default is false.
         with_state = True if state else None
         await self._send_request(encode_message("history", from_ms=from_ms, to_ms=to_ms, speed=speed, state=with_state))
 
@@ -283,3 +268,14 @@ class Follower(ABC):
         except ConnectionEnded:
             return False
         return True
+
+    # The name of version 0.1.0.
+
+    @property
+    def course(self) -> SubscriptionState:
+        """The old name of ``subscription``."""
+        return self.subscription
+
+    @course.setter
+    def course(self, subscription: SubscriptionState) -> None:
+        self.subscription = subscription

@@ -36,7 +36,11 @@ _Response = TypeVar("_Response", bound=Message)
 
 
 def channel_options(tls_name: str | None = None, proxy: str | None = None) -> list[ChannelOption]:
-    """Return the options of a channel to a daemon. ``Publisher`` describes the parameters."""
+    """Return the options of a channel to a daemon.
+
+    :param tls_name: the name that the daemon's certificate must have; ``None``: the host of the target.
+    :param proxy: the URL of an HTTP proxy; ``None``: no proxy, whatever the environment says.
+    """
     # Without this option, all channels of a process to one target would share a connection.
     options: list[ChannelOption] = [("grpc.use_local_subchannel_pool", 1)]
     if tls_name:
@@ -97,19 +101,21 @@ def call_daemon(
 
     :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
     :param method: the path of the method.
-    :param is_cancelled: is called regularly. If it returns true, the wait ends.
+    :param credentials: those for TLS; ``None``: no TLS.
+    :param is_cancelled: is called every ``_POLL_S``. If it returns true, the wait ends.
     :raises grpc.RpcError: no daemon has answered, or it has refused the call.
     :raises DaemonError: the token file cannot be read, or the wait was cancelled.
     """
     metadata = call_metadata(token)
     with _open_channel(target, credentials) as channel:
         call = channel.unary_unary(method, type(request).SerializeToString, response_type.FromString)
-        response = call.future(request, timeout=TIMEOUT_S, metadata=metadata)
+        pending = call.future(request, timeout=TIMEOUT_S, metadata=metadata)
         while True:
             try:
-                return response.result(timeout=_POLL_S)
+                return pending.result(timeout=_POLL_S)
             except grpc.FutureTimeoutError:
                 if is_cancelled():
+                    # Only the check that a tool makes before it publishes can be cancelled.
                     raise DaemonError("stopped before a stream was open") from None
 
 

@@ -1,4 +1,8 @@
-"""The types of the answers about incidents. ``vizd/messages/incidents.py`` describes their fields."""
+"""The types of the maps that ``Api`` returns for incidents, for reachability, and for the replicas of shards.
+
+They are declared and described in ``vizd.messages.incidents``, which the daemon uses too. That module is internal, so
+programs import the types from here, where their names stay the same in later versions.
+"""
 
 from vizd.messages.incidents import (
     Advice,

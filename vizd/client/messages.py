@@ -1,4 +1,8 @@
-"""The messages that a subscriber yields, and their decoding. ``vizd/messages/`` describes their fields."""
+"""The messages that a subscriber yields, and their decoding.
+
+The daemon's messages are declared and described in ``vizd.messages``, which is internal. Programs import them from
+here, together with ``Disconnected``, which the client adds.
+"""
 
 from typing import get_args
 
@@ -45,6 +49,7 @@ __all__ = [
 class Disconnected(msgspec.Struct, frozen=True, kw_only=True):
     """The connection is lost, and the client will reconnect. This message is not from the daemon.
 
+    :ivar reason: one line for the user.
     :ivar retry_s: the time until the next attempt, in seconds.
     """
 
@@ -76,6 +81,7 @@ def message_from_json(frame: str | bytes) -> FromDaemon | None:
     try:
         return _from_json(frame)
     except msgspec.ValidationError:
+        # An unknown type and an invalid field raise the same error. Only the second is a fault.
         if _any_from_json(frame).type in _KNOWN_TYPES:
             raise
         return None

@@ -17,30 +17,30 @@ from vizd.wire.vizd_pb2 import Events, VizEvent
 __all__ = ["NewestTransitions"]
 
 MAX_KEYS = 10_000
-"""The maximum number of keys, about 3 MB. Beyond it, the key that has not changed for the longest time is deleted."""
+"""This many keys take about 3 MB. Beyond it, the key that has not changed for the longest time is deleted."""
 MAX_EVENT_BYTES = 1024
-"""Larger transitions are not kept. Those of the catalogue have less than 64 bytes."""
+"""Larger transitions are not kept, which bounds the memory. Those of the catalogue are far smaller."""
 
 _Key = tuple[Any, ...]
-"""The names of the type and of the lifecycle, then the values of ``Kind.key``."""
+"""The name of the type, ``Kind.lifecycle``, and the values of the fields in ``Kind.key``. Kinds with the same
+lifecycle, such as an election and a step-down, replace each other."""
 
 
 class NewestTransitions:
     """The newest transitions of one publisher."""
 
     def __init__(self, max_keys: int = MAX_KEYS) -> None:
-        """
-        :param max_keys: the maximum number of keys.
-        """
         self._max_keys = max_keys
         self._events: dict[_Key, bytes] = {}
 
     def __iter__(self) -> Iterator[bytes]:
-        """Yield the events, the one that was added last at the end."""
+        """Yield the framed events, in the order in which they were added."""
         return iter(self._events.values())
 
-    def note(self, event: bytes) -> None:
-        """Store a transition in place of the previous one of its key. Event types without transitions are ignored.
+    def add(self, event: bytes) -> None:
+        """Store a transition in place of the previous one of its key. Any other event is ignored.
+
+        A transition that is too large to be kept still removes the previous one, which is no longer true.
 
         :param event: as returned by ``framed_event``.
         """
@@ -57,7 +57,7 @@ class NewestTransitions:
 
 
 def _key_of(framed_event: bytes) -> _Key | None:
-    """Return the key of a transition; ``None`` for any other event, and for one that the daemon would reject."""
+    """Return the key of a transition; ``None`` for any other event, and for bytes that are no event."""
     try:
         # A framed event is also a complete ``Events`` message.
         [event] = Events.FromString(framed_event).events
@@ -71,7 +71,7 @@ def _key_of(framed_event: bytes) -> _Key | None:
 
 
 def _value_of(event: VizEvent, kind: Kind, name: str) -> Any:
-    """Return the value of one name in ``Kind.key``; ``None`` if the event has none."""
+    """Return the value of one name in ``Kind.key``: a field of the event's type, of its kind, or of the event."""
     type_message = getattr(event, kind.type.oneof_field)
     for field in kind.type.fields:
         if field.name == name:
@@ -82,5 +82,5 @@ def _value_of(event: VizEvent, kind: Kind, name: str) -> Any:
             return getattr(kind_message, field.proto_name)
     if name == "shard" and event.HasField(OWNER_SHARD):
         return event.owner_shard
-    # A key can also contain the publisher, which is the same for all events here.
+    # The event has no shard, or the name is that of the publisher, which is the same for all events here.
     return None

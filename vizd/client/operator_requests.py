@@ -1,7 +1,8 @@
 """The requests of an operator to the gRPC port of a daemon: to forget a node, and to start or end silences.
 
-The daemon stores each request in its log before it answers. ``call_daemon`` describes the parameters ``target``,
-``token`` and ``credentials``. All functions raise ``DaemonError`` if no daemon answers, or if it refuses the request.
+Each function blocks until the daemon has stored the request in its log. ``target`` is the daemon's gRPC port, such as
+``127.0.0.1:9091``, and without ``credentials`` there is no TLS. The functions raise ``DaemonError`` if the token file
+cannot be read, if no daemon answers, or if it refuses the request.
 """
 
 from collections.abc import Sequence
@@ -34,7 +35,7 @@ _Response = TypeVar("_Response", bound=Message)
 def request_forget(
     target: str, node: str, token: Token | None, credentials: grpc.ChannelCredentials | None
 ) -> ForgetNodeResponse:
-    """Remove a node from the cluster, and return its number, name and label.
+    """Make the daemon stop counting a node as a member of the cluster. Return its number, name and label.
 
     :param node: its number, name or label.
     """
@@ -50,9 +51,10 @@ def request_silence(
     token: Token | None,
     credentials: grpc.ChannelCredentials | None,
 ) -> BeginSilenceResponse:
-    """Start a silence, and return its times and its nodes.
+    """Start a silence: a time of planned work without notifications. Return its times and its nodes.
 
     :param nodes: their numbers, names or labels; empty for the whole cluster.
+    :param reason: the operator's text, which the daemon shows with the silence; can be empty.
     """
     request = BeginSilenceRequest(duration_ms=duration_ms, nodes=nodes, reason=reason)
     return _call(target, BEGIN_SILENCE_METHOD, request, BeginSilenceResponse, token=token, credentials=credentials)
@@ -74,6 +76,7 @@ def _call(
     token: Token | None,
     credentials: grpc.ChannelCredentials | None,
 ) -> _Response:
+    """The same as ``call_daemon``, but a failed call raises a ``DaemonError`` for the operator."""
     try:
         return call_daemon(target, method, request, response_type, token=token, credentials=credentials)
     except grpc.RpcError as error:

@@ -1,7 +1,8 @@
 """The send buffer between the threads that emit events and the event loop that sends them.
 
 A lock protects the buffer, and is only held briefly. The event loop is woken once per batch, not once per event.
-``SendBuffer`` decides which events are kept and which are dropped.
+``SendBuffer`` decides which events are kept and which are dropped. The outbox also remembers the newest transitions,
+for a daemon that asks for them again, and lets coroutines wait until events are received or stored.
 """
 
 import asyncio
@@ -31,7 +32,7 @@ _TRANSITION = EventClass.TRANSITION
 class Outbox:
     """A ``SendBuffer`` with a lock. Methods are for the event loop only, unless their docstring allows any thread.
 
-    :ivar wake: set when there may be new events to send.
+    :ivar wake: set when the sender has to look at the outbox again. The sender clears it.
     """
 
     def __init__(self, buffer: SendBuffer, call_soon: Callable[[Callable[[], object]], object]) -> None:
@@ -41,15 +42,16 @@ class Outbox:
         """
         self.wake = asyncio.Event()
         self._buffer = buffer
-        self._buffer.limit_event_bytes(DEFAULT_MAX_MESSAGE_BYTES - ENVELOPE_BYTES, EMPTY_EVENT)
+        self._buffer.limit_event_bytes(DEFAULT_MAX_MESSAGE_BYTES - ENVELOPE_BYTES, instead=EMPTY_EVENT)
         self._newest = NewestTransitions()
         self._lock = threading.Lock()
         self._call_soon = call_soon
         self._closed = False
         self._progress = asyncio.Event()
+        """Set after each answer of the daemon."""
 
     def add(self, events: Iterable[tuple[bytes, EventClass]]) -> None:
-        """Append ``events``, from any thread. After ``close`` they are counted as dropped."""
+        """Append framed events, each with its class; from any thread. After ``close`` they are counted as dropped."""
         buffer = self._buffer
         with self._lock:
             waiting_before = buffer.waiting
@@ -60,7 +62,7 @@ class Outbox:
                 for event, event_class in events:
                     buffer.add(event, event_class)
                     if event_class is _TRANSITION:
-                        self._newest.note(event)
+                        self._newest.add(event)
             waiting_after = buffer.waiting
         # Only two changes move the time of the next batch: its first event, and the one that fills it.
         starts_batch = waiting_before == 0 and waiting_after > 0
@@ -109,17 +111,13 @@ class Outbox:
         with self._lock:
             self._buffer.rewind(welcome.stored_through, welcome.max_in_flight)
             self._buffer.follow_advice(welcome.advised_in_flight, is_backed_up=False)
-            self._buffer.limit_event_bytes(max_message_bytes - ENVELOPE_BYTES, EMPTY_EVENT)
+            self._buffer.limit_event_bytes(max_message_bytes - ENVELOPE_BYTES, instead=EMPTY_EVENT)
             if welcome.restate:
                 self._buffer.restate(self._newest)
         self._notify_progress()
 
-    def begin_stream(self, stored_through: int, max_in_flight: int) -> None:
-        """The old form of ``process_welcome``, for programs that were written for version 0.1.0."""
-        self.process_welcome(Welcome(stored_through=stored_through, max_in_flight=max_in_flight))
-
     def acknowledge(self, stored_through: int, received_through: int) -> None:
-        """Process an ``Ack``.
+        """Process an ``Ack``: the daemon has stored, and received, the events up to these sequence numbers.
 
         :raises ValueError: the daemon acks events that were never sent.
         """
@@ -144,7 +142,7 @@ class Outbox:
             return self._buffer.oldest > self._buffer.emitted
 
     async def received(self) -> None:
-        """Wait until the daemon has received all events."""
+        """Wait until the daemon has received all events that were not dropped. They need not be stored yet."""
         await self._wait_until(lambda: self._buffer.is_received)
 
     async def flushed(self) -> None:
@@ -161,3 +159,9 @@ class Outbox:
                 if condition():
                     return
             await self._progress.wait()
+
+    # The name of version 0.1.0.
+
+    def begin_stream(self, stored_through: int, max_in_flight: int) -> None:
+        """The old form of ``process_welcome``."""
+        self.process_welcome(Welcome(stored_through=stored_through, max_in_flight=max_in_flight))

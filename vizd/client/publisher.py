@@ -6,8 +6,8 @@
     publisher.close(timeout_s=5)
 
 ``emit`` never waits. Events that the daemon does not accept fast enough are buffered. If the buffer is full, events are
-dropped, the least important ones first, and counted. After a reconnect, the publisher sends the events again that are
-not stored. If the daemon has lost its log, it requests the newest transition of each key again.
+dropped, the least important ones first, and counted. After a reconnect, the publisher resends all events that the
+daemon has not stored. A daemon that has lost its log also gets the newest transition of each key again.
 
 ``Publisher`` opens one ``PublishStream`` after the other, with the delays of ``Reconnect`` between them. The streams
 take their events from its ``Outbox``, which has the ``SendBuffer``.
@@ -39,15 +39,16 @@ from vizd.wire.vizd_pb2 import Hello, VizEvent, Welcome
 __all__ = ["Publisher", "PublisherStats"]
 
 MAX_BUFFERED_EVENTS = 100_000
-MAX_BUFFERED_BYTES = 16 * 1024 * 1024
 """Enough for ten seconds of a very busy node, which is longer than a daemon takes to restart."""
+MAX_BUFFERED_BYTES = 16 * 1024 * 1024
+"""Bounds the memory if events are unusually large. Otherwise the number of events is reached first."""
 
 _KEEPALIVE_OPTIONS = (
     ("grpc.keepalive_time_ms", 10_000),
     ("grpc.keepalive_timeout_ms", 5_000),
     ("grpc.http2.max_pings_without_data", 0),
 )
-"""They detect a lost connection within 15 s."""
+"""gRPC pings an idle connection, and ends it if the ping is not answered in time."""
 
 _log = logging.getLogger("vizd.client")
 
@@ -55,7 +56,8 @@ _log = logging.getLogger("vizd.client")
 class Publisher:
     """The publisher of one incarnation of one node. Create one per start of the process.
 
-    All methods can be called from any thread, except coroutines.
+    It sends on a ``PublisherThread``. The coroutines are for code on that thread, and ``start``, ``flush`` and
+    ``close`` for code on any other. The remaining methods can be called from anywhere.
     """
 
     def __init__(
@@ -83,8 +85,9 @@ class Publisher:
         :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
         :param node: the number of the node, as in its own events; an unsigned 32-bit number.
         :param node_name: the name that dashboards show; not empty.
-        :param incarnation: for watchers. The publisher continues the events that the daemon has of this incarnation.
-            ``None``: a new, random one.
+        :param node_version: the version of the node's program, which the reports of incidents show.
+        :param incarnation: identifies one run of the node's process; ``None``: a new, random one. A watcher passes one
+            that the daemon may know, and the publisher then continues its sequence numbers.
         :param thread: the thread that sends the events. Several publishers can share one, and its owner stops it.
             ``None``: the publisher has its own.
         :param token: sent as ``authorization: Bearer``. A function is called for each stream, so a token file can
@@ -96,7 +99,7 @@ class Publisher:
         :param max_buffered_events: the maximum number of events that are not stored yet, waiting and in flight.
         :param max_buffered_bytes: the maximum size of these events, as encoded.
         :param timing: the intervals and time limits of the streams; ``None``: the defaults of ``StreamTiming``.
-        :param backoff: the delays before reconnects; ``None``: from 0.1 s to 5 s.
+        :param backoff: the delays before reconnects; ``None``: the defaults of ``Reconnect``.
         :param now_ms: the node's clock, in milliseconds since the Unix epoch.
         :param cleared: awaited on the event loop of the thread before each message, including heartbeats. The node
             sends nothing until it returns. For watchers, and for simulations of nodes that hang.
@@ -125,11 +128,15 @@ class Publisher:
         self._log = log
         buffer = SendBuffer(max_buffered_events, max_buffered_bytes, continues=incarnation is not None)
         self._outbox = Outbox(buffer, self._thread.call_soon)
-        # The same run of ``_run``: as other threads see it, and as the event loop does.
+
         self._running: Future[None] | None = None
+        """The call of ``_run``, as other threads see it."""
         self._task: asyncio.Task[None] | None = None
+        """The same call, as the event loop sees it."""
         self._stream: PublishStream | None = None
         self._closing = False
+
+        # For ``stats``. Only the publisher's thread changes these.
         self._connected = False
         self._streams = 0
         self._rejected_on_earlier_streams = 0
@@ -137,7 +144,10 @@ class Publisher:
         self._last_error: str | None = None
 
     def start(self) -> None:
-        """Start to send events. The daemon can start later."""
+        """Start to send events. The daemon can start later. Further calls have no effect.
+
+        :raises RuntimeError: the thread was stopped, or the call is from that thread.
+        """
         if self._running is None:
             self._thread.start()
             self._running = self._thread.submit(self._run())
@@ -147,14 +157,16 @@ class Publisher:
 
         The event is encoded immediately, so the caller can reuse the message.
         """
-        self._outbox.add(((framed_event(event), event_class_of(event)),))
+        entry = (framed_event(event), event_class_of(event))
+        self._outbox.add((entry,))
 
     def emit_all(self, events: Iterable[VizEvent]) -> None:
         """The same as ``emit`` for each event, at less cost."""
+        # A list and no generator, so that the events are encoded before the outbox takes its lock.
         self._outbox.add([(framed_event(event), event_class_of(event)) for event in events])
 
     def emit_encoded(self, events: Iterable[tuple[bytes, EventClass]]) -> None:
-        """The same as ``emit_all`` for events that are already encoded, at a third of the cost.
+        """The same as ``emit_all`` for events that are already encoded, which costs least.
 
         :param events: the bytes of each event, as from ``SerializeToString``, and its class, as from
             ``event_class_of``.
@@ -175,7 +187,8 @@ class Publisher:
         The result is false after the timeout, and if events were rejected or dropped; ``stats`` has their numbers.
         Further calls have no effect.
 
-        :param timeout_s: the maximum time for the flush, in seconds. Ending the stream can take another second.
+        :param timeout_s: the maximum time for the flush, in seconds. Ending the stream can take up to
+            ``END_OF_STREAM_TIMEOUT_S`` longer.
         :raises RuntimeError: the call is from the publisher's own thread. Use ``wait_closed`` there.
         """
         self._outbox.close()
@@ -191,7 +204,7 @@ class Publisher:
             self._running.cancel()
 
     def _run_on_thread(self, wait: Callable[[float], Coroutine[Any, Any, bool]], timeout_s: float) -> bool:
-        """Run a wait on the event loop. If the publisher does not run, only tell whether the buffer is empty."""
+        """Block for the result of ``wait``. If the publisher does not run, return whether the outbox is empty."""
         if self._running is not None and self._thread.runs:
             return self._thread.submit(wait(timeout_s)).result()
         return self._outbox.is_empty
@@ -231,13 +244,14 @@ class Publisher:
     async def wait_received(self) -> bool:
         """Wait until the daemon has received all emitted events. Return whether it has.
 
-        It returns false if another process publishes as this node. With ``StreamTiming.confirms`` the daemon answers
-        immediately, otherwise with the next ack. For code on the event loop of the publisher's thread.
+        The result is false if the publisher stops first, for example because another process publishes as this node.
+        With ``StreamTiming.confirms`` the daemon answers immediately, otherwise with the next ack. For code on the
+        event loop of the publisher's thread.
         """
         return await self._wait_unless_stopped(self._outbox.received())
 
     async def _wait_unless_stopped(self, waiting: Coroutine[Any, Any, None], timeout_s: float | None = None) -> bool:
-        """Wait for ``waiting``. Return false if the publisher stops or the time is over before."""
+        """Wait for ``waiting``. Return false if the publisher stops, or the time is over, before it is done."""
         task = asyncio.ensure_future(waiting)
         tasks = [task]
         if self._task is not None:
@@ -254,6 +268,7 @@ class Publisher:
         flushed = await self.wait_flushed(timeout_s)
         self._closing = True
         if self._task is not None:
+            # An open stream gets the chance to end in order. A connection attempt, or a delay, is just cancelled.
             if self._stream is not None and self._connected:
                 self._stream.close()
                 await asyncio.wait([self._task], timeout=END_OF_STREAM_TIMEOUT_S)
@@ -275,7 +290,11 @@ class Publisher:
             finally:
                 was_connected = self._connected
                 self._connected = False
-            self._record_error(error, was_connected)
+            if error.code is grpc.StatusCode.FAILED_PRECONDITION:
+                self._stop_for_good(error)
+            else:
+                self._log_reconnect(error, was_connected=was_connected)
+            self._last_error = str(error)
             if self._closing or self._fenced:
                 return
             connected_s = loop.time() - started_s if was_connected else 0
@@ -288,19 +307,26 @@ class Publisher:
         self._log.error("%s: the stream failed", self._identity.node_name, exc_info=failure)
         return StreamEnded(grpc.StatusCode.UNKNOWN, repr(failure))
 
-    def _record_error(self, error: StreamEnded, was_connected: bool) -> None:
+    def _stop_for_good(self, error: StreamEnded) -> None:
+        """Give way to a newer process of this node. The daemon would refuse each further stream of this one."""
+        self._fenced = True
+        self._outbox.close()
         name = self._identity.node_name
+        self._log.error("%s: another process publishes as this node; stopped permanently (%s)", name, str(error))
+
+    def _log_reconnect(self, error: StreamEnded, *, was_connected: bool) -> None:
         reason = str(error)
-        if error.code is grpc.StatusCode.FAILED_PRECONDITION:
-            self._fenced = True
-            self._outbox.close()
-            self._log.error("%s: another process publishes as this node; stopped permanently (%s)", name, reason)
         # Attempts that keep failing for the same reason are logged once.
-        elif was_connected or reason != self._last_error:
-            self._log.warning("%s: not connected to %s, reconnecting (%s)", name, self._target, reason)
-        self._last_error = reason
+        if was_connected or reason != self._last_error:
+            self._log.warning(
+                "%s: not connected to %s, reconnecting (%s)", self._identity.node_name, self._target, reason
+            )
 
     async def _run_stream(self) -> None:
+        """Open a stream, and publish on it until ``close``.
+
+        :raises StreamEnded: it could not be opened, or has ended before.
+        """
         hello = Hello()
         hello.CopyFrom(self._identity)
         hello.acked_through = self._outbox.counts().acked

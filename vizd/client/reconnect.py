@@ -17,8 +17,9 @@ from vizd.client.backoff import Backoff
 __all__ = ["Reconnect"]
 
 FIRST_DELAY_S = 0.1
+"""By default, the first reconnect follows within this time. The bound doubles with each further attempt."""
 LONGEST_DELAY_S = 5.0
-"""The bounds of the default delays."""
+"""The longest default delay. A longer one would spare a refusing daemon little, and fill the send buffer."""
 STEADY_STREAM_S = 1.0
 """After a stream that lasted at least this long, the delays start again with short ones."""
 PORT_CHECK_S = 0.5
@@ -32,7 +33,7 @@ _RETRY_SOON = {
     grpc.StatusCode.INTERNAL,
     grpc.StatusCode.UNKNOWN,
 }
-"""After other codes the cause has to be fixed first, so the next delay is the longest one."""
+"""After any other code, somebody has to fix the cause first. So the delays then have their longest bound at once."""
 
 
 class Reconnect:
@@ -42,16 +43,18 @@ class Reconnect:
         """
         :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``. If it is not a host and a port, the port is
             not checked.
-        :param backoff: the delays; ``None``: from 0.1 s to 5 s.
+        :param backoff: the delays; ``None``: from ``FIRST_DELAY_S`` to ``LONGEST_DELAY_S``.
         """
-        rng = random.Random()  # noqa: S311
+        rng = random.Random()  # noqa: S311 -- no secret depends on it
         host, _, port = target.rpartition(":")
         self._host = host.strip("[]")
         # gRPC also accepts targets such as ``unix:///path`` and ``dns:///host:port``.
         is_host_and_port = port.isdecimal() and "/" not in host
         self._port = int(port) if is_host_and_port else 0
+        """0 if the target has no port that can be checked."""
         self._backoff = backoff or Backoff(FIRST_DELAY_S, LONGEST_DELAY_S, rng)
-        self._check_delays = Backoff(PORT_CHECK_S, PORT_CHECK_S, rng)
+        # With equal bounds, a backoff has only its jitter.
+        self._check_delays = Backoff(first_s=PORT_CHECK_S, longest_s=PORT_CHECK_S, rng=rng)
 
     async def wait(self, code: grpc.StatusCode, connected_s: float) -> None:
         """Return when it is time for the next stream.
@@ -68,6 +71,7 @@ class Reconnect:
             async with asyncio.timeout(self._backoff.next_s()):
                 if code is grpc.StatusCode.UNAVAILABLE and self._port:
                     await self._wait_for_port()
+                    # The daemon has just started. If it is not ready yet, it will be soon.
                     self._backoff.reset()
                 else:
                     await _wait_until_cancelled()

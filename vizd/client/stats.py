@@ -1,4 +1,4 @@
-"""The counters of a publisher."""
+"""What ``Publisher.stats`` returns: where the emitted events are, and how the connection is doing."""
 
 from dataclasses import dataclass
 
@@ -11,12 +11,13 @@ __all__ = ["Counts", "PublisherStats"]
 class Counts:
     """Each emitted event is in one state: emitted = acked + in_flight + waiting + dropped_total.
 
+    :ivar emitted: all events that were passed to the publisher, and the restated ones.
     :ivar restated: events sent again at the daemon's request. Each of them counts as emitted again.
     :ivar dropped: events dropped before they were sent, by class.
     :ivar waiting: events that are not sent yet.
     :ivar in_flight: events that are sent and not acked.
     :ivar sent: events with a sequence number, sent once or more.
-    :ivar acked: events that the daemon has stored. It may have lost them since then.
+    :ivar acked: events that the daemon has stored or rejected. It may have lost stored ones since then.
     """
 
     emitted: int

@@ -31,7 +31,7 @@ MAX_BATCH_EVENTS = 10_000
 REJECTIONS_LOGGED_EVERY_S = 10
 """A node that keeps sending invalid events gets one warning in this time, and not one for each ack."""
 END_OF_STREAM_TIMEOUT_S = 1.0
-"""The maximum time to wait until the daemon ends its side of the stream. No event depends on it."""
+"""The maximum time to wait for the daemon's side of a stream to end, and for its status. No event depends on this."""
 
 _FAILED_WRITE = (grpc.StatusCode.INTERNAL, "Internal error from Core")
 """The status that grpcio makes up for a call if a write fails."""
@@ -56,11 +56,14 @@ class StreamTiming:
 
 
 async def at_once() -> None:
-    """Return immediately: the default of ``cleared``."""
+    """Return immediately. As the ``cleared`` of a stream, it never holds back a message."""
 
 
 class StreamEnded(Exception):
-    """The stream has ended, and not because of ``PublishStream.close``."""
+    """The stream has ended, and not because of ``PublishStream.close``.
+
+    :ivar code: the gRPC status. Its name is the start of the text.
+    """
 
     def __init__(self, code: grpc.StatusCode, details: str) -> None:
         text = f"{code.name}: {details}" if details else code.name
@@ -93,7 +96,8 @@ class PublishStream:
         metadata: Metadata = (),
         cleared: Callable[[], Awaitable[object]] = at_once,
     ) -> None:
-        """
+        """Start the call. ``run`` has to follow, which also ends it.
+
         :param channel: a ``grpc.aio.Channel``.
         :param now_ms: the node's clock, in milliseconds since the Unix epoch.
         :param metadata: the metadata of the call, such as a token.
@@ -108,6 +112,7 @@ class PublishStream:
         self._node_name = ""
         self._closing = False
         self._clearance_wait: asyncio.Timeout | None = None
+        """Encloses a running wait for ``cleared``, so that ``close`` can end it."""
         self._windows = WindowClock()
         self._rejections_logged_s = float("-inf")
         self._rejected_unlogged = 0
@@ -124,11 +129,13 @@ class PublishStream:
         self._closing = True
         self._outbox.wake.set()
         if self._clearance_wait is not None and not self._clearance_wait.expired():
+            # A deadline in the past ends the wait at once.
             self._clearance_wait.reschedule(0)
 
     async def run(self, hello: Hello, on_welcome: Callable[[Welcome], object]) -> None:
         """Publish until ``close`` is called.
 
+        :param on_welcome: is called when the daemon has accepted the stream.
         :raises StreamEnded: the stream ended before.
         """
         self._node_name = hello.node_name
@@ -159,15 +166,19 @@ class PublishStream:
                 task.result()  # Raises its error, if it has one.
             if not self._closing:
                 raise _ended_by_daemon()
-            # The end of a watcher's stream says nothing about the watched node, unless this message precedes it.
-            if is_stand_in(hello.incarnation):
-                await self._call.write(PublishRequest(node_ended=NodeEnded()).SerializeToString())
-            await self._call.done_writing()
+            await self._end_writing(hello)
+            # The acks continue until the daemon ends its side.
             await asyncio.wait(tasks)
         finally:
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def _end_writing(self, hello: Hello) -> None:
+        # The end of a watcher's stream says nothing about the watched node, unless this message precedes it.
+        if is_stand_in(hello.incarnation):
+            await self._call.write(PublishRequest(node_ended=NodeEnded()).SerializeToString())
+        await self._call.done_writing()
 
     async def _send_hello(self, hello: Hello) -> tuple[Welcome, float]:
         """Return the ``Welcome``, and the seconds from ``Hello`` until it arrived."""
@@ -215,6 +226,7 @@ class PublishStream:
                 raise _ProtocolError(str(error)) from None
 
     def _count_rejected(self, ack: Ack) -> None:
+        """Count the rejected events of an ack, and log those since the last warning if it is time for another."""
         self.rejected += ack.rejected_count
         self._rejected_unlogged += ack.rejected_count
         now_s = time.monotonic()
@@ -234,18 +246,28 @@ class PublishStream:
         written_s = loop.time()
         while True:
             await self._wait_until_due(loop, written_s)
+            # Most streams have nothing to wait for, and are spared the timeout for each message.
             if not self._closing and self._cleared is not at_once:
                 await self._wait_until_cleared()
             if self._closing:
                 return
-            batch, dropped = self._outbox.take(MAX_BATCH_EVENTS, max_bytes)
             # A batch without events is a heartbeat.
-            message = events_message(batch.first_seq, self._now_ms(), dropped, batch.events, batch.restated)
+            batch, dropped = self._outbox.take(MAX_BATCH_EVENTS, max_bytes)
+            message = events_message(
+                first_seq=batch.first_seq,
+                sent_ms=self._now_ms(),
+                dropped=dropped,
+                framed_events=batch.events,
+                restated=batch.restated,
+            )
             await self._call.write(message)
             if self._timing.confirms and batch.events:
-                heartbeat, dropped = self._outbox.take(max_events=0, max_bytes=0)
-                await self._call.write(events_message(heartbeat.first_seq, self._now_ms(), dropped))
+                await self._write_heartbeat()
             written_s = loop.time()
+
+    async def _write_heartbeat(self) -> None:
+        empty_batch, dropped = self._outbox.take(max_events=0, max_bytes=0)
+        await self._call.write(events_message(empty_batch.first_seq, self._now_ms(), dropped))
 
     async def _wait_until_cleared(self) -> None:
         """Wait for ``cleared``, or for ``close``."""
@@ -300,9 +322,9 @@ class PublishStream:
 class _ReceivedStatus:
     """The status with which the daemon or the network has ended a call.
 
-    If a write meets the end of the call, grpcio sets ``_FAILED_WRITE`` before or after the received status. The call
-    keeps only the later one, but it runs its callbacks for both. In rare cases the received status is set without a
-    callback, so the call is read once more.
+    The call itself may report another one. If a write meets the end of the call, grpcio sets two statuses, in either
+    order: the received one and ``_FAILED_WRITE``. The call keeps only the later one, but runs its callbacks for both.
+    So this class reads the status in a callback, and keeps the first one that is not ``_FAILED_WRITE``.
     """
 
     def __init__(self, call: Any) -> None:
@@ -316,11 +338,13 @@ class _ReceivedStatus:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(END_OF_STREAM_TIMEOUT_S):
                 await self._is_received.wait()
+        # In rare cases, grpcio sets the received status without a callback.
         if self._call.done():
             self._read(self._call)
         return self._status
 
     def _read(self, call: Any) -> None:
+        # A callback cannot await, and a later task could find the other status.
         code = _result_now(call.code())
         details = _result_now(call.details()) or ""
         status = (code, details)

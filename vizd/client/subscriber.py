@@ -16,20 +16,28 @@ from typing import cast
 from websockets.asyncio.client import ClientConnection, connect
 from websockets.exceptions import ConnectionClosed, InvalidHandshake
 
-from vizd.client.follower import Connection, ConnectionEnded, Follower
-from vizd.client.handshake import CLOSE_WITHIN_S, MAX_MESSAGE_BYTES, MAX_WAITING_MESSAGES, close_text, handshake_error
+from vizd.client.follower import Follower
+from vizd.client.websocket_connection import (
+    CLOSE_WITHIN_S,
+    MAX_MESSAGE_BYTES,
+    MAX_WAITING_MESSAGES,
+    Connection,
+    ConnectionEnded,
+    close_text,
+    handshake_error,
+)
 
 __all__ = ["Subscriber"]
 
 PING_AFTER_S = 20.0
 """After this time without a message, the client sends a ping. The daemon pings its clients equally often."""
-MAX_SILENCES = 2
+MAX_PONG_WAITS = 2
 """The connection is lost if this many periods of ``PING_AFTER_S`` pass after a ping without a pong. One period is not
 enough, because the event loop may be too busy to read the pong."""
 
 
 class _Connection:
-    """One connection to a daemon, with the methods of ``follower.Connection``.
+    """A ``Connection`` for asyncio.
 
     It sends pings only while the program waits for a message. The keepalive of ``websockets`` would disconnect a busy
     program: when the queue of messages is full, the library reads nothing, not even a pong.
@@ -40,26 +48,28 @@ class _Connection:
 
     async def receive(self) -> str | bytes:
         pong: asyncio.Future[float] | None = None
-        silences = 0
+        pong_waits = 0
         while True:
             try:
                 async with asyncio.timeout(PING_AFTER_S):
                     return await self._socket.recv()
             except TimeoutError:
-                silences += 1
+                pong_waits += 1
             except ConnectionClosed:
                 raise self._ended() from None
-            if pong is None or pong.done():
+            awaits_pong = pong is not None and not pong.done()
+            if not awaits_pong:
                 pong = await self._ping()
-                silences = 0
-            elif silences >= MAX_SILENCES:
-                # One more period has passed before the ping.
-                silent_s = (silences + 1) * PING_AFTER_S
+                pong_waits = 0
+            elif pong_waits >= MAX_PONG_WAITS:
+                # The silence includes the period before the ping.
+                silent_s = (pong_waits + 1) * PING_AFTER_S
                 raise ConnectionEnded(f"no answer for {silent_s:g} s")
 
     async def _ping(self) -> asyncio.Future[float]:
         """Send a ping, and return a future for its pong."""
         try:
+            # ``websockets`` returns a future, but declares it only as awaitable.
             return cast(asyncio.Future[float], await self._socket.ping())
         except ConnectionClosed:
             raise self._ended() from None
@@ -81,6 +91,7 @@ class Subscriber(Follower):
     """A ``Follower`` for asyncio."""
 
     _wait_ended: asyncio.Event | None = None
+    """Ends the newest wait before a reconnect."""
 
     async def _open_connection(self, query: str, headers: dict[str, str]) -> Connection:
         try:

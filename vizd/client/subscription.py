@@ -14,7 +14,7 @@ import msgspec
 
 from vizd.client.messages import FromDaemon, message_from_json, message_from_messagepack
 
-__all__ = ["Subscription", "SubscriptionState", "encode_message", "filter_list", "Course"]
+__all__ = ["Subscription", "SubscriptionState", "encode_message", "filter_list"]
 
 _FILTER_FIELDS = ("nodes", "types", "shards")
 _NUMBER_FIELDS = ("max_kbps", "max_lag_ms", "interval_ms")
@@ -22,7 +22,7 @@ _FLAG_FIELDS = ("findings", "json", "incidents")
 
 
 def filter_list(values: Iterable[Any] | int) -> tuple[Any, ...]:
-    """Return the items of ``values``.
+    """Return the nodes, types or shards of a filter as a tuple.
 
     A single number stands for a list with this number. A string stands for the list of its parts, as in the parameters
     of the daemon: ``"raft"``, ``"raft,swim"`` or ``"1,2"``.
@@ -45,13 +45,15 @@ class Subscription:
 
     The daemon uses its default for each value that is empty or ``None``.
 
-    :ivar nodes: a filter, as are ``types`` (in upper or lower case) and ``shards``. An empty filter matches all events.
-        A single value is accepted, too, such as ``types="raft"``.
+    :ivar nodes: only events about these nodes; empty: all. Each of the three filters can also be a single value.
+    :ivar types: only events of these types, in upper or lower case, such as ``"raft"``.
+    :ivar shards: only events of these shards.
     :ivar position: continue after this position of an earlier connection.
-    :ivar state: how much of the state the client receives at the start and after a gap: by ``default`` at most 5,000
-        events, ``all`` of it, or ``none``. With ``once``, it receives after a gap only what has changed.
+    :ivar state: how much of the state the client receives at the start and after a gap: by ``default`` as much as the
+        daemon's limit allows, ``all`` of it, or ``none``. ``once`` is as ``default``, but after a gap it receives only
+        what has changed.
     :ivar max_kbps: a budget in kilobits a second. The daemon then sends a selection of the events, and their number.
-    :ivar max_lag_ms: the lag after which the stream continues with the newest events; 0: no limit.
+    :ivar max_lag_ms: a client that falls further behind gets a gap, and then the newest events; 0: no limit.
     :ivar findings: whether to receive findings.
     :ivar json: use JSON instead of MessagePack, so that people can read the messages.
     :ivar incidents: whether to receive incidents and the summary.
@@ -74,6 +76,7 @@ class Subscription:
         for name in _FILTER_FIELDS:
             values = getattr(self, name)
             if isinstance(values, str | int):
+                # The class is frozen, so a plain assignment would raise an error.
                 object.__setattr__(self, name, filter_list(values))
 
 
@@ -109,7 +112,10 @@ class SubscriptionState:
 
         :raises ValueError: the frame is not a valid message.
         """
-        message = message_from_json(frame) if isinstance(frame, str) else message_from_messagepack(frame)
+        if isinstance(frame, str):
+            message = message_from_json(frame)
+        else:
+            message = message_from_messagepack(frame)
         position = getattr(message, "position", None)
         if position is not None:
             self.position = position
@@ -141,7 +147,7 @@ class SubscriptionState:
 
 
 def _query_parameters(subscription: Subscription) -> dict[str, str]:
-    """Return the parameters that differ from the daemon's defaults, without the position."""
+    """Return the query parameters for the fields that are set, without the position."""
     parameters: dict[str, str] = {}
     for name in _FILTER_FIELDS:
         values = getattr(subscription, name)
@@ -170,3 +176,4 @@ def encode_message(kind: str, **fields: Any) -> bytes:
 # The names of version 0.1.0.
 Course = SubscriptionState
 said = encode_message
+__all__ += ["Course"]

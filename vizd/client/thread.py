@@ -9,8 +9,8 @@ from typing import Any, TypeVar
 __all__ = ["PublisherThread"]
 
 LINGER_S = 1.0
-"""How long the event loop continues after ``stop`` has returned. gRPC passes all completions of the process through one
-queue, which fails on a closed event loop. The last completions arrive when no coroutine waits for them any more."""
+"""How long the event loop stays open after ``stop`` has returned. gRPC still reports the ends of cancelled calls to it
+then. On a closed loop, that would raise an error in the queue that all gRPC calls of the process share."""
 
 _T = TypeVar("_T")
 
@@ -35,7 +35,7 @@ class PublisherThread:
             self._thread.start()
 
     def stop(self) -> None:
-        """Cancel all tasks, end the event loop, and wait until it has ended. Further calls have no effect."""
+        """Cancel all tasks, and wait until they have ended; from another thread. Further calls have no effect."""
         if self._was_started:
             self.call_soon(self._loop.stop)
             self._ended.wait()
@@ -55,7 +55,8 @@ class PublisherThread:
     def submit(self, coroutine: Coroutine[Any, Any, _T]) -> "Future[_T]":
         """Run ``coroutine`` on the event loop, and return a future for other threads.
 
-        :raises RuntimeError: the thread does not run, or the call is from this thread, which would wait for itself.
+        :raises RuntimeError: the thread does not run, or the call is from this thread, where a wait for the future
+            would never end.
         """
         if not self.runs:
             problem = "is not running"
@@ -68,7 +69,7 @@ class PublisherThread:
         raise RuntimeError(f"the publisher thread {problem}")
 
     def call_soon(self, callback: Callable[[], object]) -> bool:
-        """Call ``callback`` on the event loop, from any thread. Return ``False`` if the event loop has ended."""
+        """Call ``callback`` on the event loop, from any thread. Return ``False`` if the thread was stopped."""
         if self._ended.is_set():
             return False
         self._loop.call_soon_threadsafe(callback)

@@ -1,15 +1,18 @@
-"""Timestamps as text."""
+"""Turns the daemon's timestamps into the form that ``vizctl`` prints: ISO 8601 in UTC, with milliseconds."""
 
 from datetime import UTC, datetime
 
-__all__ = ["MAX_MS", "time_text", "clock"]
+__all__ = ["MAX_MS", "time_text"]
 
 MAX_MS = 253_402_300_799_999
 """The end of the year 9999, in milliseconds since the Unix epoch. ``datetime`` has no later time."""
 
 
 def time_text(ms: int | None) -> str:
-    """Return milliseconds since the Unix epoch as ``2026-01-31T12:00:00.000Z``; ``-`` for ``None``."""
+    """Return milliseconds since the Unix epoch as ``2026-01-31T12:00:00.000Z``; ``-`` for ``None``.
+
+    A number that is no such time is returned as it is, with its unit.
+    """
     if ms is None:
         return "-"
     # The clock of a node can show any time.
@@ -22,3 +25,4 @@ def time_text(ms: int | None) -> str:
 
 # The name of version 0.1.0.
 clock = time_text
+__all__ += ["clock"]

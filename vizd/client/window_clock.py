@@ -10,7 +10,7 @@ __all__ = ["WindowClock"]
 LEAD_S = 0.01
 """How long before the end of a window a message arrives. This leaves room for jitter and for other nodes."""
 MIN_WINDOW_S = 0.03
-"""In a shorter window the lead would be too large a part of it."""
+"""Shorter windows are treated as unknown, because the lead would be too large a part of them."""
 
 
 class WindowClock:
@@ -20,6 +20,7 @@ class WindowClock:
         self._window_s = 0.0
         self._round_trip_s = 0.0
         self._end_s = 0.0
+        """The end of the window that the daemon has reported last."""
 
     def start(self, window_ms: int, round_trip_s: float = 0.0) -> None:
         """Set the length of the windows, from ``Welcome.window_ms``; 0: unknown.
@@ -32,11 +33,11 @@ class WindowClock:
         self._window_s = window_s if window_s >= MIN_WINDOW_S else 0.0
 
     def synchronize(self, window_left_ms: int, now_s: float) -> None:
-        """Set the end of the current window, from a message that has just arrived."""
+        """Set the end of the current window, from the ``window_left_ms`` of a message that has arrived at ``now_s``."""
         self._end_s = now_s + window_left_ms / 1000
 
     def next_send_s(self, earliest_s: float) -> float | None:
-        """Return the next time to send a message, not before ``earliest_s``; ``None``: the windows are unknown."""
+        """Return the next time to send a message, not before ``earliest_s``; ``None`` for unknown windows."""
         if not self._window_s:
             return None
         # This time is right for one known window, and it repeats with each window.

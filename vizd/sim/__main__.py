@@ -15,7 +15,7 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 
-from vizd.client.connected_nodes import NotListed, conflict_message, request_connected_nodes
+from vizd.client.connected_nodes import ListingNotOffered, conflict_message, request_connected_nodes
 from vizd.client.errors import DaemonError
 from vizd.sim.accounting import Accounting
 from vizd.sim.cluster import SimulatedCluster
@@ -177,7 +177,7 @@ def _list_connected_nodes(options: argparse.Namespace, ask_elsewhere: ListNodes,
 
     try:
         return request_connected_nodes(options.grpc, options.token, options.credentials, should_give_up)
-    except NotListed as error:
+    except ListingNotOffered as error:
         connected = ask_elsewhere()
         if connected is None:
             _log.warning("warning: %s: update the daemon, or give vizctl its --url", error)

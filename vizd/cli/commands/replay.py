@@ -19,7 +19,7 @@ from vizd.cli.running import INTERRUPTED, exit_with_error
 from vizd.cli.text import file_text, quantity_text
 from vizd.cli.times import duration_text
 from vizd.client.address import Token
-from vizd.client.connected_nodes import NotListed, conflict_message, request_connected_nodes
+from vizd.client.connected_nodes import ListingNotOffered, conflict_message, request_connected_nodes
 from vizd.client.errors import DaemonError
 from vizd.incident_file.chunks import NotAnIncident
 from vizd.incident_file.reader import IncidentReader, Item, open_source
@@ -137,7 +137,7 @@ def _connected_nodes(
         return request_connected_nodes(target, token, credentials)
     except DaemonError as error:
         raise CannotReplay(f"no daemon at {target} accepted a stream ({error})") from None
-    except NotListed as warning:
+    except ListingNotOffered as warning:
         connected = connected_nodes_over_http(options, target)
         if connected is not None:
             return connected

@@ -21,20 +21,27 @@ from websockets.protocol import CONNECTING, OPEN
 from websockets.uri import parse_uri
 from zope.interface import implementer
 
-from vizd.client.follower import ConnectionEnded
-from vizd.client.handshake import CLOSE_WITHIN_S, MAX_MESSAGE_BYTES, MAX_WAITING_MESSAGES, close_text
+from vizd.client.websocket_connection import (
+    CLOSE_WITHIN_S,
+    MAX_MESSAGE_BYTES,
+    MAX_WAITING_MESSAGES,
+    ConnectionEnded,
+    close_text,
+)
 from vizd.util.tls_client import TlsClient
 
-__all__ = ["WebSocket", "connection_error_text", "why_not"]
+__all__ = ["WebSocket", "connection_error_text"]
 
 SILENCE_S = 60.0
-"""The daemon sends a ping every 20 s. A connection without data for this time is closed."""
+"""A connection without data for this time is lost: it has missed about three pings of the daemon."""
 _DATA_OPCODES = (Opcode.TEXT, Opcode.BINARY, Opcode.CONT)
 
 
 @implementer(IHandshakeListener)
 class WebSocket(Protocol, TimeoutMixin):
-    """One connection to a daemon, with the methods of ``follower.Connection``.
+    """A ``vizd.client.websocket_connection.Connection`` for Twisted.
+
+    One timeout aborts it: after ``SILENCE_S`` without data, or ``CLOSE_WITHIN_S`` after ``close``.
 
     :ivar opened: fires when the WebSocket handshake is complete or has failed.
     """
@@ -45,7 +52,7 @@ class WebSocket(Protocol, TimeoutMixin):
         """
         :param url: ``ws:`` or ``wss:``, with the query.
         :param headers: additional headers for the handshake.
-        :param tls: makes the TLS connection of the transport, if it has one.
+        :param tls: checks the server's certificate, if the transport has TLS.
         """
         self.opened: Deferred[None] = Deferred()
         self._tls = tls
@@ -53,8 +60,11 @@ class WebSocket(Protocol, TimeoutMixin):
         self._request = self._websocket.connect()
         self._request.headers.update(headers)
         self._fragments: list[Frame] = []
+        """The frames of the message that is arriving."""
         self._messages: deque[str | bytes] = deque()
+        """Complete messages that wait for ``receive``."""
         self._reader: Deferred[None] | None = None
+        """What ``receive`` waits for while there is no message."""
         self._disconnected: Deferred[None] = Deferred()
         self._is_closing = False
         self._is_lost = False
@@ -68,6 +78,7 @@ class WebSocket(Protocol, TimeoutMixin):
             self._send_request()
 
     def handshakeCompleted(self) -> None:
+        """Check the server's name after the handshake of TLS, and then start that of WebSocket."""
         if self._tls is None:
             return
         try:
@@ -140,9 +151,10 @@ class WebSocket(Protocol, TimeoutMixin):
         self._wake_reader()
 
     def _send_pending(self) -> None:
-        for data in self._websocket.data_to_send():
-            if self._is_lost:
-                continue
+        pending = self._websocket.data_to_send()
+        if self._is_lost:
+            return
+        for data in pending:
             if data:
                 self.transport.write(data)
             else:
@@ -167,6 +179,7 @@ class WebSocket(Protocol, TimeoutMixin):
             self._reader = Deferred()
             await self._reader
         message = self._messages.popleft()
+        # ``_process_frame`` stops reading when the queue is full. Resuming a transport that reads has no effect.
         is_half_empty = len(self._messages) == MAX_WAITING_MESSAGES // 2
         if is_half_empty and not self._is_lost:
             self.transport.resumeProducing()
@@ -180,12 +193,12 @@ class WebSocket(Protocol, TimeoutMixin):
         self._send_pending()
 
     async def close(self) -> None:
-        """Close the connection. Messages that are not received yet are dropped."""
+        """Close the connection. Messages that ``receive`` has not returned yet are dropped."""
         self._is_closing = True
         self._messages.clear()
         if self._is_lost:
             return
-        # The daemon's close frame arrives after all other data that it has sent.
+        # Reading must go on, because the daemon's close frame arrives after all other data that it has sent.
         self.transport.resumeProducing()
         if self._websocket.state is OPEN:
             self._websocket.send_close(CloseCode.NORMAL_CLOSURE)
@@ -210,8 +223,8 @@ def connection_error_text(error: BaseException | None) -> str:
     """Return a short text for an error of Twisted or of pyOpenSSL."""
     if isinstance(error, SSL.Error) and error.args and error.args[0]:
         # pyOpenSSL reports a list of (library, function, reason).
-        last_entry = error.args[0][-1]
-        return f"TLS: {last_entry[-1]}"
+        *_, reason = error.args[0][-1]
+        return f"TLS: {reason}"
     if isinstance(error, ConnectError) and isinstance(error.osError, int):
         return os.strerror(error.osError)
     if isinstance(error, ConnectError) and error.osError is not None:
@@ -223,3 +236,4 @@ def connection_error_text(error: BaseException | None) -> str:
 
 # The name of version 0.1.0.
 why_not = connection_error_text
+__all__ += ["why_not"]

@@ -23,9 +23,9 @@ from twisted.python.failure import Failure
 from websockets.exceptions import InvalidHandshake
 
 from vizd.client.credentials import read_authorities
-from vizd.client.follower import Connection, Follower
-from vizd.client.handshake import handshake_error
+from vizd.client.follower import Follower
 from vizd.client.tx.connection import WebSocket, connection_error_text
+from vizd.client.websocket_connection import Connection, handshake_error
 from vizd.util.tcp_client import connect_to_host
 from vizd.util.tls_client import TlsClient
 
@@ -41,7 +41,9 @@ class TxSubscriber(Follower):
     def __init__(self, reactor: Any, url: str, *arguments: Any, **options: Any) -> None:
         """
         :param reactor: provides IReactorTCP, IReactorTime and IReactorPluggableNameResolver.
-        :param arguments: the further arguments of ``Follower``, as are ``options``.
+        :param url: such as ``http://127.0.0.1:9090``.
+        :param arguments: the ``Subscription``, if there is one.
+        :param options: the keyword arguments of ``Follower``, such as ``token``.
         :raises ValueError: ``url`` or ``ca`` is invalid.
         """
         super().__init__(url, *arguments, **options)
@@ -53,6 +55,7 @@ class TxSubscriber(Follower):
             websocket = await self._connect_websocket(query, headers)
             await self._wait_until_open(websocket)
         except ConnectError as error:
+            # ``handshake_error`` knows the errors of asyncio, and not those of Twisted.
             cause = OSError(connection_error_text(error))
             raise handshake_error(self._address, cause, self._timeout_s) from None
         except (InvalidHandshake, OSError) as error:  # TimeoutError and DNSLookupError are subclasses of OSError.
@@ -71,6 +74,7 @@ class TxSubscriber(Follower):
         factory = Factory.forProtocol(lambda: websocket)
 
         async def connect(endpoint: Any) -> None:
+            """Connect to one of the addresses of the host."""
             if tls is not None:
                 endpoint = wrapClientTLS(tls, endpoint)
             await endpoint.connect(factory)
@@ -80,8 +84,7 @@ class TxSubscriber(Follower):
 
     async def _wait_until_open(self, websocket: WebSocket) -> None:
         """Wait for the end of the handshake. Abort the connection if it fails, or if the wait is cancelled."""
-        # Twisted would raise its own TimeoutError, which is no OSError.
-        websocket.opened.addTimeout(self._timeout_s, self._reactor, onTimeoutCancel=lambda *_: Failure(TimeoutError()))
+        websocket.opened.addTimeout(self._timeout_s, self._reactor, onTimeoutCancel=_builtin_timeout)
         try:
             await websocket.opened
         except BaseException:
@@ -100,6 +103,11 @@ class TxSubscriber(Follower):
     def _end_wait(self) -> None:
         if self._retry_wait is not None and not self._retry_wait.called:
             self._retry_wait.callback(None)
+
+
+def _builtin_timeout(_result: object, _timeout_s: float) -> Failure:
+    """Return Python's ``TimeoutError``, which ``handshake_error`` knows, in place of Twisted's own."""
+    return Failure(TimeoutError())
 
 
 def _load_authorities(ca: Path | None) -> list[X509] | None:

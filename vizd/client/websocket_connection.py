@@ -1,0 +1,89 @@
+"""One WebSocket connection to a daemon: its interface, its limits, and why it cannot be opened or has ended.
+
+``vizd.client.subscriber`` implements it for asyncio, and ``vizd.client.tx.connection`` for Twisted. They share this
+module so that a program meets the same limits and the same errors with both.
+"""
+
+import ssl
+from typing import Protocol
+
+from websockets.exceptions import InvalidHandshake, InvalidStatus
+from websockets.frames import CloseCode
+
+from vizd.client.address import Address
+from vizd.client.errors import DaemonError, from_refusal, system_error_text, tls_error
+
+__all__ = [
+    "CLOSE_WITHIN_S",
+    "MAX_MESSAGE_BYTES",
+    "MAX_WAITING_MESSAGES",
+    "Connection",
+    "ConnectionEnded",
+    "close_text",
+    "handshake_error",
+]
+
+MAX_MESSAGE_BYTES = 16 * 1024 * 1024
+"""The largest message that a client accepts. The daemon's batches have at most a few MiB."""
+MAX_WAITING_MESSAGES = 16
+"""Backpressure: if this many messages wait in the client, it stops reading. The others stay in the daemon's log."""
+CLOSE_WITHIN_S = 2.0
+"""How long a client waits for the answer to its close frame, so that a dead daemon does not block ``close``."""
+
+
+class ConnectionEnded(Exception):
+    """The connection has ended. The text is the reason."""
+
+
+class Connection(Protocol):
+    """An open connection, as ``Follower`` uses it."""
+
+    async def receive(self) -> str | bytes:
+        """Return the next message.
+
+        :raises ConnectionEnded: the connection has ended.
+        """
+
+    async def send(self, message: bytes) -> None:
+        """Send a binary message.
+
+        :raises ConnectionEnded: the message cannot be sent.
+        """
+
+    async def close(self) -> None:
+        """Close the connection. Further calls have no effect."""
+
+
+def handshake_error(address: Address, error: Exception, timeout_s: float) -> DaemonError:
+    """Return the error for a connection that could not be opened.
+
+    :param error: what ``websockets``, ``ssl`` or the socket has raised.
+    :param timeout_s: how long the client was willing to wait.
+    :raises Exception: ``error`` itself, if it has another origin. That is a bug, and no problem of the connection.
+    """
+    url = address.websocket_url
+    # The order matters: InvalidStatus is an InvalidHandshake, and TimeoutError and SSLError are OSErrors.
+    match error:
+        case InvalidStatus(response=response):
+            body = bytes(response.body or b"")
+            return from_refusal(url, response.status_code, body, response.headers.get("Retry-After"))
+        case InvalidHandshake():
+            return DaemonError(f"{url} is not a WebSocket endpoint ({error}); is this norikv-vizd?")
+        case TimeoutError():
+            return DaemonError(f"no answer from {url} within {timeout_s:g} s", retryable=True)
+        case ssl.SSLError():
+            return tls_error(address.url, error)
+        case OSError():
+            return DaemonError(f"no daemon at {address.url}: {system_error_text(error)}", retryable=True)
+    raise error
+
+
+def close_text(code: int | None, reason: str | None) -> str:
+    """Return why a connection has ended, from the code and the reason of its close frame, if there was one."""
+    if code == CloseCode.GOING_AWAY:
+        return "the daemon is shutting down"
+    if code is None or code == CloseCode.ABNORMAL_CLOSURE:
+        return "the connection was lost"
+    if reason:
+        return f"closed with code {code} ({reason})"
+    return f"closed with code {code}"
