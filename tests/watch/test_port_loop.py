@@ -1,8 +1,8 @@
-"""How often an address is asked. ``tests/system`` has the tests with nodes."""
+"""How often a port is asked. ``tests/system`` has the tests with nodes."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.watch.address_watcher import pause_s
+from vizd.watch.port_loop import pause_s
 
 
 class PauseTests(SynchronousTestCase):

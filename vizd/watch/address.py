@@ -1,4 +1,7 @@
-"""The addresses of watched nodes. This module only uses the standard library, because the options import it."""
+"""The addresses of watched nodes, and how users write them in ``--watch``.
+
+The options of the daemon and of ``vizctl`` import this module at each start, so it does not import gRPC.
+"""
 
 import ipaddress
 import re
@@ -6,25 +9,26 @@ from dataclasses import dataclass
 
 __all__ = ["MAX_ADDRESSES", "NodeAddress", "is_ipv6", "parse_addresses"]
 
+# The default ports of norikv-server.
 GRPC_PORT = 7447
 HTTP_PORT = 8080
-"""The defaults of norikv-server."""
+
 MAX_ADDRESSES = 100
-"""Each one takes four connections. With 1,024 shards on each node, this many need most of a core."""
+"""Each one takes up to four connections. With 1,024 shards on each node, this many need most of a core."""
 
 _SWIM_OFFSET = 1_000
-"""NoriKV adds this to its gRPC port."""
-_LABEL = r"[a-z0-9_][a-z0-9_-]{0,62}"
+"""NoriKV listens for Swim on its gRPC port plus this number."""
+_DNS_LABEL = r"[a-z0-9_][a-z0-9_-]{0,62}"
 _PORT = r"\d{1,5}"
 _ADDRESS = re.compile(
     rf"""
-    (?: \[ (?P<ipv6> [^]]+ ) \] | (?P<name> {_LABEL} (?: \. {_LABEL} )* \.? ) )
+    (?: \[ (?P<ipv6> [^]]+ ) \] | (?P<name> {_DNS_LABEL} (?: \. {_DNS_LABEL} )* \.? ) )
     (?: : (?P<grpc> {_PORT} ) (?: : (?P<http> {_PORT} ) )? )?
     """,
     re.ASCII | re.VERBOSE,
 )
-"""An IPv4 address matches as a name."""
-_MAX_HOST = 200
+"""``HOST[:GRPC_PORT[:HTTP_PORT]]`` in lower case. An IPv6 address is in brackets, and one of IPv4 matches as a name."""
+_MAX_HOST_LENGTH = 200
 """With its port and some words, a host has to fit into the 256 bytes of a string in an event."""
 
 
@@ -87,7 +91,7 @@ def _parse_address(text: str) -> NodeAddress:
     if match is None:
         raise _not_an_address(text)
     host = match["name"] or _normalize_ipv6(match["ipv6"])
-    if host is None or len(host) > _MAX_HOST:
+    if host is None or len(host) > _MAX_HOST_LENGTH:
         raise _not_an_address(text)
     grpc_port = int(match["grpc"] or GRPC_PORT)
     http_port = int(match["http"] or HTTP_PORT)
@@ -98,7 +102,7 @@ def _parse_address(text: str) -> NodeAddress:
 
 def _not_an_address(text: str) -> ValueError:
     return ValueError(
-        f"{text[:_MAX_HOST]!r} is not an address: use HOST[:GRPC_PORT[:HTTP_PORT]], such as db-1,"
+        f"{text[:_MAX_HOST_LENGTH]!r} is not an address: use HOST[:GRPC_PORT[:HTTP_PORT]], such as db-1,"
         f" 10.0.1.10:{GRPC_PORT}:{HTTP_PORT} or [fd00::10]"
     )
 

@@ -30,18 +30,20 @@ __all__ = [
 ALIVE = "follower"
 """The state of a node that Swim takes to be alive."""
 MAX_SHARDS = 65_536
-"""As many as the verdicts know."""
+"""A view with more is refused, because the daemon's verdicts would not keep them."""
 MAX_PEERS = 1_000
-"""As many as the timeline knows."""
-_MAX_SAMPLES = 1_000
-"""NoriKV describes ten shards."""
+"""A view with more nodes is refused, because the daemon's timeline would not keep them."""
+_MAX_SHARD_SAMPLES = 1_000
+"""Leaves room for later versions: ``/health`` of NoriKV describes ten shards."""
 
-_SAMPLE = re.compile(
+_REQUEST_METRIC = re.compile(
     rb"^(kv_requests_total(?:_total)?|kv_request_duration_ms_(?:sum|count))\{([^}\n]{0,500})\} (\S+)\r?$", re.MULTILINE
 )
-"""A line of ``/metrics`` about requests: its name, labels and value. The labels of NoriKV have up to 60 bytes."""
+"""A line of ``/metrics`` about requests: its name, labels and value. The counter's name can end in ``_total`` twice."""
 _LABEL = re.compile(rb'\b(operation|status)="(\w*)"')
 _WRITE_OPERATIONS = (b"put", b"delete")
+_OPEN = b"open"
+"""Among the counts by ``status``, the key for the requests that have no status yet."""
 _WRONG_METRICS = "does not answer /metrics as a NoriKV node does"
 _Count = Annotated[int, msgspec.Meta(ge=0, lt=2**63 - 1)]
 
@@ -51,11 +53,12 @@ class WrongAnswer(Exception):
 
 
 class View(NamedTuple):
-    """The first message of ``WatchCluster``.
+    """What a node knows of its cluster: the first message of ``WatchCluster``.
 
+    :ivar name: that of the node itself.
     :ivar epoch: 0 at the start of the process. It rises each second, and at each change of Swim.
     :ivar peers: the state in Swim of each other node, by name.
-    :ivar shards: whether the node leads it, for each shard that it has open.
+    :ivar shards: for each shard that the node has open, whether it is the leader.
     :ivar swim_addresses: where each other node listens for Swim, such as ``10.0.1.11:8447``, by name.
     """
 
@@ -89,11 +92,11 @@ class Health(msgspec.Struct, frozen=True):
     """What is of use in ``/health``. Its ``status`` and ``uptime_seconds`` say nothing about the node."""
 
     node_id: str
-    shard_samples: Annotated[list[ShardSample], msgspec.Meta(max_length=_MAX_SAMPLES)]
+    shard_samples: Annotated[list[ShardSample], msgspec.Meta(max_length=_MAX_SHARD_SAMPLES)]
 
 
 class Outcomes(NamedTuple):
-    """The writes, or the reads, that a process has received since its start.
+    """Numbers of writes, or of reads, by their outcome.
 
     :ivar open: those without a counted outcome. They are in progress, hang, were cancelled, or were invalid.
     """
@@ -122,8 +125,9 @@ def parse_view(message: bytes) -> View:
         name = _own_name(view)
         if len(view.shards) > MAX_SHARDS or len(view.nodes) > MAX_PEERS:
             raise WrongAnswer(f"lists more than {MAX_SHARDS:,} shards or {MAX_PEERS:,} nodes")
+        # A node lists only its own replica of each shard.
         shards = {shard.id: shard.replicas[0].leader for shard in view.shards}
-    except (DecodeError, IndexError):
+    except (DecodeError, IndexError):  # IndexError: the view has no node, or a shard has no replica.
         raise WrongAnswer("does not answer with the view of a NoriKV node") from None
     others = [node for node in view.nodes if node.id != name]
     peers = {node.id: node.role for node in others}
@@ -169,20 +173,22 @@ def parse_metrics(body: bytes) -> RequestTotals:
     writes = Counter[bytes]()
     reads = Counter[bytes]()
     total_ms = 0.0
-    for name, label_text, value_text in _SAMPLE.findall(body):
+    for name, label_text, value_text in _REQUEST_METRIC.findall(body):
         value = _parse_value(value_text)
         labels = dict(_LABEL.findall(label_text))
         counts = writes if labels.get(b"operation") in _WRITE_OPERATIONS else reads
         if name.endswith(b"_sum"):
             total_ms += value
         elif name.endswith(b"_count"):
+            # Answered requests.
             counts[labels.get(b"status", b"")] += int(value)
-            counts[b"open"] -= int(value)
+            counts[_OPEN] -= int(value)
         elif b"status" in labels:
             # The counter has a status only for a compare-and-swap that has found another version: a correct answer.
-            counts[b"open"] -= int(value)
+            counts[_OPEN] -= int(value)
         else:
-            counts[b"open"] += int(value)
+            # Received requests.
+            counts[_OPEN] += int(value)
     return RequestTotals(_outcomes(writes), _outcomes(reads), total_ms)
 
 
@@ -197,8 +203,8 @@ def _parse_value(text: bytes) -> float:
 
 
 def _outcomes(counts: Counter[bytes]) -> Outcomes:
-    # The node does not read its counter and its histogram at the same instant.
-    open_count = max(0, counts[b"open"])
+    # The difference can be negative, because the node does not read its counter and its histogram at the same instant.
+    open_count = max(0, counts[_OPEN])
     return Outcomes(
         succeeded=counts[b"success"], not_leader=counts[b"not_leader"], failed=counts[b"error"], open=open_count
     )

@@ -27,15 +27,19 @@ class _RaftPosition(NamedTuple):
 
 
 class Changes:
-    """The events of one stream for a node: at first all that the node says, then what changes."""
+    """The events of one stream for a node: at first all that the node says, then what changes.
+
+    Each method remembers what it returns, so the caller has to publish all of it.
+    """
 
     def __init__(self, node: int) -> None:
         self._node = node
         self._leads: dict[int, bool] = {}
-        """Whether the node leads it, for each of its shards."""
-        self._terms: dict[int, int] = {}
-        """The terms of the elections that were reported, while the node leads these shards."""
+        """For each of the node's shards, whether it is the leader."""
+        self._elected_terms: dict[int, int] = {}
+        """For each shard that the node leads, the term of its election, if that was reported."""
         self._positions: dict[int, _RaftPosition] = {}
+        """By shard."""
         self._peer_states: dict[str, str] = {}
         self._reported_refusing: set[str] = set()
         """The peers that were reported as down since their ports refuse connections."""
@@ -44,7 +48,7 @@ class Changes:
     def alive_events(self) -> list[VizEvent]:
         """Return the event for a node that answers for the first time, or after a silence.
 
-        NoriKV's dashboard learns of nodes only from Swim.
+        It is an event of Swim, because NoriKV's dashboard learns of nodes only from these.
         """
         return [VizEvent(swim=SwimEvt(node=self._node, kind=vizd_pb2.SWIM_KIND_ALIVE))]
 
@@ -67,6 +71,7 @@ class Changes:
     def _peer_events(self, view: View, refusing: Container[str]) -> Iterator[VizEvent]:
         previous_states = self._peer_states
         self._peer_states = dict(view.peers)
+        # A peer whose port has opened again can be reported another time.
         self._reported_refusing = {name for name in self._reported_refusing if name in refusing}
         for name, state in view.peers.items():
             node = node_number(name)
@@ -84,14 +89,16 @@ class Changes:
             yield VizEvent(swim=SwimEvt(node=node_number(name), kind=vizd_pb2.SWIM_KIND_LEAVE))
 
     def _shard_events(self, view: View) -> Iterator[VizEvent]:
+        # The pairs of shard and role that are new: the shard was opened, or its role has changed.
         changed_roles = view.shards.items() - self._leads.items()
         for shard, leads in sorted(changed_roles):
             self._leads[shard] = leads
-            if not leads and shard in self._terms:
-                term = self._terms.pop(shard)
+            if not leads and shard in self._elected_terms:
+                term = self._elected_terms.pop(shard)
                 yield VizEvent(raft=RaftEvt(shard=shard, term=term, step_down=RaftEvt.StepDown()))
             event = VizEvent(owner_shard=shard, watch=WatchEvt(node=self._node))
             role = event.watch.leads if leads else event.watch.follows
+            # The role is a message without fields. This is how protobuf marks it as present.
             role.SetInParent()
             yield event
 
@@ -100,12 +107,13 @@ class Changes:
         events = []
         for sample in health.shard_samples:
             shard = sample.shard_id
+            # The shard is newer than the last view. A later answer has it again.
             if shard not in self._leads:
                 continue
             # The two answers are of different moments, so an election counts only if both show it.
             is_leader = sample.is_leader and self._leads[shard]
-            if is_leader and self._terms.get(shard) != sample.term:
-                self._terms[shard] = sample.term
+            if is_leader and self._elected_terms.get(shard) != sample.term:
+                self._elected_terms[shard] = sample.term
                 elected = RaftEvt.LeaderElected(node=self._node)
                 events.append(VizEvent(raft=RaftEvt(shard=shard, term=sample.term, leader_elected=elected)))
             position = _RaftPosition(sample.term, sample.commit_index)

@@ -20,15 +20,15 @@ __all__ = ["DaemonLink"]
 
 DESCRIBE_METHOD = f"{SERVICE}/DescribeNode"
 
-# The watcher reports the state of its streams itself.
+# The watcher logs itself why it waits for the daemon. A line from each of its publishers would only repeat that.
 _stream_log = logging.getLogger("vizd.watch.streams")
 _stream_log.setLevel(logging.ERROR)
 
 
 class DaemonLink:
-    """Opens streams to one daemon, and asks it about nodes. ``Publisher`` describes the parameters.
+    """Opens streams to one daemon, and asks it about nodes.
 
-    :ivar target: the daemon's gRPC port.
+    :ivar target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
     """
 
     def __init__(
@@ -39,6 +39,11 @@ class DaemonLink:
         credentials: grpc.ChannelCredentials | None,
         tls_name: str | None,
     ) -> None:
+        """
+        :param thread: the one on which the coroutines of this object run. Its publishers send on it, too.
+        :param credentials: those for TLS; ``None``: no TLS.
+        :param tls_name: the name that the daemon's certificate must have; ``None``: the host of ``target``.
+        """
         self.target = target
         self._thread = thread
         self._token = token
@@ -49,7 +54,11 @@ class DaemonLink:
     async def open_stream(
         self, node: int, name: str, incarnation: int, cleared: Callable[[], Awaitable[object]] = at_once
     ) -> Publisher:
-        """Start a publisher for a node, and return it."""
+        """Start a publisher with this number, name and incarnation, and return it without waiting for a connection.
+
+        :param cleared: is awaited before each message, so it can keep the stream silent.
+        :raises ValueError: ``target`` is a URL.
+        """
         publisher = Publisher(
             self.target,
             node,
@@ -70,7 +79,7 @@ class DaemonLink:
     async def describe_node(self, name: str) -> DescribeNodeResponse:
         """Return what the daemon's log has about the newest process of a node.
 
-        :raises DaemonError: no daemon has answered, or it has refused the call.
+        :raises DaemonError: the token file cannot be read, no daemon has answered, or it has refused the call.
         """
         request = DescribeNodeRequest(node=node_number(name), node_name=name)
         # One call at a time, because the daemon refuses too many at once.

@@ -11,12 +11,14 @@ __all__ = ["node_number"]
 
 _MASK = 2**64 - 1
 _INITIAL_STATE = struct.unpack(">4Q", b"somepseudorandomlygeneratedbytes")
+"""The constants of the specification. A key of zeros leaves them as they are."""
 _FINAL_ROUNDS = 3
+"""The 3 of SipHash-1-3. Its 1 is the number of rounds for each word."""
 
 
 @lru_cache(maxsize=4_096)  # Each view lists all nodes again.
 def node_number(name: str) -> int:
-    """Return the lower 32 bits of the hash of a name."""
+    """Return the number of the node with this name: the lower 32 bits of its hash."""
     # Rust appends 0xff to a string that it hashes.
     return _siphash_1_3(name.encode() + b"\xff") & 0xFFFF_FFFF
 

@@ -24,12 +24,12 @@ __all__ = ["NoAnswer", "Probe", "Refused", "resolve_host"]
 
 WATCH_CLUSTER = "/norikv.v1.Meta/WatchCluster"
 TIMEOUT_S = 10.0
-"""For a whole answer. An overloaded node gets no second question meanwhile."""
+"""The time for a whole answer. It is long, so that an overloaded node gets no second question meanwhile."""
 _MIB = 1024 * 1024
 MAX_VIEW_BYTES = 4 * _MIB
-"""A view has 16 kB with 1,024 shards."""
+"""The largest answer of the gRPC port that is accepted. A view with 1,024 shards has 16 kB."""
 MAX_BODY_BYTES = _MIB
-"""The metrics have up to 10 kB."""
+"""The largest answer of the HTTP port that is accepted. The metrics have up to 10 kB."""
 
 _HTTP_ADVICE = "open the HTTP port of the node (http_addr). Its gRPC port answers, but does not show failing writes"
 _USER_AGENT = f"norikv-vizd/{__version__}"
@@ -43,12 +43,13 @@ _CHANNEL_OPTIONS = (
     ("grpc.max_receive_message_length", MAX_VIEW_BYTES),
     ("grpc.primary_user_agent", _USER_AGENT),
 )
+"""Each question is one attempt on a connection of its own: without a proxy, and without gRPC's extras."""
 
 
 class NoAnswer(Exception):
     """The node may be frozen, overloaded or unreachable. The text is a clause that follows the address.
 
-    :ivar cause: for the gRPC port, ``REFUSED`` or ``UNANSWERED``; empty for any other cause.
+    :ivar cause: ``REFUSED`` if the gRPC port is closed, ``UNANSWERED`` if it is silent or can't be reached; else empty.
     """
 
     def __init__(self, text: str, cause: str = "") -> None:
@@ -75,29 +76,29 @@ async def resolve_host(host: str) -> set[str]:
 class Probe:
     """Asks the two ports of one node. Ask each port one question at a time.
 
-    The methods raise ``NoAnswer`` or ``WrongAnswer``.
+    ``view``, ``health`` and ``requests`` raise ``NoAnswer`` or ``WrongAnswer``.
 
-    :ivar timeout_s: for each answer.
+    :ivar timeout_s: the time that each answer may take.
     """
 
-    def __init__(self, address: NodeAddress, timeout_s: float = TIMEOUT_S, name: str | None = None) -> None:
+    def __init__(self, address: NodeAddress, timeout_s: float = TIMEOUT_S, host_name: str | None = None) -> None:
         """
         :param address: its host is an IP address.
-        :param name: the host in the requests, which a proxy may need; default: the IP address.
+        :param host_name: the host in the headers, which a proxy in front of the node may need; ``None``: the address.
         """
         self.timeout_s = timeout_s
         self._address = address
-        named = replace(address, host=name or address.host)
+        named = replace(address, host=host_name or address.host)
         # With these schemes, gRPC resolves no name.
         scheme = "ipv6" if is_ipv6(address.host) else "ipv4"
         self._target = f"{scheme}:{address.grpc}"
         self._options = (*_CHANNEL_OPTIONS, ("grpc.default_authority", named.grpc))
         headers = {"Host": named.http, "User-Agent": _USER_AGENT, "Accept-Encoding": "identity"}
-        self._requests = {
+        self._http_requests = {
             path: httpx.Request("GET", f"http://{address.http}{path}", headers=headers)
             for path in ("/health", "/metrics")
         }
-        # Without a client there are no proxies, redirects or cookies, and a request takes less time.
+        # Unlike ``httpx.AsyncClient``, a bare transport has no proxies, redirects or cookies, and it is faster.
         self._http = httpx.AsyncHTTPTransport(
             verify=False,  # The port has no TLS, and loading the certificates takes 20 ms.
             trust_env=False,
@@ -110,11 +111,12 @@ class Probe:
     async def view(self) -> View:
         """Return the node's view of the cluster.
 
-        Each question has its own connection. A node that shuts down waits until its gRPC clients confirm this, which a
-        watcher that is frozen or unreachable never does.
+        Each question has its own connection, because an open one can block the shutdown of the node: it waits for the
+        confirmation of each gRPC client, which a frozen or unreachable watcher never sends.
         """
         async with grpc.aio.insecure_channel(self._target, self._options) as channel:
             watch_cluster = channel.unary_stream(WATCH_CLUSTER)
+            # The request is an empty message.
             call = watch_cluster(b"", timeout=self.timeout_s)
             try:
                 message = await call.read()
@@ -143,6 +145,7 @@ class Probe:
             async with asyncio.timeout(self.timeout_s):
                 await self._read_body(path, into=body)
         except TimeoutError:
+            # A server that has started to answer is not frozen or unreachable.
             if body:
                 raise WrongAnswer(f"does not end its answer to {path} within {self.timeout_s:g} s") from None
             raise self._timed_out(port) from None
@@ -152,7 +155,8 @@ class Probe:
         return bytes(body)
 
     async def _read_body(self, path: str, into: bytearray) -> None:
-        response = await self._http.handle_async_request(self._requests[path])
+        """Append the body of an answer to ``into``, so that the caller has its start even after a timeout."""
+        response = await self._http.handle_async_request(self._http_requests[path])
         async with aclosing(response):
             if response.status_code != httpx.codes.OK:
                 raise WrongAnswer(f"answers {path} with {response.status_code}: use the HTTP port of a NoriKV node")
@@ -180,6 +184,7 @@ class Probe:
         return self._unanswered(port, text, "check the node, the port and the network")
 
     def _unanswered(self, port: int, text: str, advice: str) -> NoAnswer:
+        """Return the error for a silent port. ``advice`` is for the gRPC port; the HTTP port always gets the same."""
         if port == self._address.grpc_port:
             return NoAnswer(f"{text}: {advice}", UNANSWERED)
         return NoAnswer(f"{text}: {_HTTP_ADVICE}")

@@ -1,6 +1,9 @@
 """Makes the events about the requests of a watched node. It has no clock and no socket.
 
 ``/metrics`` has totals since the start of the process. An event has the difference between two such readings.
+
+A busy node always has some open requests, so their number says little. Those that hang show in the *floor*: the lowest
+number of open requests in the last few readings. A rise of the floor is reported as unanswered requests.
 """
 
 from collections import deque
@@ -14,10 +17,10 @@ _MAX_INTERVAL_MS = 15_000
 """Longer than any pause between two questions. The requests of a longer interval would be shown at a wrong time."""
 _MAX_COUNT = 2**31 - 1
 """The sum of the writes and the reads has to fit into a u32."""
-_OPEN_READINGS = 3
-"""Requests count as unanswered when that many were open in this number of readings in a row."""
-_LEVEL_READINGS = 30
-"""A number of open requests that was reached within this many readings is usual, and does not count again."""
+_FLOOR_READINGS = 3
+"""The floor is taken over this many readings. More would report hanging requests later; fewer, also slow ones."""
+_USUAL_FLOOR_READINGS = 30
+"""A floor that was reached within this many readings is usual, and does not count again."""
 
 
 class _OutcomeCounter:
@@ -25,22 +28,24 @@ class _OutcomeCounter:
 
     def __init__(self, first: Outcomes) -> None:
         self._last = first
-        self._open_counts = deque([first.open], maxlen=_OPEN_READINGS)
-        self._levels = deque([first.open], maxlen=_LEVEL_READINGS)
+        self._open_counts = deque([first.open], maxlen=_FLOOR_READINGS)
+        self._floors = deque([first.open], maxlen=_USUAL_FLOOR_READINGS)
 
-    def difference(self, totals: Outcomes) -> Outcomes | None:
-        """Return what the next totals add; ``None`` if they can't be of the same process."""
-        # A busy node always has some open requests. Those that hang show as a lowest number that rises.
+    def advance(self, totals: Outcomes) -> Outcomes | None:
+        """Take the next totals, and return what they add; ``None`` if they can't be of the same process.
+
+        In the result, ``open`` is the number of requests that now count as unanswered.
+        """
         self._open_counts.append(totals.open)
-        level = min(self._open_counts)
-        usual_level = max(self._levels)
+        floor = min(self._open_counts)
+        usual_floor = max(self._floors)
         added = Outcomes(
             succeeded=totals.succeeded - self._last.succeeded,
             not_leader=totals.not_leader - self._last.not_leader,
             failed=totals.failed - self._last.failed,
-            open=max(0, level - usual_level),
+            open=max(0, floor - usual_floor),
         )
-        self._levels.append(level)
+        self._floors.append(floor)
         self._last = totals
         if not all(0 <= count <= _MAX_COUNT for count in added):
             return None
@@ -61,16 +66,21 @@ class RequestCounter:
         self._last_ms = now_ms
 
     def events(self, totals: RequestTotals, now_ms: int) -> list[VizEvent]:
-        """Return the event for the time since the last totals; none if these are too old, or from another process."""
+        """Take the next totals, and return the event for the time since the last ones.
+
+        There is no event for the first totals, or if the last ones are too old or from another process.
+
+        :param now_ms: a monotonic clock.
+        """
         interval_ms = 0
         if self._last_ms is not None:
             interval_ms = now_ms - self._last_ms
-        writes = self._writes.difference(totals.writes)
-        reads = self._reads.difference(totals.reads)
+        writes = self._writes.advance(totals.writes)
+        reads = self._reads.advance(totals.reads)
         if writes is None or reads is None or not 0 < interval_ms <= _MAX_INTERVAL_MS:
             self._start_from(totals, now_ms)
             return []
-        total_ms = totals.total_ms - self._total_ms
+        added_ms = totals.total_ms - self._total_ms
         self._total_ms = totals.total_ms
         self._last_ms = now_ms
         requests = RequestsEvt(
@@ -79,7 +89,7 @@ class RequestCounter:
             succeeded=writes.succeeded + reads.succeeded,
             not_leader=writes.not_leader + reads.not_leader,
             failed=writes.failed + reads.failed,
-            total_ms=round(max(0.0, total_ms), 3),
+            total_ms=round(max(0.0, added_ms), 3),
             writes_succeeded=writes.succeeded,
             writes_not_leader=writes.not_leader,
             writes_failed=writes.failed,

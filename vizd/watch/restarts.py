@@ -20,13 +20,13 @@ class Process:
     """
 
     def __init__(self, view: View, now_ms: int) -> None:
-        """:param now_ms: a monotonic clock, as in ``continue_with``."""
+        """:param now_ms: when the view arrived, by a monotonic clock."""
         self.view = view
         self.has_refused = False
         self._viewed_ms = now_ms
 
     def continue_with(self, view: View, now_ms: int) -> bool:
-        """Take the next view if it is from the same process. Return whether it is."""
+        """Take the next view, which has arrived at ``now_ms``, if it is from the same process. Return whether it is."""
         if view.name != self.view.name:
             return False
         # A sign alone is not enough: two updates of the view can overtake each other, and a firewall can refuse
@@ -45,7 +45,7 @@ class Process:
 
 
 def _has_started_within(view: View, duration_ms: int) -> bool:
-    """Return whether the epoch is that of a process that has run for at most this time."""
+    """Return whether the epoch is so low that the process can have started within this time."""
     node_count = 1 + len(view.peers)
     highest_epoch = duration_ms // 1_000 + _EPOCHS_PER_JOIN * node_count
     return view.epoch <= highest_epoch

@@ -1,4 +1,4 @@
-"""Reports why an address can't be watched: once in the log output, and repeatedly to the daemon.
+"""Reports a *trouble*, the reason why an address can't be watched: once in the log output, repeatedly to the daemon.
 
 The event ``Watch.Trouble`` opens a finding of the rule ``watch-failing``, and ``Watch.TroubleOver`` closes it.
 """
@@ -12,9 +12,9 @@ from vizd.wire.vizd_pb2 import VizEvent, WatchEvt
 __all__ = ["TroubleReporter"]
 
 _TROUBLE_AFTER_S = 2.0
-"""A shorter trouble is not reported: a node opens and closes its two ports one after the other."""
+"""``report_if_lasting`` ignores a shorter trouble: a node opens and closes its two ports one after the other."""
 _REPEAT_S = 10.0
-"""A trouble is published again at this interval. Its finding closes if the watcher stops."""
+"""A lasting trouble is published again after this time, because its finding closes when the events stop."""
 
 _log = logging.getLogger("vizd.watch.trouble")
 
@@ -26,13 +26,17 @@ class TroubleReporter:
         """:param stream: the watcher's own stream."""
         self._stream = stream
         self._since_s: float | None = None
+        """The start of the failures that ``report_if_lasting`` was told of."""
         self._published: WatchEvt.Trouble | None = None
         self._published_s = 0.0
 
-    def report_if_lasting(self, address: str, reason: str, cause: str, asked_s: float) -> None:
-        """Report the outcome of a question that was asked at ``asked_s``, unless it may be over in a moment."""
+    def report_if_lasting(self, address: str, reason: str, cause: str, *, since_s: float) -> None:
+        """The same as ``report``, once the failures have lasted for ``_TROUBLE_AFTER_S``.
+
+        :param since_s: when the failed attempt started, by ``time.monotonic``.
+        """
         if self._since_s is None:
-            self._since_s = asked_s
+            self._since_s = since_s
         if time.monotonic() - self._since_s >= _TROUBLE_AFTER_S:
             self.report(address, reason, cause)
 
@@ -44,6 +48,7 @@ class TroubleReporter:
         """
         now_s = time.monotonic()
         trouble = WatchEvt.Trouble(address=address, reason=reason, cause=cause)
+        # The daemon keeps a trouble for each address, so that of a former address has to be ended.
         if self._published is not None and self._published.address != address:
             self._withdraw()
         is_new = trouble != self._published
@@ -56,13 +61,13 @@ class TroubleReporter:
         self._stream.emit(VizEvent(watch=WatchEvt(trouble=trouble)))
 
     def report_answer(self) -> None:
-        """Report a correct answer."""
+        """End the trouble because of a correct answer, and log that."""
         if self._published is not None:
             _log.info("%s answers now", self._published.address)
         self.end()
 
     def end(self) -> None:
-        """End the trouble, also if the address is not watched any more."""
+        """End the trouble without a line in the log output, for example because the address is no longer watched."""
         self._withdraw()
         self._since_s = None
 

@@ -21,16 +21,18 @@ from vizd.client.publisher import Publisher
 from vizd.client.thread import PublisherThread
 from vizd.events.watchers import FREE_BITS, UNANSWERED, WATCHER
 from vizd.watch.address import MAX_ADDRESSES, NodeAddress, is_ipv6
-from vizd.watch.address_watcher import CONNECTED_CHECK_S, INTERVAL_S, AddressWatcher, Roster
+from vizd.watch.address_watcher import CONNECTED_CHECK_S, AddressWatcher, Roster
 from vizd.watch.daemon_link import DaemonLink
 from vizd.watch.node_number import node_number
+from vizd.watch.port_loop import INTERVAL_S
 from vizd.watch.probe import resolve_host
 from vizd.watch.trouble import TroubleReporter
 
 __all__ = ["Watcher"]
 
 _RESOLVE_S = 5.0
-"""A name is resolved at this interval: the time for which the DNS of Kubernetes lets an answer be cached."""
+"""While all its addresses answer, a name is resolved at this interval. The DNS of Kubernetes lets an answer be cached
+for as long."""
 _MAX_RESOLVING = 4
 """Names that are resolved at the same time. Each takes a thread, and asyncio has at least five."""
 _UNLISTED_S = 60.0
@@ -57,7 +59,9 @@ class Watcher:
     ) -> None:
         """
         :param addresses: the entries of ``--watch``.
-        :param target: the daemon's gRPC port. ``Publisher`` describes it, and the next three parameters.
+        :param target: the daemon's gRPC port. ``token``, ``credentials`` and ``tls_name`` are for this port, as in
+            ``Publisher``.
+        :param resolve: finds the IP addresses of the entries.
         """
         self._entries = addresses
         self._thread = PublisherThread("vizd-watch")
@@ -66,7 +70,10 @@ class Watcher:
         self._resolving = asyncio.Semaphore(_MAX_RESOLVING)
 
     def start(self) -> "Future[None]":
-        """Start to watch. The daemon and the nodes can start later. The future ends only with ``stop``."""
+        """Start to watch. The daemon and the nodes can start later.
+
+        :return: a future that ``stop`` cancels. It fails with ``ValueError`` if ``target`` is a URL.
+        """
         self._thread.start()
         return self._thread.submit(self._run())
 
@@ -85,10 +92,11 @@ class Watcher:
         addresses = _EntryAddresses(entry, stream, self._link, roster)
         try:
             while True:
-                # Before the wait, so that all addresses are in the roster when the first one answers.
+                # Resolve before the stream is open, so that all addresses are in the roster when the first one answers.
                 async with self._resolving:
                     addresses.follow(await self._resolve(entry.host))
                 await self._wait_for_stream(entry, stream)
+                # A node that does not answer may have moved to another address.
                 pause_s = _RESOLVE_S if addresses.are_all_answering else INTERVAL_S
                 await asyncio.sleep(pause_s)
         finally:
@@ -99,7 +107,9 @@ class Watcher:
         logged_code = ""
         while not stream.connected:
             error = stream.stats.last_error or ""
+            # The text starts with the name of the gRPC status.
             code, _, _ = error.partition(":")
+            # ABORTED only asks for a reconnect, which follows at once.
             if code and code not in (logged_code, grpc.StatusCode.ABORTED.name):
                 logged_code = code
                 if code == grpc.StatusCode.ALREADY_EXISTS.name:
@@ -110,7 +120,7 @@ class Watcher:
 
 
 class _EntryAddresses:
-    """The IP addresses of one entry that are watched."""
+    """The watched IP addresses of one entry, each with its ``AddressWatcher`` and the task that runs it."""
 
     def __init__(self, entry: NodeAddress, stream: Publisher, link: DaemonLink, roster: Roster) -> None:
         self._entry = entry
@@ -123,7 +133,7 @@ class _EntryAddresses:
 
     @property
     def are_all_answering(self) -> bool:
-        """Whether there are addresses, and each has a node that has just answered. Otherwise one may have moved."""
+        """Whether there are addresses, and each has a node that has answered within ``_RESOLVE_S``."""
         oldest_s = time.monotonic() - _RESOLVE_S
         watchers = self._watchers.values()
         if not watchers:
@@ -151,7 +161,7 @@ class _EntryAddresses:
             self._end_watch(ip)
 
     def _select_family(self, resolved: Collection[str]) -> set[str]:
-        """Return the addresses of the family, IPv4 or IPv6, in which a node has answered; all if there are none.
+        """Return the addresses of the family, IPv4 or IPv6, in which a node has answered. If that leaves none, all.
 
         A name such as ``localhost`` has an address of each family for one node, which may listen on only one of them.
         """
@@ -173,6 +183,7 @@ class _EntryAddresses:
     def _choose_shown(self) -> None:
         """Decide how messages name each address: by the entry, which users know, unless that has several nodes."""
         listed = [ip for ip, watcher in self._watchers.items() if watcher.is_listed]
+        # While the name does not resolve, its addresses keep the names under which they were reported.
         if not listed:
             return
         # One node has at most one address of each family.
@@ -182,11 +193,13 @@ class _EntryAddresses:
         for ip, watcher in self._watchers.items():
             if watcher.is_listed:
                 watcher.shown = self._entry if is_one_node else watcher.address
+                # Both addresses are shown as the entry, so only one of them may report a trouble.
                 watcher.is_spare = is_dual_stack and is_ipv6(ip) and not watcher.has_node
             else:
                 watcher.shown = watcher.address
 
     def _report_trouble(self, *, has_room: bool) -> None:
+        """Report that the entry has too many addresses, or none. Each address reports its own troubles."""
         if not has_room:
             reason = f"has addresses that are not watched: a watcher asks at most {MAX_ADDRESSES}"
             self._trouble.report(self._entry.grpc, reason)
@@ -194,4 +207,4 @@ class _EntryAddresses:
             self._trouble.end()
         elif self._stream.connected:
             reason = "has a name that does not resolve: check the name"
-            self._trouble.report_if_lasting(self._entry.grpc, reason, UNANSWERED, time.monotonic())
+            self._trouble.report_if_lasting(self._entry.grpc, reason, UNANSWERED, since_s=time.monotonic())

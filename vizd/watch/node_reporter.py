@@ -1,0 +1,198 @@
+"""Publishes what the node at one address answers.
+
+The events go to a *stand-in*: a stream with the name and the number of the node, which is silent or closed when the
+node is. It has a new incarnation only after a restart of the node, so the daemon is first asked which process it knows.
+A node that publishes itself gets no stand-in. Only its requests are published then, on the watcher's own stream.
+"""
+
+import secrets
+import time
+from collections.abc import Awaitable, Callable, Container, Mapping
+from typing import NamedTuple
+
+from vizd.client.errors import DaemonError
+from vizd.client.publisher import Publisher
+from vizd.events.watchers import FREE_BITS, STAND_IN, is_stand_in
+from vizd.watch.answers import Health, RequestTotals, View
+from vizd.watch.changes import Changes
+from vizd.watch.daemon_link import DaemonLink
+from vizd.watch.node_number import node_number
+from vizd.watch.probe import NoAnswer
+from vizd.watch.request_counter import RequestCounter
+from vizd.wire.vizd_pb2 import DescribeNodeResponse
+
+__all__ = ["NodeReporter"]
+
+_DESCRIBE_INTERVAL_S = 30.0
+"""How often the daemon is asked whether a node that publishes itself still does."""
+_MAX_QUOTE_LENGTH = 150
+"""With its other words, a trouble that quotes the daemon has to fit into the 256 bytes of a string in an event."""
+
+
+class _StandIn(NamedTuple):
+    """The stream that publishes for a node, and what it has reported."""
+
+    node: int
+    publisher: Publisher
+    changes: Changes
+
+
+class NodeReporter:
+    """Opens and ends the stand-ins of one address, and publishes on them."""
+
+    def __init__(
+        self, link: DaemonLink, own_stream: Publisher, wait_until_answering: Callable[[], Awaitable[object]]
+    ) -> None:
+        """
+        :param own_stream: the watcher's own stream.
+        :param wait_until_answering: is awaited before each message of a stand-in, also before a heartbeat.
+        """
+        self._link = link
+        self._own_stream = own_stream
+        self._wait_until_answering = wait_until_answering
+        self._stand_in: _StandIn | None = None
+        self._requests: RequestCounter | None = None
+        """``None`` until the daemon has described the present process."""
+        self._incarnation: int | None = None
+        """That of the last stand-in."""
+        self._has_restarted = False
+        """Whether the process has changed since the daemon was last asked about the node."""
+        self._describe_at_s = 0.0
+        """For a node that publishes itself: when the daemon is asked about it again."""
+
+    @property
+    def has_stand_in(self) -> bool:
+        """Whether the node has a stand-in. It need not be connected yet."""
+        return self._stand_in is not None
+
+    # The node and its processes.
+
+    async def follow_new_process(self, *, is_restart: bool) -> None:
+        """Start over for the first process that answers, or for the one after a restart."""
+        self._has_restarted = is_restart
+        self._requests = None
+        await self.close_stand_in()
+
+    def forget_node(self) -> None:
+        """Stop publishing for the node, without a statement about it."""
+        self.cancel_stand_in()
+        self._incarnation = None
+        self._requests = None
+
+    # Opening the stand-in.
+
+    async def open_stand_in(self, view: View) -> None:
+        """Open a stream for the node that has sent ``view``, unless it publishes itself.
+
+        :raises NoAnswer: the daemon can't be asked about the node, or another watcher publishes for it.
+        """
+        if time.monotonic() < self._describe_at_s:
+            return
+        known = await self._describe_node(view.name)
+        is_same_process = self._is_same_process(known, view)
+        self._has_restarted = False
+        if self._requests is None:
+            self._requests = RequestCounter(known.node)
+        publishes_itself = is_same_process and not is_stand_in(known.incarnation)
+        if publishes_itself:
+            self._describe_at_s = time.monotonic() + _DESCRIBE_INTERVAL_S
+            return
+        if is_same_process:
+            self._incarnation = known.incarnation
+        else:
+            self._incarnation = STAND_IN | secrets.randbits(FREE_BITS)
+        publisher = await self._link.open_stream(
+            known.node, view.name, self._incarnation, cleared=self._wait_until_answering
+        )
+        self._stand_in = _StandIn(known.node, publisher, Changes(known.node))
+
+    async def _describe_node(self, name: str) -> DescribeNodeResponse:
+        try:
+            return await self._link.describe_node(name)
+        except DaemonError as error:
+            quote = str(error)[:_MAX_QUOTE_LENGTH]
+            raise NoAnswer(f"is not published, because the daemon says {quote!a}") from None
+
+    def _is_same_process(self, known: DescribeNodeResponse, view: View) -> bool:
+        """Return whether the process that has sent ``view`` is the one that the daemon knows.
+
+        :raises NoAnswer: another watcher publishes for this node.
+        """
+        if not known.HasField("incarnation"):
+            return False
+        is_own_stand_in = known.incarnation == self._incarnation
+        if is_own_stand_in:
+            return not self._has_restarted
+        if known.is_sending and is_stand_in(known.incarnation):
+            raise NoAnswer("has the name of a node that another watcher publishes: watch each node at one address")
+        # The node itself is sending right now.
+        if known.is_sending:
+            return True
+        # The epoch rises each second, so it shows whether this process ran when the daemon last heard of the node.
+        was_running = view.epoch * 1_000 >= known.heard_ms_ago
+        return was_running and not self._has_restarted
+
+    # Ending the stand-in.
+
+    async def close_stand_in(self) -> None:
+        """End the stream as the end of a process does."""
+        publisher = self._remove_stand_in()
+        if publisher is not None:
+            await publisher.wait_closed(timeout_s=0)
+
+    def cancel_stand_in(self) -> None:
+        """End the stream without a statement about the node."""
+        publisher = self._remove_stand_in()
+        if publisher is not None:
+            publisher.cancel()
+
+    def cancel_failed_stand_in(self) -> None:
+        """Keep a stream that has failed from reconnecting, because the node may have started to publish itself."""
+        if self._stand_in is not None and self._stand_in.publisher.stats.last_error:
+            self.cancel_stand_in()
+
+    def _remove_stand_in(self) -> Publisher | None:
+        """Return the publisher of the stand-in, if there is one. The next ``open_stand_in`` asks the daemon at once."""
+        stand_in = self._stand_in
+        self._stand_in = None
+        self._describe_at_s = 0.0
+        return stand_in.publisher if stand_in else None
+
+    # Publishing.
+
+    def publish_view(
+        self, view: View, *, address: str, peer_addresses: Mapping[str, str], refusing: Container[str], is_back: bool
+    ) -> None:
+        """Publish what has changed in the node's view, if it has a stand-in.
+
+        :param address: where the node is watched.
+        :param peer_addresses: where peers are watched that have no stand-in to tell it, by name.
+        :param refusing: the names of the nodes whose ports refuse connections.
+        :param is_back: whether to report the node as alive: on a new stand-in, or after a silence.
+        """
+        if self._stand_in is None:
+            return
+        changes = self._stand_in.changes
+        events = []
+        if is_back:
+            events += changes.alive_events()
+        events += changes.view_events(view, refusing)
+        events += changes.location_events(self._stand_in.node, address)
+        for name, peer_address in peer_addresses.items():
+            events += changes.location_events(node_number(name), peer_address)
+        self._stand_in.publisher.emit_all(events)
+
+    def publish_health(self, health: Health) -> None:
+        """Publish the terms and commit indexes that have changed, if the node has a stand-in."""
+        if self._stand_in is not None:
+            events = self._stand_in.changes.health_events(health)
+            self._stand_in.publisher.emit_all(events)
+
+    def publish_requests(self, totals: RequestTotals, now_ms: int) -> None:
+        """Publish the requests since the last totals.
+
+        :param now_ms: a monotonic clock.
+        """
+        if self._requests is not None:
+            stream = self._stand_in.publisher if self._stand_in else self._own_stream
+            stream.emit_all(self._requests.events(totals, now_ms))

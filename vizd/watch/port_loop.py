@@ -1,0 +1,95 @@
+"""Asks one port of a watched address again and again: it sets the pace, and reports failed questions as a trouble."""
+
+import asyncio
+import logging
+import time
+from collections.abc import Awaitable, Callable
+
+from vizd.watch.answers import WrongAnswer
+from vizd.watch.probe import NoAnswer
+from vizd.watch.trouble import TroubleReporter
+
+__all__ = ["INTERVAL_S", "PortLoop", "WatchedElsewhere", "pause_s"]
+
+INTERVAL_S = 1.0
+"""The usual time from one question to the next. A node updates its view at this interval."""
+MAX_PAUSE_S = 5.0
+"""The pause after a wrong answer, and the longest one after a slow answer."""
+_PAUSE_FACTOR = 3
+"""The pause after a slow answer is this many times as long, so that the node mostly has no question to answer."""
+_AFTER_BUG_S = 30.0
+"""The pause after an unexpected exception, so that its traceback does not flood the log output."""
+
+_log = logging.getLogger("vizd.watch")
+
+
+class WatchedElsewhere(Exception):
+    """The node that answers is watched at another address of the same host name. That is no trouble."""
+
+
+def pause_s(took_s: float) -> float:
+    """Return the time from an answer that took this long to the next question."""
+    rest_of_interval_s = INTERVAL_S - took_s
+    relief_s = min(_PAUSE_FACTOR * took_s, MAX_PAUSE_S)
+    return max(rest_of_interval_s, relief_s)
+
+
+class PortLoop:
+    """The questions to one port, one at a time."""
+
+    def __init__(
+        self,
+        trouble: TroubleReporter,
+        *,
+        wait: Callable[[], Awaitable[object]],
+        ask: Callable[[], Awaitable[bool]],
+        shown_address: Callable[[], str],
+        reports_trouble: Callable[[], bool],
+    ) -> None:
+        """
+        :param wait: returns when the port may be asked.
+        :param ask: asks once. It returns true after an answer, and false after a silence that is no trouble of this
+            port. Otherwise it raises ``NoAnswer``, ``WrongAnswer`` or ``WatchedElsewhere``.
+        :param shown_address: returns the host and the port as messages name them at present.
+        :param reports_trouble: returns whether a failed question is reported at present.
+        """
+        self._trouble = trouble
+        self._wait = wait
+        self._ask = ask
+        self._shown_address = shown_address
+        self._reports_trouble = reports_trouble
+
+    async def run(self) -> None:
+        """Ask until the task is cancelled."""
+        try:
+            while True:
+                await self._wait()
+                delay_s = await self._ask_once()
+                await asyncio.sleep(delay_s)
+        finally:
+            self._trouble.end()
+
+    async def _ask_once(self) -> float:
+        """Ask one question, report its trouble or the end of it, and return the seconds until the next question."""
+        asked_s = time.monotonic()
+        try:
+            has_answered = await self._ask()
+        except NoAnswer as error:
+            if self._reports_trouble():
+                self._trouble.report_if_lasting(self._shown_address(), str(error), error.cause, since_s=asked_s)
+            return INTERVAL_S
+        except WrongAnswer as error:
+            if self._reports_trouble():
+                self._trouble.report(self._shown_address(), str(error))
+            return MAX_PAUSE_S
+        except WatchedElsewhere:
+            self._trouble.end()
+            return MAX_PAUSE_S
+        except Exception:
+            # A bug must not end the watch of this address, or of the others.
+            _log.exception("%s could not be watched", self._shown_address())
+            return _AFTER_BUG_S
+        if not has_answered:
+            return INTERVAL_S
+        self._trouble.report_answer()
+        return pause_s(time.monotonic() - asked_s)
