@@ -13,11 +13,13 @@ __all__ = ["Times"]
 class Times(TypedDict):
     """For how long shards took writes in a time range. The first four durations add up to the range."""
 
-    from_ms: Ms
-    to_ms: Ms
+    from_ms: Annotated[Ms, "the start of the range"]
+    to_ms: Annotated[Ms, "the end of the range"]
     with_writes_ms: Annotated[int, "all shards that were in use took writes"]
     no_writes_ms: Annotated[int, "at least one shard took no writes"]
     at_risk_ms: Annotated[int, "at least one shard was at risk, and none was known to take no writes"]
     not_known_ms: Annotated[int, "the daemon saw nothing, or not enough"]
-    judged_ms: Annotated[int, "the time with writes, without writes or at risk, without outages from before the record"]
+    judged_ms: Annotated[
+        int, "the sum of the first three durations, except for outages that are known only from archived incidents"
+    ]
     share: Annotated[float | None, "`with_writes_ms` / `judged_ms`, rounded down; null if no time was judged"]

@@ -4,7 +4,7 @@ A message is a ``msgspec.Struct``, and an object in it a ``TypedDict``. The type
 also from older and newer daemons. ``Annotated`` adds notes on what this daemon sends, which a client does not check:
 
 - a string: the description
-- a ``Format``
+- a ``Format``: a kind of value that has a schema of its own, such as a time
 - a tuple: the possible values
 - a type: the exact type, if it is narrower
 - ``IF_SET``: the field is left out if it is empty, as with ``NotRequired``
@@ -54,19 +54,25 @@ class Format(Enum):
 
 
 IF_SET = object()
+"""A note on a field that the daemon leaves out if it is empty, false or ``None``."""
 ALWAYS = object()
+"""A note on a ``NotRequired`` field that this daemon always sends."""
 U32 = Annotated[int, Format.U32]
 Ms = Annotated[int, Format.MS]
 """Milliseconds since the Unix epoch."""
 PositionText = Annotated[str, Format.POSITION]
+"""A place between two windows of the log, as clients receive it."""
 
 
 @dataclass(frozen=True, slots=True)
 class FieldType:
     """What the daemon sends in a field.
 
-    :ivar base: a class, or ``list`` or ``dict`` with the type ``item`` of their values.
+    :ivar base: a class, such as ``int``, ``list`` or a ``TypedDict``.
+    :ivar item: for a ``list`` or a ``dict``, the type of its values.
     :ivar choices: the possible values; empty: all values of ``base``.
+    :ivar is_nullable: whether the value can be ``null``.
+    :ivar is_optional: whether the field can be missing.
     """
 
     base: Any
@@ -114,6 +120,7 @@ def _with_note(field: FieldType, note: Any) -> FieldType:
         return replace(field, choices=note)
     if note is IF_SET:
         return replace(field, is_optional=True, is_nullable=False)
+    # ``field_type`` has looked for this note already, at the ``NotRequired`` around it.
     if note is ALWAYS:
         return field
     # A narrower type replaces all that was declared before it.
@@ -147,6 +154,7 @@ def message_fields(message: msgspec.Struct) -> dict[str, Any]:
 
 
 def _json_value(field: FieldType, value: Any, position_text: Callable[[Any], str]) -> Any:
+    # A map is already in the form in which it is sent.
     if value is None or isinstance(value, dict):
         return value
     if field.format is Format.POSITION:

@@ -1,7 +1,9 @@
-"""The messages and answers about incidents. ``vizd.messages.fields`` explains the annotations.
+"""The messages and answers about incidents, the summary, reachability, and the replicas of shards.
+
+``vizd.messages.fields`` explains the annotations.
 
 The WebSocket messages ``IncidentUpdate`` and ``Summary`` are structs. The HTTP answers have the same fields, but are
-plain maps, as all answers of ``vizd.client.api``. A type checker can't derive the type of a map from a struct, so
+plain maps, like all answers of ``vizd.client.api``. A type checker can't derive the type of a map from a struct, so
 ``Incident`` and ``ClusterSummary`` repeat the fields, and a test keeps them equal.
 """
 
@@ -35,6 +37,8 @@ _Sides = Annotated[list[list[U32]], "the nodes of each side, if the cluster is p
 
 
 class _StepSubject(TypedDict):
+    """The keys that this daemon sends in ``Step.subject``. A client accepts any."""
+
     node: NotRequired[U32]
     nodes: NotRequired[list[U32]]
     shard: NotRequired[U32]
@@ -151,11 +155,15 @@ class Incident(TypedDict):
 
 
 class _NodeCounts(TypedDict):
+    """The keys that this daemon sends in ``Summary.nodes``."""
+
     total: Annotated[int, "the members that have not left"]
     up: Annotated[int, "those that are talking, or known only from Swim as alive"]
 
 
 class _ShardCounts(TypedDict):
+    """The keys that this daemon sends in ``Summary.shards``."""
+
     total: Annotated[int, "all shards"]
     led: Annotated[int, "those that have a leader"]
     with_writes: Annotated[int, "those whose `writes` is `yes`; missing with older daemons"]
@@ -258,11 +266,11 @@ class ShardCopies(TypedDict):
     """A shard, and the nodes that have a replica of it."""
 
     shard: Annotated[U32, "the number of the shard"]
-    nodes: Annotated[list[U32], "the nodes that have a replica, in order"]
+    nodes: Annotated[list[U32], "the nodes that have a replica, by rising number"]
 
 
 class Copies(TypedDict):
     """Which nodes have a replica of each shard."""
 
     stale: NotRequired[Annotated[Stale, "only while the daemon stores no new events"]]
-    copies: Annotated[list[ShardCopies], "the shards of which a replica is known, in order"]
+    copies: Annotated[list[ShardCopies], "the shards of which a replica is known, by rising number"]

@@ -28,6 +28,7 @@ __all__ = [
 
 Event = dict[str, Any]
 GAP_REASONS = ("trimmed", "paused", "slow", "restart", "corrupt", "budget")
+"""``docs/reference/websocket.md``, "Gaps", explains each of them."""
 _InHistory = Annotated[bool, IF_SET, "part of a requested history, not of the live stream"]
 
 
@@ -51,11 +52,11 @@ class FileInfo(msgspec.Struct, frozen=True, kw_only=True):
 class Connected(_Message, tag="connected", frozen=True, kw_only=True):
     """The first message of a connection."""
 
-    version: str
-    oldest_timestamp_ms: Ms | None = None
-    newest_timestamp_ms: Ms | None = None
-    server_time_ms: Ms = 0
-    coalesce_ms: Annotated[int, Format.COALESCE_MS] = 50
+    version: Annotated[str, "the version of the daemon"]
+    oldest_timestamp_ms: Annotated[Ms | None, "the time of the oldest event in the log; null without any"] = None
+    newest_timestamp_ms: Annotated[Ms | None, "the time of the newest event in the log; null without any"] = None
+    server_time_ms: Annotated[Ms, "the time of the daemon"] = 0
+    coalesce_ms: Annotated[int, Format.COALESCE_MS, "the length of a window"] = 50
     position: Annotated[
         PositionText | None, IF_SET, "where the stream begins; missing if a gap or the state follows with the position"
     ] = None
@@ -65,8 +66,8 @@ class Connected(_Message, tag="connected", frozen=True, kw_only=True):
 class Windows(msgspec.Struct, frozen=True, kw_only=True):
     """The events of one or more consecutive windows, in the order of the log."""
 
-    window_start: Ms
-    window_end: Ms
+    window_start: Annotated[Ms, "the start of the first window"]
+    window_end: Annotated[Ms, "the end of the last window"]
     events: list[Annotated[Event, Format.EVENT]]
     summary: Annotated[
         dict[str, int], Format.COUNTS, "the number of events of each type; with a budget, also of those not sent"
@@ -80,7 +81,7 @@ class Batch(_Message, tag="batch", frozen=True, kw_only=True):
     """
 
     data: Annotated[Windows, Format.WINDOWS]
-    position: Annotated[PositionText | None, IF_SET] = None
+    position: Annotated[PositionText | None, IF_SET, "where a later connection can continue after this batch"] = None
     snapshot: Annotated[bool, IF_SET, "the newest event of each key, as of window_end"] = False
     history: _InHistory = False
     provisional: Annotated[bool, IF_SET, "not stored yet: the events are sent again with a position"] = False
@@ -92,12 +93,12 @@ class Batch(_Message, tag="batch", frozen=True, kw_only=True):
 class Gap(_Message, tag="gap", frozen=True, kw_only=True):
     """A part of the log that the client does not receive. The stream continues at `position`."""
 
-    from_ms: Ms | None = None
-    to_ms: Ms | None = None
-    windows: Annotated[int | None, "the missing windows, whatever the filter; null if this is not known"] = None
-    events: Annotated[int | None, "the same for events"] = None
-    reason: Annotated[str, GAP_REASONS]
-    position: Annotated[PositionText | None, IF_SET] = None
+    from_ms: Annotated[Ms | None, "the end of the last window before the gap; null if this is not known"] = None
+    to_ms: Annotated[Ms | None, "the end of the gap; null if this is not known"] = None
+    windows: Annotated[int | None, "the number of missing windows, whatever the filter; null if not known"] = None
+    events: Annotated[int | None, "the number of events in these windows; null if not known"] = None
+    reason: Annotated[str, GAP_REASONS, "why the client does not receive them"]
+    position: Annotated[PositionText | None, IF_SET, "where the stream continues"] = None
     history: _InHistory = False
 
 
@@ -116,21 +117,23 @@ class Pong(_Message, tag="pong", frozen=True, kw_only=True):
 class Error(_Message, tag="error", frozen=True, kw_only=True):
     """The daemon could not process a message of the client. The stream continues."""
 
-    message: str
-    code: Annotated[str, ("malformed", "unknown_type", "invalid", "busy")] = ""
+    message: Annotated[str, "what is wrong, for people"]
+    code: Annotated[str, ("malformed", "unknown_type", "invalid", "busy"), "what is wrong, for programs"] = ""
 
 
 class HistoryEnd(_Message, tag="history_end", frozen=True, kw_only=True):
     """The end of a requested history, complete or cancelled."""
 
-    from_ms: Ms
-    to_ms: Ms
-    batches: int
-    events: int
-    cancelled: bool = False
+    from_ms: Annotated[Ms, "the start of the requested range"]
+    to_ms: Annotated[Ms, "the end of the requested range"]
+    batches: Annotated[int, "the number of batches that were sent, without those of the state"]
+    events: Annotated[int, "the number of events in these batches"]
+    cancelled: Annotated[bool, "whether the history was cancelled before its end"] = False
 
 
 class _FindingSubject(TypedDict):
+    """The keys that this daemon sends in ``FindingUpdate.subject``. A client accepts any."""
+
     node: NotRequired[U32]
     name: NotRequired[str | None]
     shard: NotRequired[U32]
@@ -143,12 +146,12 @@ class FindingUpdate(_Message, tag="finding", frozen=True, kw_only=True):
     """A problem in the cluster has opened, changed or closed. A later message with the same `id` replaces it."""
 
     id: Annotated[str, Format.FINDING_ID, "identifies the finding from its opening to its closing"]
-    rule: Annotated[str, Format.RULE]
+    rule: Annotated[str, Format.RULE, "the rule that has detected the problem"]
     severity: Annotated[str, Format.SEVERITY]
     subject: Annotated[dict[str, Any], _FindingSubject, "the affected shard or node"]
     first_ms: Annotated[Ms, "when the problem began"]
     last_ms: Annotated[Ms, "open: the time of this version; closed: when the problem ended"]
-    open: bool
+    open: Annotated[bool, "false: the problem has ended"]
     conclusive: Annotated[bool, "false if the log lacks data that could contradict the finding"]
     detail: Annotated[str, "the problem in one sentence"]
     positions: Annotated[list[PositionText], "after the first and the last windows that show the problem"] = []
