@@ -10,8 +10,8 @@ from tests.support.grpc.scripted_peer import ScriptedPeer, store_all
 from tests.support.processes.daemon import Daemon
 from tests.support.processes.simulator import run_simulator as simulate
 from tests.support.processes.vizctl import NAME, VizctlCase
-from vizd.cli import grpc_options
-from vizd.cli.grpc_options import connected_nodes_over_http
+from vizd.cli import nodes_over_http
+from vizd.cli.nodes_over_http import connected_nodes_over_http
 from vizd.cli.options import CommonOptions
 from vizd.client.publisher import Publisher
 from vizd.incident_file.writer import IncidentWriter
@@ -158,7 +158,7 @@ class ConnectedNodesTests(VizctlCase):
             self.assertIn("a connected one may be replaced", self.vizctl(*command, *options).stderr)
 
     def test_without_a_url_only_the_daemon_of_the_grpc_port_is_asked(self) -> None:
-        self.patch(grpc_options, "HTTP_PORT", self.daemon.http_port)
+        self.patch(nodes_over_http, "HTTP_PORT", self.daemon.http_port)
         self.assertEqual(connected_nodes_over_http(CommonOptions(), self.target), {1: NAME})
         self.assertIsNone(connected_nodes_over_http(CommonOptions(), self.closed_port()))
 

@@ -294,7 +294,7 @@ class ScreenTests(SynchronousTestCase):
         slow = {"shard": 9, "fsync_p99_ms": 328, "stalls": 3, "heat": 0.97, "elections": 1}
         slow_replicas = [{"node": 1, "stalls": 3}, {"node": 2, "stalls": None}]
         spans = {"from_ms": 0, "to_ms": 60_000, "elections_from_ms": 0}
-        model.measured = {**spans, "shards": [slow | {"replicas": slow_replicas}]}
+        model.shard_measurements = {**spans, "shards": [slow | {"replicas": slow_replicas}]}
         dead = incident(
             advice=[{"text": "If node 2 is gone for good:", "command": "vizctl forget 'node 2'"}],
             effects=[{"text": "40 shards have 1 of 2 replicas."}],

@@ -1,5 +1,10 @@
 """``vizctl``, the command-line client of the daemon.
 
-``main`` is its entry point, and ``commands`` has the commands. The other modules are what these share: options, running
-and printing, and the texts of events, incidents and shards.
+``main`` is its entry point, ``commands`` has the commands, and ``top`` the screen of ``vizctl top``. The other modules
+are what the commands share:
+
+- options: ``options``, ``grpc_options``, ``filters`` and ``times``
+- further requests to the daemon: ``lookup`` and ``nodes_over_http``
+- running and printing: ``running``, ``output`` and ``progress``
+- texts: ``event_text``, ``incident_text``, ``shard_text``, ``table_text``, ``spreadsheet`` and ``text``
 """

@@ -27,6 +27,7 @@ SHORT_TYPES = {event_type.name: event_type.label for event_type in TYPES}
 _SHARD_FIELDS = {event_type.name: event_type.subject_shard for event_type in TYPES if event_type.subject_shard}
 """For each type whose events are about a shard, the field with that shard."""
 _TEMPLATES = {(kind.type.name, kind.name): parse_template(kind, kind.text) for kind in KINDS}
+"""By the names of the type and of the kind. ``vizd.events.text_template`` explains their syntax."""
 _BYTE_UNITS = ("B", "KB", "MB", "GB", "TB", "PB", "EB")
 
 NameOf = Callable[[int], str]
@@ -65,7 +66,10 @@ def event_class_of(event: Mapping[str, Any]) -> EventClass | None:
 def with_known_nodes(event: Mapping[str, Any], known: Container[int]) -> Mapping[str, Any]:
     """Return the event with its publisher in place of an unknown node.
 
-    Real nodes report a leader by a hash that is not the number of a node, and the log of a Raft group reports node 0.
+    NoriKV reports an elected leader by a hash that is not the number of a node, and the log of a Raft group reports
+    node 0. In both cases the node that is meant has published the event.
+
+    :param known: the numbers of the known nodes.
     """
     data = event["event"]["data"]
     publisher = event["node"]
@@ -98,12 +102,14 @@ def event_text(event: Mapping[str, Any], name_of: NameOf) -> str:
 
 
 def _part_text(part: Part, fields: Mapping[str, Any], name_of: NameOf) -> str:
+    """Return a literal part of a template as it is, and a placeholder as the text of its fields."""
     if isinstance(part, str):
         return part
     values: list[Any] = [fields.get(name) for name in part.fields]
-    # NaN and the infinities are null in JSON.
+    # A field can be missing, and NaN and the infinities are null in JSON.
     if None in values:
         return "-"
+    # This format can have a second field for an unknown node. Here, ``with_known_nodes`` serves that purpose.
     if part.format == "node":
         return name_of(values[0])
     return _FORMATS[part.format](*values)

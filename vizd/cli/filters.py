@@ -19,7 +19,9 @@ from vizd.events.catalogue import TYPES, TYPES_BY_NAME
 __all__ = ["Filter", "resolve_filter", "with_filter_options"]
 
 _NUMBERED_NODE = re.compile(r"(?:node[ -]?)?0*([0-9]{1,10})")
+"""``2``, ``node 2`` or ``node-02``. The group is the number without leading zeros."""
 _NUMBERED_SHARD = re.compile(r"(?:s|shard[ -]?)?0*([0-9]{1,10})")
+"""``2``, ``s2`` or ``shard 2``, with the same group."""
 _TYPES_BY_WORD = TYPES_BY_NAME | {event_type.label.lower(): event_type for event_type in TYPES}
 """A user can also type the short label that the output has."""
 _ISOLATES = "\u2068\u2069"
@@ -60,7 +62,10 @@ class _List(click.ParamType):  # type: ignore[type-arg] # Only generic since cli
 
     @abstractmethod
     def convert_item(self, text: str) -> Any:
-        """:raises ValueError: the item is invalid."""
+        """Return the value of one item.
+
+        :raises ValueError: it is invalid. The message says what would be valid.
+        """
 
 
 class _Nodes(_List):
@@ -119,6 +124,7 @@ def with_filter_options(command: Command) -> Command:
         shards: Sequence[list[int]],
         **values: Any,
     ) -> Any:
+        # Each use of an option has given one list.
         event_filter = Filter(nodes=list(chain(*nodes)), types=list(chain(*types)), shards=list(chain(*shards)))
         return command(*arguments, event_filter=event_filter, **values)
 
@@ -131,7 +137,9 @@ def with_filter_options(command: Command) -> Command:
 async def resolve_filter(output: Output, api: Api, event_filter: Filter) -> dict[str, Any]:
     """Return ``nodes``, ``types`` and ``shards`` for a request, and warn about numbers that the daemon does not know.
 
-    :raises click.UsageError: no node has one of the names.
+    If there is a filter for nodes, their names are also stored in ``output``.
+
+    :raises click.UsageError: one of the names is not that of any node.
     """
     nodes: list[int] = []
     if event_filter.nodes:
@@ -145,6 +153,7 @@ async def resolve_filter(output: Output, api: Api, event_filter: Filter) -> dict
 
 
 async def _warn_about_unknown_shards(output: Output, api: Api, shards: Sequence[int]) -> None:
+    # Only the statuses are needed. Events of this type are rare, so the answer is small.
     state = await api.state(types=("shard",), shards=shards)
     # Older daemons do not list their shards.
     if "shards" not in state:
@@ -158,7 +167,7 @@ async def _warn_about_unknown_shards(output: Output, api: Api, shards: Sequence[
 def _resolve_node(output: Output, word: str, labels: Mapping[int, str]) -> list[int]:
     """Return the nodes that a word means. These are several if they have the same name."""
     number = _parse_id(_NUMBERED_NODE, word)
-    # A bare number is first of all the number of a node, but "node 2" is first of all a label or a name.
+    # For "2", the node with this number has priority. For "node 2", a node with this label or name has.
     if number is not None and number in labels and word.isdigit():
         return [number]
     named_nodes = _nodes_called(word, labels) or _nodes_called(word, output.node_names)

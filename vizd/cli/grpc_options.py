@@ -1,7 +1,9 @@
-"""The options of the commands that use the gRPC port of a daemon: to publish, or to send an operator's request."""
+"""The options of the commands that use the gRPC port of a daemon: to publish, or to send an operator's request.
 
-import asyncio
-from dataclasses import replace
+The names that start with ``with_`` are decorators that add an option to a command. The other functions check the values
+of these options, and turn them into a token and TLS credentials.
+"""
+
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -12,7 +14,6 @@ from click.core import ParameterSource
 
 from vizd.cli.options import FILE_PATH, Command, CommonOptions
 from vizd.client.credentials import Token, first_token, tls_credentials
-from vizd.client.errors import DaemonError
 
 # gRPC loads slowly, and few commands need it.
 if TYPE_CHECKING:
@@ -20,7 +21,6 @@ if TYPE_CHECKING:
 
 __all__ = [
     "check_grpc_host",
-    "connected_nodes_over_http",
     "grpc_credentials",
     "grpc_token",
     "operator_access",
@@ -30,14 +30,12 @@ __all__ = [
     "with_publish_token",
 ]
 
-HTTP_PORT = 9090
-"""The daemon's default."""
 _LOCAL_HOSTS = ("127.0.0.1", "localhost", "::1")
 
 with_grpc_target = click.option(
     "--grpc", "target", default="127.0.0.1:9091", show_default=True, metavar="HOST:PORT", help="gRPC port of the daemon"
 )
-"""A command with this option has to call ``check_grpc_host`` or ``operator_access``."""
+"""A command with this option has to call ``check_grpc_host``, itself or through ``operator_access``."""
 with_force = click.option(
     "--force", is_flag=True, help="publish even if the same nodes are connected, and replace them"
 )
@@ -115,35 +113,3 @@ def _host_in(url: str) -> str | None:
         return urlsplit(url).hostname
     except ValueError:
         return None
-
-
-def connected_nodes_over_http(options: CommonOptions, target: str) -> dict[int, str] | None:
-    """Return the names of the connected nodes by their numbers; ``None`` if the HTTP port is not found.
-
-    This is for a daemon whose gRPC port does not list them.
-
-    :param target: the gRPC port of the daemon, such as ``127.0.0.1:9091``. Without ``--url``, its HTTP port is looked
-        for on the same host, with the default number.
-    """
-    host, _, grpc_port = target.rpartition(":")
-    if not options.has_url:
-        scheme = "https" if options.ca else "http"
-        options = replace(options, url=f"{scheme}://{host}:{HTTP_PORT}")
-    try:
-        return asyncio.run(_request_connected_nodes(options, grpc_port))
-    except (DaemonError, ValueError):
-        return None
-    except (LookupError, TypeError):
-        # Another program has answered.
-        return None
-
-
-async def _request_connected_nodes(options: CommonOptions, grpc_port: str) -> dict[int, str] | None:
-    async with options.api() as api:
-        # A guessed URL can be that of another daemon on the same host.
-        if not options.has_url:
-            stats = await api.stats()
-            if str(stats["grpc"]["port"]) != grpc_port:
-                return None
-        coverage = await api.coverage()
-    return {node["node"]: node["name"] for node in coverage["nodes"] if node["connected"]}

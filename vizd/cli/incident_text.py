@@ -1,4 +1,8 @@
-"""Incidents as text: one line with what happened, and the steps, effects and advice below it."""
+"""Incidents as text: one line with what happened, and the steps, effects and advice below it.
+
+For ``incidents --follow``, ``FollowedIncidents`` picks the lines that are new. The sentence about a silence is here,
+too, because it is printed with the incidents.
+"""
 
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
@@ -22,6 +26,7 @@ __all__ = [
 SEVERITY_WIDTH = len("critical ")
 """The width of the severity at the start of the line of an incident or a finding."""
 _LABEL_WIDTH = len("12:34:56.789")
+"""The label of a detail is the time of a step, or a word such as ``impact``."""
 DETAIL_INDENT = _LABEL_WIDTH + 4
 """Where the text starts in each of ``detail_lines``: after a label with two spaces on each side."""
 
@@ -44,6 +49,7 @@ def title_line(incident: Incident, now_ms: int) -> str:
 def _state_text(incident: Incident, now_ms: int) -> str:
     if incident["part_of"] is not None:
         return f"now a part of {incident['part_of']}"
+    # Such an incident has no end yet, but its problems no longer last.
     if incident["open"] and is_over(incident):
         return "over"
     if incident["to_ms"] is None:
@@ -57,6 +63,7 @@ def detail_lines(incident: Incident) -> list[str]:
 
 
 def _labelled_details(incident: Incident) -> Iterator[tuple[str, str]]:
+    """Yield the label and the text of each detail."""
     first_day = time_text(incident["from_ms"])[DATE]
     for step in incident["steps"]:
         yield _step_time(step["at_ms"], first_day), step["text"]
@@ -80,7 +87,7 @@ def _step_time(at_ms: int, day: str) -> str:
     """Return the time of a step, without its date if that is ``day``."""
     time = time_text(at_ms)
     if time.startswith(day):
-        return time[TIME_OF_DAY.start :].removesuffix("Z")
+        return time.removeprefix(f"{day}T").removesuffix("Z")
     return time
 
 
@@ -118,6 +125,7 @@ def _shards_duration_text(shard_count: int, duration_ms: int) -> str:
 def silence_text(silence: Mapping[str, Any]) -> str:
     """Return a sentence about a silence, which has the fields of those in a summary."""
     subject = f"Notifications about {silence['about']}" if silence["about"] else "All notifications"
+    # The date and the time of day, without the milliseconds.
     until = time_text(silence["until_ms"])[: TIME_OF_DAY.stop]
     reason = f" ({silence['reason']})" if silence["reason"] else ""
     return f"{subject} are silenced until {until}Z{reason}."
@@ -149,13 +157,17 @@ class FollowedIncidents:
         return set(self._printed)
 
     def new_lines(self, incident: Incident) -> list[str] | None:
-        """Return the detail lines that the last version did not have. ``None``: nothing has changed for the reader."""
+        """Take the next version of an incident, and return the detail lines that the last version did not have.
+
+        The list is empty if only the title has changed. ``None`` means that there is nothing to print.
+        """
         # The time without writes grows with each version, so the impact is printed only at the end.
         if incident["open"]:
             incident = {**incident, "impact": None}
         # For the same reason, titles are compared as if no time had passed.
         title = title_line(incident, now_ms=incident["from_ms"])
         version = _Version(title, tuple(detail_lines(incident)))
+        # An ended incident is forgotten. An open one is inserted again, which makes it the one that has changed last.
         previous = self._printed.pop(incident["id"], _Version())
         if incident["open"]:
             self._remember(incident["id"], version)

@@ -23,12 +23,12 @@ __all__ = [
 MAX_ID = 2**32 - 1
 """The highest number of a node or a shard."""
 _MAX_NAME_LENGTH = 24
-"""The daemon shortens longer names in its sentences."""
+"""A node with a longer name is printed with its label, as in the daemon's sentences."""
 
 
 async def read_state_without_events(api: Api, at_ms: int | None = None) -> dict[str, Any]:
     """Return a small answer of ``/api/state``: its time, its position and the statuses of the nodes."""
-    # In practice, no event passes this filter.
+    # The endpoint can't leave out the events, but it can filter them. No cluster moves a shard with this number.
     return await api.state(at_ms=at_ms, types=("shard",), shards=(MAX_ID,))
 
 
@@ -36,19 +36,21 @@ async def read_state_without_events(api: Api, at_ms: int | None = None) -> dict[
 
 
 async def daemon_now_ms(api: Api) -> int:
-    """Return the time of the daemon, which can differ from that of this machine. For a file, it is the end."""
+    """Return the time of the daemon, which can differ from that of this machine. For an opened file: its end."""
     state = await read_state_without_events(api)
     return int(state["at"])
 
 
 async def resolve_time(api: Api, time: Time | None) -> int | None:
-    """Return a typed time in milliseconds since the Unix epoch."""
+    """Return the time of an option in milliseconds since the Unix epoch; ``None`` if the option was not given."""
     time_ms, _ = await resolve_span(api, time, None)
     return time_ms
 
 
 async def resolve_span(api: Api, start: Time | None, end: Time | None) -> tuple[int | None, int | None]:
-    """Return ``--from`` and ``--to`` in milliseconds since the Unix epoch.
+    """Return ``--from`` and ``--to`` in milliseconds since the Unix epoch; ``None`` for one that was not given.
+
+    The daemon is asked for its time only if one of them depends on it.
 
     :raises ValueError: they are in the wrong order.
     """
@@ -88,13 +90,16 @@ async def load_node_names(output: Output, api: Api) -> None:
 
 
 async def read_labels(api: Api) -> dict[int, str]:
-    """Return the short names that the daemon uses in its sentences, by node. Older daemons have none."""
+    """Return the *label* of each node: its short name in the daemon's sentences. With older daemons it is empty."""
     state = await read_state_without_events(api)
     return {status["node"]: status.get("label", "") for status in state.get("nodes", ())}
 
 
 def distinct_labels(names: Mapping[int, str], labels: Mapping[int, str]) -> dict[int, str]:
-    """Return a different text for each node: the daemon's label, or else its name, if necessary with its number."""
+    """Return a different text for each node: the daemon's label, or else its name, if necessary with its number.
+
+    A node with neither is left out.
+    """
     uses = Counter(names.values())
     texts = {}
     for node, name in names.items():

@@ -64,12 +64,13 @@ def vizctl(context: click.Context, /, **values: Any) -> None:
 
 
 def main() -> NoReturn:
-    """Run ``vizctl``. Unlike click, this reports an invalid option in one line, as all other errors."""
+    """Run ``vizctl``. Unlike click, this reports an invalid option in one line, like any other error."""
     # The encoding of the terminal may lack characters that the name of a node has.
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, TextIOWrapper):
             stream.reconfigure(errors="backslashreplace")
     try:
+        # Without its standalone mode, click leaves its exceptions to this function.
         sys.exit(vizctl.main(prog_name="vizctl", standalone_mode=False))
     except click.exceptions.NoArgsIsHelpError as help_request:
         help_request.show()
@@ -91,7 +92,7 @@ def _exit_with_usage_error(error: click.ClickException) -> NoReturn:
 
 
 def _command_name() -> str | None:
-    """Return the command in the arguments. Click does not know it yet if an option before it is invalid."""
+    """Return the first argument that names a command. Click has not found it if an option before it is invalid."""
     for argument in sys.argv[1:]:
         if argument in vizctl.commands:
             return argument

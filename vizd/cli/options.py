@@ -1,6 +1,7 @@
 """The options that all commands have: the address of the daemon, the credentials for it, and the form of the output.
 
-They can be before or after the command. If an option is in both places, the one after the command is used.
+They can be before or after the command, so both ``vizctl`` itself and each command declare them. A value after the
+command has priority over one before it, and that over an environment variable.
 """
 
 import functools
@@ -34,6 +35,7 @@ class CommonOptions:
     """The values of the common options.
 
     :ivar has_url: whether ``url`` was given, as an option or in the environment.
+    :ivar ca: PEM file with the CA that signed the daemon's certificate.
     :ivar is_json: print JSON, one item per line.
     """
 
@@ -58,7 +60,7 @@ class CommonOptions:
         return Subscriber(self.url, subscription, token=self.token(), ca=self.ca)
 
     def token(self) -> Token | None:
-        """Return a function that reads the token file, because the file can change between two connections."""
+        """Return a function that reads the token file anew for each connection; ``None`` without such a file."""
         if self.token_file is None:
             return None
         return functools.partial(first_token, self.token_file)
@@ -80,6 +82,7 @@ def with_common_options(command: Command) -> Command:
     @click.pass_context
     @functools.wraps(command)
     def run_with_options(context: click.Context, /, **values: Any) -> Any:
+        # ``store_options`` has put the values from before the command here.
         given = dict(context.obj or {})
         for name in ("url", "token_file", "ca", "is_json"):
             value = values.pop(name)
@@ -88,11 +91,15 @@ def with_common_options(command: Command) -> Command:
         options = CommonOptions(has_url="url" in given, **given)
         return command(options, **values)
 
-    # Here a variable would override an option before the command.
+    # Only ``vizctl`` itself reads the environment. Here, a variable would override an option before the command.
     return _add_options(run_with_options, variables={})
 
 
 def _add_options(command: Command, variables: Mapping[str, str]) -> Command:
+    """Add the common options to a command. The value of one that is not given is ``None``.
+
+    :param variables: the environment variables to read, by the name of their option.
+    """
     options = [
         click.option("--url", metavar="URL", envvar=variables.get("url"), help=f"URL of the daemon  [{DEFAULT_URL}]"),
         click.option(

@@ -1,7 +1,6 @@
 """Prints the results of a command, as text, JSON or CSV.
 
-Results go to standard output. Messages, warnings and the progress bar go to standard error, so that a pipe receives
-only results.
+Results go to standard output. Messages and warnings go to standard error, so that a pipe receives only results.
 """
 
 import codecs
@@ -9,14 +8,12 @@ import json
 import shutil
 import sys
 import textwrap
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, TextIO
 
 import click
 import msgspec
 from rich.console import Console
-from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
 from rich.table import Table
 from rich.text import Text
 
@@ -29,36 +26,38 @@ from vizd.client.messages import Disconnected
 from vizd.client.timestamps import time_text
 from vizd.events.catalogue import EventClass
 
-__all__ = ["Output", "UpdateProgress", "new_console", "progress_bar", "start_csv"]
+__all__ = ["Output", "new_console", "start_csv"]
 
 _EVENT_COLOURS: dict[EventClass | None, str] = {EventClass.TRANSITION: "yellow", EventClass.PHASE: "cyan"}
 _SEVERITY_COLOURS = {"critical": "red", "warning": "yellow"}
 _GREY = "bright_black"
-_NARROW_COLUMNS = 60
-"""In a terminal with fewer columns, the lines of events are shorter, and tables become lists."""
-_MIN_LIST_COLUMNS = 8
+_NARROW_WIDTH = 60
+"""In a narrower terminal, the lines of events are shorter, and tables become lists."""
+_MIN_LIST_WIDTH = 8
 """A wrapped line needs room beside its indent."""
 
 
 class Output:
     """Prints the results of a command.
 
-    :ivar columns: those of the CSV that is printed; empty if the output is not CSV.
+    A command fills ``node_names``, ``node_labels`` and ``clock`` from the daemon if its output needs them.
+
+    :ivar csv_columns: those of the CSV that is printed; empty if the output is not CSV.
     :ivar node_names: by the number of the node.
     :ivar node_labels: printed instead of the names that are long or not unique.
     :ivar clock: tells for how long an open problem has lasted.
     """
 
-    def __init__(self, is_json: bool, columns: Sequence[str] = ()) -> None:
+    def __init__(self, is_json: bool, csv_columns: Sequence[str] = ()) -> None:
         """:raises click.UsageError: both JSON and CSV are requested."""
-        if is_json and columns:
+        if is_json and csv_columns:
             raise click.UsageError("--csv cannot be used with --json")
         self.is_json = is_json
-        self.columns = columns
+        self.csv_columns = csv_columns
         self.node_names: dict[int, str] = {}
         self.node_labels: dict[int, str] = {}
         self.clock = DaemonClock()
-        self._is_narrow = shutil.get_terminal_size().columns < _NARROW_COLUMNS
+        self._is_narrow = shutil.get_terminal_size().columns < _NARROW_WIDTH
 
     def node_name(self, node: int) -> str:
         """Return the name of a node, in a form that can be printed."""
@@ -79,50 +78,51 @@ class Output:
             text = json.dumps(json.loads(text), ensure_ascii=True, separators=(",", ":"))
         click.echo(text)
 
-    def print_columns(self) -> None:
+    def print_csv_header(self) -> None:
         """Print the first line of CSV, if the output is CSV."""
-        if self.columns:
-            start_csv(csv_line(self.columns))
+        if self.csv_columns:
+            start_csv(csv_line(self.csv_columns))
 
-    def print_row(self, row: Mapping[str, Any]) -> None:
+    def print_csv_row(self, row: Mapping[str, Any]) -> None:
         """Print a line of CSV, from the values by column."""
-        line = csv_line(map(row.get, self.columns))
+        line = csv_line(map(row.get, self.csv_columns))
+        # As bytes, so that it is UTF-8 whatever the encoding of standard output is.
         click.echo(line.encode(), nl=False)
 
     def print_event(self, event: Mapping[str, Any]) -> None:
         """Print an event as one line."""
-        if self.columns:
-            self.print_row(event_row(event, self.node_names, self.node_name))
-            return
-        if self.is_json:
+        if self.csv_columns:
+            self.print_csv_row(event_row(event, self.node_names, self.node_name))
+        elif self.is_json:
             self.print_json(event)
-            return
-        event = with_known_nodes(event, self.node_names)
+        else:
+            click.echo(self._event_line(with_known_nodes(event, self.node_names)))
+
+    def _event_line(self, event: Mapping[str, Any]) -> str:
         time = time_text(event["ts"])
         subject = subject_text(event, self.node_name)
         colour = _EVENT_COLOURS.get(event_class_of(event))
         text = _coloured(event_text(event, self.node_name), colour)
         if self._is_narrow:
-            click.echo(f"{time[TIME_OF_DAY]} {subject} {text}")
-            return
+            return f"{time[TIME_OF_DAY]} {subject} {text}"
         if "shard" in event:
             subject += f" s{event['shard']}"
         type_name = event["event"]["type"]
         short_type = SHORT_TYPES.get(type_name) or escape_unprintable(type_name)
-        click.echo(f"{time}  {short_type:<5} {subject:<12} {text}")
+        return f"{time}  {short_type:<5} {subject:<12} {text}"
 
     def print_gap(self, gap: Mapping[str, Any]) -> None:
         """Print that events are missing."""
         if self.is_json:
             self.print_json({"gap": gap})
-        elif self.columns:
-            self.print_row(gap_row(gap, _gap_text(gap)))
+        elif self.csv_columns:
+            self.print_csv_row(gap_row(gap, _gap_text(gap)))
         else:
             reason = escape_unprintable(gap["reason"])
             click.echo(_coloured(f"-- {_gap_text(gap)} ({reason})", "red"))
 
     def print_finding(self, text: str, severity: str, is_open: bool) -> None:
-        """Print the line of a finding, which starts with its severity."""
+        """Print the line of a finding, or the title of an incident. ``text`` starts with the severity."""
         colour = _SEVERITY_COLOURS.get(severity) if is_open else _GREY
         wrapped = _wrapped(text, sys.stdout, indent=SEVERITY_WIDTH)
         click.echo(_coloured(wrapped, colour))
@@ -148,7 +148,8 @@ class Output:
             click.echo(markdown.encode(), nl=False)
 
     def print_table(self, columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
-        """Print a table that fits into the terminal. In a narrow terminal, each cell gets a line of its own."""
+        """Print a table that fits into the terminal. If that is too narrow, each cell gets a line of its own."""
+        # Two columns are no wider than a list.
         if self._is_narrow and len(columns) > 2:
             _print_list(columns, rows)
             return
@@ -172,7 +173,7 @@ class Output:
         click.echo(_wrapped(f"vizctl: warning: {text}", sys.stderr), err=True)
 
     def print_stale(self, answer: Mapping[str, Any]) -> None:
-        """Warn if the daemon stores no new events. Call it before anything else of the answer is printed."""
+        """Warn if the answer says that the daemon stores no new events. Call it before the answer is printed."""
         stale = answer.get("stale")
         if stale:
             self.print_warning(f"nothing is known about the time after {time_text(stale['since_ms'])}. {stale['text']}")
@@ -181,6 +182,7 @@ class Output:
         """Warn if an answer is about a time range of which the daemon knows nothing."""
         outside = answer.get("outside")
         if outside:
+            # Both texts start with a space.
             requested = span_text(outside["from_ms"], outside["to_ms"])
             stored = span_text(outside["stored_from_ms"], outside["stored_to_ms"])
             self.print_warning(f"the time{requested} is outside the daemon's history, which is{stored}")
@@ -208,7 +210,7 @@ def new_console() -> Console:
 
 def _print_list(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
     """Print each cell after the name of its column. All but the first cell of a row are indented."""
-    width = max(_MIN_LIST_COLUMNS, shutil.get_terminal_size().columns)
+    width = max(_MIN_LIST_WIDTH, shutil.get_terminal_size().columns)
     for row in rows:
         indent = ""
         for column, cell in zip(columns, row, strict=True):
@@ -242,25 +244,3 @@ def _wrapped(text: str, stream: TextIO, indent: int = 0) -> str:
 
 def _coloured(text: str, colour: str | None) -> str:
     return click.style(text, fg=colour) if colour else text
-
-
-UpdateProgress = Callable[[int, int, int], None]
-"""Arguments: the time that is reached, the start and the end of the time span, in milliseconds since the Unix epoch."""
-
-
-@contextmanager
-def progress_bar(is_enabled: bool = True) -> Iterator[UpdateProgress]:
-    """Show a progress bar if standard error is a terminal. Yield the function that updates it."""
-    console = Console(stderr=True)
-    # ``Progress`` can be disabled, but some versions then print an empty line.
-    if not (console.is_terminal and is_enabled):
-        yield lambda at_ms, from_ms, to_ms: None
-        return
-    columns = (BarColumn(), TextColumn("{task.percentage:>3.0f}%"), TimeRemainingColumn())
-    with Progress(*columns, console=console, transient=True, redirect_stdout=False) as progress:
-        task = progress.add_task("", total=None)
-
-        def update(at_ms: int, from_ms: int, to_ms: int) -> None:
-            progress.update(task, completed=at_ms - from_ms, total=max(1, to_ms - from_ms))
-
-        yield update

@@ -35,9 +35,10 @@ def exit_with_error(text: str, status: int = 1) -> NoReturn:
 
 
 def run_to_end(work: Coroutine[Any, Any, None], is_endless: bool = False) -> None:
-    """Run ``work`` to its end. If it fails, exit with an error message.
+    """Run ``work``, and return if it succeeds. After an error, a signal or a closed pipe, exit the process.
 
-    :param is_endless: whether the command runs until Ctrl-C, so that Ctrl-C is not an error.
+    :param is_endless: whether the command runs until Ctrl-C, so that Ctrl-C is not an error. Such a command also
+        ends when the reader of its output does.
     """
     if is_endless:
         work = _until_reader_is_gone(work)
@@ -55,13 +56,14 @@ def run_to_end(work: Coroutine[Any, Any, None], is_endless: bool = False) -> Non
         _discard_output()
         sys.exit(PIPE_CLOSED)
     except OSError as error:
+        # The commands handle the errors of files, and the client those of sockets. That leaves the output.
         _discard_output()
         exit_with_error(f"standard output: {error.strerror or error}")
 
 
 async def _until_reader_is_gone(work: Coroutine[Any, Any, None]) -> None:
     """Run ``work``, and raise ``BrokenPipeError`` when the reader of standard output ends, even without a write."""
-    task = cast(asyncio.Task[None], asyncio.current_task())
+    task = _current_task()
 
     async def cancel_when_closed() -> None:
         while _output_has_reader():  # noqa: ASYNC110 -- asyncio can't wait for this
@@ -91,10 +93,11 @@ async def _cancel_on_sigterm(work: Coroutine[Any, Any, None]) -> None:
 
     An exception from the signal handler could interrupt any statement, and Python ignores it in a finalizer.
     """
-    task = cast(asyncio.Task[None], asyncio.current_task())
-    # From now on each signal wakes the loop, also a Ctrl-C that another thread receives.
+    task = _current_task()
+    # This also makes every signal wake the loop, even a Ctrl-C that another thread receives.
     task.get_loop().add_signal_handler(signal.SIGTERM, task.cancel)
-    # The loop still learns of the signal. But this handler also runs while the loop is blocked in a write.
+    # A loop that is blocked in a write can't cancel anything, so a handler of Python starts a timeout as well. It does
+    # not replace ``task.cancel``: asyncio learns of signals through a socket, whatever their handler is.
     signal.signal(signal.SIGTERM, _start_cancel_timeout)
     try:
         await work
@@ -103,7 +106,13 @@ async def _cancel_on_sigterm(work: Coroutine[Any, Any, None]) -> None:
         signal.signal(signal.SIGTERM, _exit_without_waiting)
 
 
+def _current_task() -> asyncio.Task[None]:
+    # Inside a coroutine there always is one.
+    return cast(asyncio.Task[None], asyncio.current_task())
+
+
 def _start_cancel_timeout(*_: object) -> None:
+    """Exit after ``CANCEL_TIMEOUT_S``, unless the command ends before. A second SIGTERM does not extend the time."""
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
     signal.signal(signal.SIGALRM, _exit_without_waiting)
     signal.alarm(CANCEL_TIMEOUT_S)

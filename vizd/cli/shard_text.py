@@ -31,21 +31,24 @@ WRITES_TEXTS = {
 _DROPPED_FIRST = ("elections", "replicas", "heat", "leader", "stalls", "fsync")
 """The columns that a narrow table loses, in this order."""
 _WRITES_CELLS: dict[str | None, str] = {"no": "none", "at-risk": "at risk", "failing": "at risk"}
+"""The shorter words that the table has in place of ``WRITES_TEXTS``."""
 _UNUSED_REASONS = ("not-open", "partly-open", "left")
-"""NoriKV opens a shard at its first request, so these values of ``writes_reason`` are no problem."""
+"""With these values of ``writes_reason``, a shard is not in use, which is no problem. For example, NoriKV opens a shard
+only at its first request."""
 
 # What the ``state`` of a shard means, for older daemons.
 _WRITES_BY_STATE = {"none": "no", "led": "yes"}
 _CELLS_BY_STATE = {"none": "no leader", "unknown": "leader not known"}
 
 Row = Mapping[str, Any]
+"""A row or a status."""
 
 
 def writes_of(status: Row) -> str | None:
     """Return whether a shard takes writes: ``yes`` or a key of ``WRITES_TEXTS``; ``None`` with an older daemon."""
     if not status.get("at_risk"):
         return status.get("writes")
-    # Only the counters of its nodes show this risk, and some writes may succeed.
+    # This risk is known only from the nodes' counters of failed writes, and other writes may succeed.
     if status.get("writes_reason") == "failing":
         return "failing"
     return "at-risk"
@@ -79,7 +82,7 @@ def shard_problems(incidents: Iterable[Incident]) -> dict[int, str]:
     """Return the ongoing problems of shards themselves, such as ``two leaders``, by shard."""
     problems = {}
     for incident in incidents:
-        # The shards of such an incident only suffer from a problem of their nodes.
+        # If an incident names nodes, the problem is theirs, and its shards only suffer from it.
         if incident["nodes"]:
             continue
         cause = incident["cause"].replace("-", " ")
@@ -99,7 +102,7 @@ def _shards_in(subject: Mapping[str, Any]) -> Sequence[int]:
 
 
 def spans_text(answer: Mapping[str, Any]) -> str:
-    """Return the time spans that the numbers in an answer of ``/api/shards`` refer to."""
+    """Return which times the numbers of ``/api/shards`` cover, such as ``elections of 10 min, storage of 1 min``."""
     elections = duration_text(answer["to_ms"] - answer["elections_from_ms"])
     storage = duration_text(answer["to_ms"] - answer["from_ms"])
     return f"elections of {elections}, storage of {storage}"
@@ -139,10 +142,14 @@ class ShardTable:
         self._problems = problems
 
     def sort(self, rows: Iterable[Row], column: str = "writes") -> list[Row]:
-        """Return the rows sorted by one of ``SHARD_COLUMNS``: the worst first, or else by rising number or name."""
+        """Return the rows sorted by one of ``SHARD_COLUMNS``, and equal ones by their shard.
+
+        The worst value is first. Leaders are sorted by name, after the shards that have none.
+        """
         return sorted(rows, key=lambda row: (self._sort_key(row, column), row["shard"]))
 
     def _sort_key(self, row: Row, column: str) -> tuple[Any, ...]:
+        # An empty key comes before any other.
         match column:
             case "shard":
                 return ()
@@ -153,6 +160,7 @@ class ShardTable:
             case "leader":
                 return name_order(self._label(row["leader"]))
             case "replicas":
+                # The fewest replicas that are up, and then the most that are not.
                 return self._up_count(row), -len(row.get("replicas", ()))
             case "fsync":
                 return _highest_first(row.get("fsync_p99_ms"))
@@ -178,7 +186,7 @@ class ShardTable:
     def lines(self, rows: Sequence[Row], width: int, kept: str = "") -> list[Text]:
         """Return the heading and the rows. If they are too wide, cells get shorter, and then columns are left out.
 
-        :param kept: a column that is not left out.
+        :param kept: a column that is not left out, such as the one by which the rows are sorted.
         """
         long_rows = [self._cells(row, is_short=False) for row in rows]
         lines = table_lines(SHARD_COLUMNS, long_rows, width)
@@ -204,6 +212,7 @@ class ShardTable:
     def _writes_cell(self, row: Row) -> str:
         if "writes" not in row:
             return _CELLS_BY_STATE.get(row["state"], UNKNOWN)
+        # A shard that takes writes can still have a problem, such as two leaders.
         if row["writes"] == "yes":
             return self._problems.get(row["shard"], "yes")
         verdict = _WRITES_CELLS.get(writes_of(row), "not known")
@@ -228,6 +237,7 @@ class ShardTable:
 
     def _stalls_cell(self, row: Row) -> str:
         count = count_text(row.get("stalls"))
+        # The replicas of a status are only numbers, without measurements.
         measured_replicas = [replica for replica in row.get("replicas", ()) if isinstance(replica, dict)]
         stalled_nodes = [replica["node"] for replica in measured_replicas if replica["stalls"]]
         if not stalled_nodes:

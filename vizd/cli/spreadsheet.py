@@ -1,4 +1,8 @@
-"""Events and incidents as rows of CSV that a spreadsheet opens safely. The functions are pure."""
+"""Events and incidents as rows of CSV that a spreadsheet opens safely. The functions are pure.
+
+Anybody who can publish chooses the names of nodes, and a spreadsheet would run a name such as ``=1+1`` as a formula. It
+would also round long numbers. An apostrophe at the start of a cell prevents both.
+"""
 
 import csv
 import io
@@ -36,7 +40,7 @@ INCIDENT_COLUMNS = (
     "at_risk_s",
 )
 
-_MAX_EXACT = 10**15 - 1
+_MAX_EXACT_NUMBER = 10**15 - 1
 """Spreadsheets round numbers with more digits."""
 _FORMULA_START = re.compile(r"""(^|;)(?=[\s"]*[=+\-@\uff1d\uff0b\uff0d\uff20])""")
 """The place before ``=``, ``+``, ``-`` or ``@``, or their wide forms of East Asia, at the start of a cell. In many
@@ -48,7 +52,11 @@ _NUMERIC = re.compile(r"\s*[\d.,][\d\s.,:/eE+%-]*")
 
 
 def event_row(event: Mapping[str, Any], names: Mapping[int, str], name_of: NameOf) -> dict[str, Any]:
-    """Return the values of an event by column."""
+    """Return the values of an event by column.
+
+    :param names: the full names of the nodes, for the column ``publisher_name``.
+    :param name_of: returns the short name of a node, for the column ``text``.
+    """
     data = event["event"]["data"]
     return {
         **fields_of(event),
@@ -71,7 +79,7 @@ def gap_row(gap: Mapping[str, Any], text: str) -> dict[str, Any]:
 
 
 def incident_row(incident: Incident) -> dict[str, Any]:
-    """Return the values of an incident by column."""
+    """Return the values of an incident by column. A missing value is an empty cell, and other keys are ignored."""
     row: dict[str, Any] = {**incident, "from": time_text(incident["from_ms"])}
     to_ms = incident["to_ms"]
     if to_ms is not None:
@@ -97,13 +105,15 @@ def csv_line(values: Iterable[Any]) -> str:
 
 
 def _cell(value: Any) -> Any:
+    """Return a value in a form that a spreadsheet shows unchanged."""
     if isinstance(value, bool):
         return str(value).lower()
-    if isinstance(value, int) and abs(value) > _MAX_EXACT:
+    if isinstance(value, int) and abs(value) > _MAX_EXACT_NUMBER:
         return f"'{value}"
     if value is None or isinstance(value, int | float):
         return value
     text = escape_unprintable(_ISOLATES.sub("", str(value)))
     if _NUMERIC.fullmatch(text):
         return f"'{text}"
+    # The group keeps the semicolon, if there is one.
     return _FORMULA_START.sub(r"\1'", text)

@@ -23,11 +23,14 @@ __all__ = [
 ]
 
 UNKNOWN = "-"
+"""The cell for a value that is ``None``."""
 _SEPARATOR = "  "
 _HEADINGS = {"fsync": "fsync p99"}
 """The heading of any other column is its name."""
 _LEFT_ALIGNED = ("node", "state", "writes", "leader", "replicas")
+"""The columns with words, in both tables. The others have numbers, and are aligned to the right."""
 _STATE_WORDS = {"not-reporting": "no data", "alive": "up", "connected": "up", "disconnected": "no data", "": UNKNOWN}
+"""Any other verdict or state is shown as it is."""
 
 
 def count_text(count: int | None) -> str:
@@ -63,7 +66,7 @@ def rate_text(per_s: float | None) -> str:
 
 
 def state_word(state: str) -> str:
-    """Return the word for the verdict about a node, or for its state from an older daemon."""
+    """Return the word for the verdict about a node, such as ``up``. An older daemon has only a state in its place."""
     return _STATE_WORDS.get(state, state)
 
 
@@ -76,7 +79,7 @@ def watched_note(url: str) -> str:
 
 
 def name_order(label: str) -> tuple[int, str]:
-    """Return a key by which ``db-9`` comes before ``db-10``."""
+    """Return a key that sorts shorter names first, so that ``db-9`` comes before ``db-10``."""
     return len(label), label
 
 
@@ -96,6 +99,7 @@ def table_lines(
         line_width = sum(widths.values()) + len(_SEPARATOR) * (len(widths) - 1)
         if line_width <= width:
             break
+        # ``_line`` prints only the columns that have a width.
         widths.pop(column, None)
     return [_line(row, widths) for row in table]
 

@@ -1,10 +1,12 @@
 """Small pieces of text that many commands need. The functions are pure."""
 
 import textwrap
+from typing import Literal
 
 __all__ = ["escape_unprintable", "file_text", "join_sentences", "quantity_text", "wrap"]
 
 _NARROW_INDENT = 2
+"""Replaces an indent that would take more than half of a line."""
 
 
 def escape_unprintable(text: str) -> str:
@@ -23,7 +25,7 @@ def _escape_character(character: str) -> str:
 def wrap(text: str, width: int, indent: int = 0) -> list[str]:
     """Return printable lines. They are broken only at spaces, so a long word exceeds the width.
 
-    :param indent: of all lines but the first. It is reduced if it would take more than half of the width.
+    :param indent: the number of spaces before each line but the first, if the width leaves room for it.
     """
     if width < 2 * indent:
         indent = _NARROW_INDENT
@@ -48,10 +50,10 @@ def quantity_text(count: int, noun: str) -> str:
     return f"{count:,} {noun}s"
 
 
-def file_text(name: str, direction: str = "input") -> str:
+def file_text(name: str, direction: Literal["input", "output"] = "input") -> str:
     """Return how a message names the file in an argument.
 
-    :param direction: ``input`` or ``output``: the standard stream that ``-`` stands for.
+    :param direction: the standard stream that ``-`` stands for.
     """
     if name == "-":
         return f"standard {direction}"

@@ -18,12 +18,17 @@ DATE = slice(0, 10)
 TIME_OF_DAY = slice(11, 19)
 
 UNITS_MS = {"ms": 1, "s": 1_000, "m": 60_000, "h": 3_600_000, "d": DAY_MS}
+"""The length of each unit that a user can type."""
 _UNIX_TIME_FORM = re.compile(r"[0-9]{1,100}")
 """The number of digits is limited, because ``int`` refuses very long texts."""
 _AGO_FORM = re.compile(r"-?(?P<amount>\d{1,20}(?:\.\d+)?)(?P<unit>ms|s|m|h|d)")
+"""Such as ``-5m``. It means the past also without the sign."""
 _OF_DAY_FORM = re.compile(r"(?P<hours>[01]?\d|2[0-3]):(?P<minutes>[0-5]\d)(?::(?P<seconds>[0-5]\d(?:\.\d+)?))?Z?")
+"""Such as ``18:51`` or ``18:51:07.5Z``."""
 _UNIX_SECONDS = range(10**9, 10**10)
 """These numbers are taken for seconds: the years 2001 to 2286. As milliseconds, they would be in 1970."""
+_MAX_QUOTE_LENGTH = 60
+"""An error repeats this much of an invalid time."""
 
 
 class DaemonClock:
@@ -33,13 +38,17 @@ class DaemonClock:
         self.set(time.time_ns() // 1_000_000)
 
     def set(self, now_ms: int, is_running: bool = True) -> None:
-        """Store a reading, in milliseconds since the Unix epoch."""
+        """Store a reading, in milliseconds since the Unix epoch.
+
+        :param is_running: false stops the clock at this reading.
+        """
         self._reading_ms = now_ms
         self._read_at_s = time.monotonic()
         self._is_running = is_running
 
     def follow(self, connected: Connected) -> None:
         """Store the reading in the first message of a connection. The clock of a file stands still."""
+        # It is 0 if the daemon has not sent it.
         if connected.server_time_ms:
             self.set(connected.server_time_ms, is_running=connected.file is None)
 
@@ -52,9 +61,9 @@ class DaemonClock:
 
 
 class Time(NamedTuple):
-    """A time as it was typed.
+    """A time as it was typed. Unless it is ``fixed``, its meaning depends on the daemon's clock.
 
-    :ivar ms: depending on ``kind``: since the Unix epoch, before now, or since midnight in UTC.
+    :ivar ms: for ``fixed``, since the Unix epoch; for ``ago``, before now; for ``of-day``, since midnight in UTC.
     """
 
     kind: Literal["fixed", "ago", "of-day"]
@@ -63,7 +72,7 @@ class Time(NamedTuple):
     def resolve(self, now_ms: int, after_ms: int | None = None) -> int:
         """Return the time in milliseconds since the Unix epoch.
 
-        A time of day means its last occurrence before ``now_ms``, or, if ``after_ms`` is given, its next after that.
+        A time of day means its last occurrence up to ``now_ms``. With ``after_ms``, it means the first from then on.
         """
         if self.kind == "fixed":
             return self.ms
@@ -83,7 +92,7 @@ class _Instant(click.ParamType):  # type: ignore[type-arg] # Only generic since 
             return _parse_time(text)
         except (ValueError, OverflowError):
             forms = "Unix time, 18:51 (UTC), 2026-01-31T12:00:00Z, now, or -5m (ms, s, m, h, d)"
-            self.fail(f"{text[:60]!r}: use {forms}", param, ctx)
+            self.fail(f"{text[:_MAX_QUOTE_LENGTH]!r}: use {forms}", param, ctx)
 
 
 INSTANT = _Instant()
@@ -126,7 +135,7 @@ def span_text(from_ms: int | None, to_ms: int | None) -> str:
 
 
 def duration_text(ms: float) -> str:
-    """Return a duration in its two largest units, rounded down: ``4 s``, ``1 min 25 s``, ``2 h 5 min``."""
+    """Return a duration in its largest unit and the next, rounded down: ``4 s``, ``1 min 25 s``, ``2 h 5 min``."""
     total_seconds = max(0, int(ms // 1_000))
     total_minutes, seconds = divmod(total_seconds, 60)
     total_hours, minutes = divmod(total_minutes, 60)

@@ -16,6 +16,7 @@ __all__ = ["availability"]
 
 _COLUMNS = ("day (UTC)", "share", "with writes", "no writes", "at risk", "not known")
 _DURATION_FIELDS = ("with_writes_ms", "no_writes_ms", "at_risk_ms", "not_known_ms")
+"""The fields of the answer that fill the last four columns."""
 
 
 @click.command()
@@ -30,14 +31,14 @@ def availability(options: CommonOptions, start: Time | None, end: Time | None, i
     """
     if is_csv and options.is_json:
         raise click.UsageError("--csv cannot be used with --json")
-    run_to_end(_print_availability(options, start, end, is_csv))
+    run_to_end(_print_availability(options, start, end, is_csv=is_csv))
 
 
-async def _print_availability(options: CommonOptions, start: Time | None, end: Time | None, is_csv: bool) -> None:
+async def _print_availability(options: CommonOptions, start: Time | None, end: Time | None, *, is_csv: bool) -> None:
     csv = None
     async with options.api() as api:
         from_ms, to_ms = await resolve_span(api, start, end)
-        # Also for CSV, because only this answer tells whether the daemon is stale.
+        # This is requested also for CSV, because only the JSON tells whether the daemon has stopped storing events.
         answer = await api.availability(from_ms=from_ms, to_ms=to_ms)
         if is_csv:
             csv = await api.availability_csv(from_ms=from_ms, to_ms=to_ms)
@@ -48,14 +49,21 @@ async def _print_availability(options: CommonOptions, start: Time | None, end: T
     elif output.is_json:
         output.print_json(answer)
     else:
-        rows = [_row(time_text(day["from_ms"])[DATE], day) for day in answer["days"]]
-        rows.append(_row("total", answer["total"]))
-        output.print_table(_COLUMNS, rows)
-        output.print_message(_total_text(answer["total"]))
+        _print_days(output, answer)
+
+
+def _print_days(output: Output, answer: Mapping[str, Any]) -> None:
+    rows = []
+    for day in answer["days"]:
+        date = time_text(day["from_ms"])[DATE]
+        rows.append(_row(date, day))
+    rows.append(_row("total", answer["total"]))
+    output.print_table(_COLUMNS, rows)
+    output.print_message(_total_text(answer["total"]))
 
 
 def _row(name: str, times: Mapping[str, Any]) -> list[str]:
-    durations = [_duration_text(times[field]) for field in _DURATION_FIELDS]
+    durations = [_duration_cell(times[field]) for field in _DURATION_FIELDS]
     return [name, _share_text(times["share"]), *durations]
 
 
@@ -64,7 +72,7 @@ def _total_text(total: Mapping[str, Any]) -> str:
     if total["share"] is None:
         return f"The daemon could judge no time{span}."
     share = _share_text(total["share"])
-    judged = _duration_text(total["judged_ms"])
+    judged = _duration_cell(total["judged_ms"])
     return f"All shards took writes in {share} of the {judged} that the daemon could judge{span}."
 
 
@@ -72,12 +80,15 @@ def _share_text(share: float | None) -> str:
     """Return a share in percent, rounded down to three decimals, so that 100 % means that there was no outage."""
     if share is None:
         return "-"
+    # The daemon sends whole millionths. Restoring them keeps the error of a float from being rounded down.
     millionths = round(share * 1_000_000)
-    percent = millionths // 10 / 1_000
+    thousandths_of_percent = millionths // 10
+    percent = thousandths_of_percent / 1_000
     return f"{percent:g} %"
 
 
-def _duration_text(duration_ms: int) -> str:
+def _duration_cell(duration_ms: int) -> str:
+    """Return a duration so that a short outage does not look like none."""
     if not duration_ms:
         return "-"
     if duration_ms < 1_000:

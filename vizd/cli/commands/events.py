@@ -21,7 +21,8 @@ import click
 from vizd.cli.filters import Filter, resolve_filter, with_filter_options
 from vizd.cli.lookup import daemon_now_ms, load_node_names, read_state_without_events, resolve_span, resolve_time
 from vizd.cli.options import CommonOptions, with_common_options
-from vizd.cli.output import Output, progress_bar
+from vizd.cli.output import Output
+from vizd.cli.progress import progress_bar
 from vizd.cli.running import STDOUT_FD, run_to_end
 from vizd.cli.spreadsheet import EVENT_COLUMNS
 from vizd.cli.text import quantity_text
@@ -41,8 +42,9 @@ MAX_POSITION_ATTEMPTS = 3
 NAMES_INTERVAL_S = 5.0
 """The minimum time between two requests for node names. Until then, a new node is shown by its number."""
 _FIRST_SPAN_MS = 1_000
+"""``--last`` first reads this much of the end of the log."""
 _SPAN_GROWTH = 4
-"""``--last`` reads the newest second of the log, and then spans that grow by this factor, until it has enough."""
+"""While ``--last`` has too few events, it reads a span that is this many times as long."""
 _GAP_FIELDS = ("from_ms", "to_ms", "windows", "events", "reason")
 """A gap of the live stream is printed with the fields that one of ``/api/history`` has."""
 
@@ -89,6 +91,7 @@ def history(
     if follow:
         # With a limit on the lag, the daemon would skip the past.
         subscription = Subscription(state="none", max_lag_ms=0)
+        # Without --from, the stream starts at the oldest window.
         start = start or Time("fixed", 0)
         run_to_end(_print_stream(options, subscription, event_filter, start), is_endless=True)
     else:
@@ -116,7 +119,10 @@ async def _print_past(
         from_ms, to_ms = await resolve_span(api, start, end)
         filter_lists = await resolve_filter(output, api, event_filter)
         query = {"from_ms": from_ms, "to_ms": to_ms, **filter_lists}
-        items = _newest_items(api, query, last) if last else api.history(**query, limit=limit)
+        if last:
+            items = _newest_items(api, query, last)
+        else:
+            items = api.history(**query, limit=limit)
         async with aclosing(items):
             totals = await _print_items(output, api, items, from_ms, to_ms)
     _print_totals(output, totals, span_text(from_ms, to_ms))
@@ -125,15 +131,18 @@ async def _print_past(
 async def _print_items(
     output: Output, api: Api, items: AsyncGenerator[_Item, None], from_ms: int | None, to_ms: int | None
 ) -> _Item:
-    """Print the batches and gaps of a history, with a progress bar if that helps. Return the totals."""
-    # In a terminal, the events show the progress. The reader of a pipe may write to the terminal, too.
-    has_bar = sys.stderr.isatty() and stat.S_ISREG(os.fstat(STDOUT_FD).st_mode)
+    """Print the batches and gaps of a history, and return its totals.
+
+    There is a progress bar only if they go to a file. In a terminal the events themselves show the progress, and the
+    reader of a pipe may write to the terminal, too.
+    """
+    has_bar = sys.stderr.isatty() and _is_output_a_file()
     bar_end_ms = to_ms or 0
     if has_bar and not bar_end_ms:
         bar_end_ms = await daemon_now_ms(api)
     bar_start_ms = from_ms
     totals: _Item = {}
-    output.print_columns()
+    output.print_csv_header()
     with progress_bar(has_bar) as update_progress:
         async for item in items:
             if "gap" in item:
@@ -148,6 +157,10 @@ async def _print_items(
     return totals
 
 
+def _is_output_a_file() -> bool:
+    return stat.S_ISREG(os.fstat(STDOUT_FD).st_mode)
+
+
 def _print_totals(output: Output, totals: _Item, span: str) -> None:
     if output.is_json:
         output.print_json(totals)
@@ -159,23 +172,27 @@ def _print_totals(output: Output, totals: _Item, span: str) -> None:
 
 
 async def _newest_items(api: Api, query: Mapping[str, Any], count: int) -> AsyncGenerator[_Item, None]:
-    """Yield the items of a history with only its newest ``count`` events. The daemon can only read forwards."""
+    """The same as ``Api.history``, with only the newest ``count`` events."""
+    for item in await _search_last_events(api, query, count):
+        yield item
+
+
+async def _search_last_events(api: Api, query: Mapping[str, Any], count: int) -> deque[_Item]:
+    """Read ever longer ends of a history until one has ``count`` events, because the daemon can only read forwards."""
     stats = await api.stats()
     oldest_ms = max(query["from_ms"] or 0, stats["oldest_event_ms"] or 0)
     newest_ms = min(query["to_ms"] or MAX_MS, stats["newest_event_ms"] or 0)
     span_ms = _FIRST_SPAN_MS
     while newest_ms - span_ms > oldest_ms:
-        items = await _read_end(api, {**query, "from_ms": newest_ms - span_ms}, count)
-        if items[-1]["total_events"] == count:
-            break
+        items = await _read_last_events(api, {**query, "from_ms": newest_ms - span_ms}, count)
+        totals = items[-1]
+        if totals["total_events"] == count:
+            return items
         span_ms *= _SPAN_GROWTH
-    else:
-        items = await _read_end(api, query, count)
-    for item in items:
-        yield item
+    return await _read_last_events(api, query, count)
 
 
-async def _read_end(api: Api, query: Mapping[str, Any], count: int) -> deque[_Item]:
+async def _read_last_events(api: Api, query: Mapping[str, Any], count: int) -> deque[_Item]:
     """Read a history, and return its last items with at most ``count`` events. The totals count only these."""
     kept = deque[_Item]()
     kept_events = 0
@@ -183,12 +200,15 @@ async def _read_end(api: Api, query: Mapping[str, Any], count: int) -> deque[_It
         async for item in items:
             kept.append(item)
             kept_events += _event_count(item)
+            # The oldest item is needed only while the others have too few events.
             while kept_events - _event_count(kept[0]) >= count:
                 kept_events -= _event_count(kept.popleft())
     excess = kept_events - count
     if excess > 0:
-        del kept[0]["events"][:excess]
-    kept[-1]["total_events"] = min(kept_events, count)
+        oldest_batch = kept[0]
+        del oldest_batch["events"][:excess]
+    totals = kept[-1]
+    totals["total_events"] = min(kept_events, count)
     return kept
 
 
@@ -202,6 +222,7 @@ def _event_count(item: _Item) -> int:
 async def _print_stream(
     options: CommonOptions, subscription: Subscription, event_filter: Filter, start: Time | None = None
 ) -> None:
+    """Print the events of the live stream, from ``start`` on; ``None``: only new ones."""
     output = Output(options.is_json)
     async with options.api() as api:
         printer = _BatchPrinter(output, api)
@@ -232,6 +253,7 @@ class _BatchPrinter:
         self._api = api
         self._names_loaded_s = -math.inf
         self._is_stalled = False
+        """Whether the last batch was provisional, so that the user knows already."""
 
     async def load_names(self) -> None:
         """Request the names of all nodes, unless the output is JSON, which has only numbers."""

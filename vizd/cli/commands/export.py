@@ -10,10 +10,12 @@ from typing import BinaryIO
 
 from vizd.cli.lookup import daemon_now_ms, resolve_span
 from vizd.cli.options import CommonOptions
-from vizd.cli.output import Output, progress_bar
+from vizd.cli.output import Output
+from vizd.cli.progress import UpdateProgress, progress_bar
 from vizd.cli.running import STDOUT_FD, exit_with_error
 from vizd.cli.text import file_text, quantity_text
 from vizd.cli.times import Time
+from vizd.client.api import Api
 from vizd.client.timestamps import time_text
 from vizd.incident_file.atomic_file import new_file
 from vizd.incident_file.content import Exported
@@ -33,46 +35,68 @@ class _CountedFile:
         self.size_bytes += self._file.write(data)
 
 
+class _Progress:
+    """Passes the progress of an export on to its bar, and remembers it for an error message.
+
+    :ivar reached_ms: the time up to which the export has come; 0 before its first report.
+    """
+
+    def __init__(self) -> None:
+        self.reached_ms = 0
+        self._update_bar: UpdateProgress | None = None
+        self._end_ms = 0
+
+    def show(self, update_bar: UpdateProgress, end_ms: int) -> None:
+        """Use this bar from now on. It is full at ``end_ms``."""
+        self._update_bar = update_bar
+        self._end_ms = end_ms
+
+    def report(self, at_ms: int, start_ms: int) -> None:
+        """Note that the export, which has started at ``start_ms``, has reached ``at_ms``."""
+        self.reached_ms = at_ms
+        if self._update_bar is not None:
+            self._update_bar(at_ms, start_ms, self._end_ms)
+
+
 async def export_file(
     options: CommonOptions, name: str, *, start: Time | None, end: Time | None, incident_id: str | None, force: bool
 ) -> None:
     """Export a time span or an incident, and print the result. Exit if the file cannot be written.
 
     :param name: that of the file; ``-`` is standard output.
+    :param incident_id: export this incident; ``None``: the span from ``start`` to ``end``.
     :param force: replace an existing file.
     """
     is_stream = _is_stream(name)
-    reached_ms = 0
-    end_ms = 0
-
-    def report_progress(at_ms: int, start_ms: int) -> None:
-        nonlocal reached_ms
-        reached_ms = at_ms
-        update_bar(at_ms, start_ms, end_ms)
-
+    progress = _Progress()
     try:
         destination = _open_stream(name) if is_stream else new_file(Path(name), force)
         with progress_bar() as update_bar, destination as opened:
             file = _CountedFile(opened)
             async with options.api() as api:
                 from_ms, to_ms = await resolve_span(api, start, end)
-                # Only the progress bar needs the end, and only a terminal shows the bar.
-                if to_ms:
-                    end_ms = to_ms
-                elif sys.stderr.isatty():
-                    end_ms = await daemon_now_ms(api)
+                progress.show(update_bar, await _end_of_bar_ms(api, to_ms))
                 if incident_id is None:
-                    exported = await export(api, file, from_ms=from_ms, to_ms=to_ms, progress=report_progress)
+                    exported = await export(api, file, from_ms=from_ms, to_ms=to_ms, progress=progress.report)
                 else:
-                    exported = await download(api, incident_id, file, report_progress)
+                    exported = await download(api, incident_id, file, progress.report)
     except FileExistsError as error:
         exit_with_error(str(error))
     except BrokenPipeError:
         # The reader has had enough. ``run_to_end`` ends without a message.
         raise
     except OSError as error:
-        exit_with_error(_write_error_text(name, error, reached_ms, is_deleted=not is_stream))
+        exit_with_error(_write_error_text(name, error, progress.reached_ms, is_deleted=not is_stream))
     _print_result(Output(options.is_json), exported, file.size_bytes)
+
+
+async def _end_of_bar_ms(api: Api, to_ms: int | None) -> int:
+    if to_ms:
+        return to_ms
+    # Only a terminal shows the bar, so the request is saved otherwise.
+    if sys.stderr.isatty():
+        return await daemon_now_ms(api)
+    return 0
 
 
 def is_standard_output(name: str) -> bool:
@@ -92,8 +116,11 @@ def _is_stream(name: str) -> bool:
 
 @contextmanager
 def _open_stream(name: str) -> Iterator[BinaryIO]:
-    # A duplicate can be closed without closing standard output.
-    stream = os.fdopen(os.dup(STDOUT_FD), "wb") if is_standard_output(name) else Path(name).open("wb")  # noqa: SIM115
+    if is_standard_output(name):
+        # A duplicate can be closed without closing standard output.
+        stream = os.fdopen(os.dup(STDOUT_FD), "wb")
+    else:
+        stream = Path(name).open("wb")  # noqa: SIM115 -- the next line closes it
     with stream:
         if stream.isatty():
             raise OSError("it is a terminal; use a file or a pipe")

@@ -35,6 +35,7 @@ async def _print_findings(options: CommonOptions, output: Output) -> None:
     async with options.api() as api:
         answer = await api.insight()
         output.print_stale(answer)
+        # The age of an open finding is measured by the daemon's clock.
         output.clock.set(await daemon_now_ms(api))
     for finding in answer["findings"]:
         _print_finding(output, finding)
@@ -45,6 +46,7 @@ async def _print_findings(options: CommonOptions, output: Output) -> None:
 
 
 async def _follow_findings(options: CommonOptions, output: Output) -> None:
+    """Print the open findings, and then each one that opens, changes or closes."""
     # This request only serves to report a wrong address at once.
     async with options.api() as api:
         await api.insight()
@@ -66,10 +68,11 @@ def _print_finding(output: Output, finding: Mapping[str, Any]) -> None:
         output.print_json(finding)
     else:
         line = _finding_line(finding, output.clock.now_ms())
-        output.print_finding(line, finding["severity"], finding["open"])
+        output.print_finding(line, finding["severity"], is_open=finding["open"])
 
 
 def _finding_line(finding: Mapping[str, Any], now_ms: int) -> str:
+    """Return the severity, the sentence, and in brackets the rule and the times of a finding."""
     severity = finding["severity"].ljust(SEVERITY_WIDTH)
     doubt = "" if finding["conclusive"] else " (some events are missing)"
     start = time_text(finding["first_ms"])

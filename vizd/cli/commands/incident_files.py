@@ -1,7 +1,7 @@
 """The commands for incident files: ``export``, ``replay`` and ``open``.
 
-This module has their options and their help. Each does its work in a module of its own, so that gRPC and Twisted are
-loaded only by the command that needs them.
+This module has their options and their help. The modules ``export``, ``replay`` and ``open_file`` do the work. The last
+two are imported only when their command runs, because they load gRPC and Twisted.
 """
 
 from pathlib import Path
@@ -18,10 +18,10 @@ from vizd.cli.times import INSTANT, Time
 
 __all__ = ["export", "open_command", "replay"]
 
-FASTEST = 60.0
+MAX_SPEED = 60.0
 """The highest numeric ``--speed``: a minute in each second."""
 _FILE = click.Path(dir_okay=False, allow_dash=True, readable=False)
-"""The commands report an unreadable file themselves."""
+"""The type of the argument FILE. Click does not check that it is readable: the commands report that themselves."""
 
 
 @click.command()
@@ -52,12 +52,12 @@ class _Speed(click.ParamType):  # type: ignore[type-arg] # Only generic since cl
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float | None:
         if value == "max":
             return None
-        advice = f"{value!r}: use a number above 0 and up to {FASTEST:g}, or max"
+        advice = f"{value!r}: use a number above 0 and up to {MAX_SPEED:g}, or max"
         try:
             speed = float(value)
         except (TypeError, ValueError):
             self.fail(advice, param, ctx)
-        if not 0 < speed <= FASTEST:
+        if not 0 < speed <= MAX_SPEED:
             self.fail(advice, param, ctx)
         return speed
 
@@ -65,7 +65,9 @@ class _Speed(click.ParamType):  # type: ignore[type-arg] # Only generic since cl
 @click.command()
 @click.argument("file", type=_FILE)
 @click.option("--grpc", required=True, metavar="HOST:PORT", help="gRPC port of the daemon, such as 127.0.0.1:9091")
-@click.option("--speed", type=_Speed(), default="1", metavar="N", help="multiple of real time, up to 60; or max  [1]")
+@click.option(
+    "--speed", type=_Speed(), default="1", metavar="N", help=f"multiple of real time, up to {MAX_SPEED:g}; or max  [1]"
+)
 @click.option("--keep-times", is_flag=True, help="keep the times of the events; otherwise the incident begins now")
 @with_force
 @with_publish_token

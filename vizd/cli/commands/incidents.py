@@ -1,4 +1,4 @@
-"""The command ``incidents``, which prints what happened in the cluster."""
+"""The command ``incidents``, which prints what happened in the cluster: once, or with ``--follow`` as it changes."""
 
 from typing import cast
 
@@ -46,24 +46,25 @@ def incidents(
     if follow:
         run_to_end(_follow_incidents(options, output), is_endless=True)
     else:
-        run_to_end(_print_incidents(options, output, start, end, at))
+        run_to_end(_print_incidents(options, output, start=start, end=end, at=at))
 
 
 def _print_incident(output: Output, incident: Incident, details: list[str]) -> None:
+    """Print an incident. Only its text has ``details``, the lines below the title."""
     if output.is_json:
         output.print_json(incident)
-    elif output.columns:
-        output.print_row(incident_row(incident))
+    elif output.csv_columns:
+        output.print_csv_row(incident_row(incident))
     else:
         title = title_line(incident, output.clock.now_ms())
-        output.print_incident(title, details, incident["severity"], incident["open"])
+        output.print_incident(title, details, incident["severity"], is_open=incident["open"])
 
 
 # Once.
 
 
 async def _print_incidents(
-    options: CommonOptions, output: Output, start: Time | None, end: Time | None, at: Time | None
+    options: CommonOptions, output: Output, *, start: Time | None, end: Time | None, at: Time | None
 ) -> None:
     async with options.api() as api:
         from_ms, to_ms = await resolve_span(api, start, end)
@@ -76,7 +77,7 @@ async def _print_incidents(
     output.clock.set(now_ms, is_running=False)
 
     output.print_stale(answer)
-    output.print_columns()
+    output.print_csv_header()
     for incident in answer["incidents"]:
         _print_incident(output, incident, detail_lines(incident))
 
@@ -84,9 +85,10 @@ async def _print_incidents(
     span = span_text(from_ms, to_ms)
     if span or not count:
         output.print_message(_count_text(count) + span)
-    # The archive reaches further back than the history that this warning is about.
+    # A range outside the daemon's history needs no warning if the archive has answered for it.
     if not any(incident["archived"] for incident in answer["incidents"]):
         output.print_outside(answer)
+    # The summary is about one instant, so it does not belong to a time range.
     if not span:
         _print_summary(output, answer["summary"])
 
@@ -124,14 +126,15 @@ async def _follow_incidents(options: CommonOptions, output: Output) -> None:
                         for incident in await _ended_incidents(api, followed.open_ids):
                             _print_changes(output, followed, incident)
                     case IncidentUpdate():
+                        # ``Incident`` is the map with the fields of this message.
                         incident = cast(Incident, msgspec.structs.asdict(message))
                         _print_changes(output, followed, incident)
-                    case Summary(stale=None) if was_stale:
-                        was_stale = False
-                        output.print_message("the daemon stores events again")
-                    case Summary(stale=stale) if stale and not was_stale:
-                        was_stale = True
-                        output.print_stale({"stale": stale})
+                    case Summary(stale=stale):
+                        if stale and not was_stale:
+                            output.print_stale({"stale": stale})
+                        elif was_stale and not stale:
+                            output.print_message("the daemon stores events again")
+                        was_stale = bool(stale)
                     case Disconnected():
                         output.print_disconnected(message)
 

@@ -34,20 +34,20 @@ def notify_test(options: CommonOptions, file: str) -> None:
         exit_with_error(f"FILE is wrong: {error}")
     # A new key each time, because a pager does not ring for an alert that is still open.
     key = f"norikv-vizd-test-{secrets.token_hex(4)}"
-    sample = Message(_TITLE, _BODY, "failure", key)
+    sample = Message(_TITLE, _BODY, kind="failure", alert=key)
     output = Output(options.is_json)
     has_failed = False
     for receiver in receivers:
         if receiver.warning:
             click.echo(f"warning: {receiver.warning}", err=True)
-        failure = receiver.send(sample)
-        if failure is not None:
+        error_text = receiver.send(sample)
+        if error_text is not None:
             has_failed = True
         if output.is_json:
-            output.print_json({"line": receiver.line, "service": receiver.service, "error": failure})
-        elif failure is None:
+            output.print_json({"line": receiver.line, "service": receiver.service, "error": error_text})
+        elif error_text is None:
             click.echo(f"{receiver}: sent")
         else:
-            click.echo(f"{receiver}: failed: {failure}")
+            click.echo(f"{receiver}: failed: {error_text}")
     if has_failed:
         sys.exit(1)

@@ -1,4 +1,7 @@
-"""The implementation of ``open``, in its own module because it loads Twisted and the daemon, which is slow."""
+"""The implementation of ``open``: it serves an incident file with the page and the HTTP API of a daemon.
+
+It has its own module because it loads Twisted and the code of the daemon, which is slow.
+"""
 
 import sys
 import threading
@@ -17,6 +20,7 @@ from vizd.incident_file.chunks import NotAnIncident
 __all__ = ["serve_file"]
 
 _NOTICE_AFTER_S = 5
+"""If loading takes longer, a terminal gets ``_NOTICE``, so that the command does not seem to hang."""
 _NOTICE = "still loading; a file that is incomplete, or of an earlier version, takes about a minute per million events"
 
 
@@ -44,14 +48,16 @@ def _load_or_exit(name: str) -> LoadedFile:
 def serve_file(output: Output, name: str, port: int, *, opens_browser: bool) -> None:
     """Serve a file until SIGINT or SIGTERM.
 
-    :param port: 0 selects a free one.
+    :param name: that of the file; ``-`` is standard input.
+    :param port: the port on 127.0.0.1; 0 selects a free one.
     """
     loaded = _load_or_exit(name)
     info = loaded.info
     event_count = loaded.log.head.total_events - loaded.log.oldest.total_events
-    incident_count = len(loaded.folds.incidents.between(None, None))
+    incident_count = len(loaded.folds.incidents.between(from_ms=None, to_ms=None))
 
     def announce(url: str) -> None:
+        """Print the URL and what the file has, as soon as the server listens."""
         if output.is_json:
             output.print_json({"url": url, "events": event_count, "incidents": incident_count} | info.fields())
         else:

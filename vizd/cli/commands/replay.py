@@ -1,4 +1,7 @@
-"""The implementation of ``replay``, in its own module because it loads gRPC, which is slow."""
+"""The implementation of ``replay``: it publishes the events of an incident file to a daemon, as their nodes did.
+
+It has its own module because it loads gRPC, which is slow.
+"""
 
 import concurrent.futures
 import sys
@@ -12,9 +15,11 @@ from typing import BinaryIO, NoReturn
 import click
 import grpc
 
-from vizd.cli.grpc_options import connected_nodes_over_http, grpc_credentials, grpc_token
+from vizd.cli.grpc_options import grpc_credentials, grpc_token
+from vizd.cli.nodes_over_http import connected_nodes_over_http
 from vizd.cli.options import CommonOptions
-from vizd.cli.output import Output, UpdateProgress, progress_bar
+from vizd.cli.output import Output
+from vizd.cli.progress import UpdateProgress, progress_bar
 from vizd.cli.running import INTERRUPTED, exit_with_error
 from vizd.cli.text import file_text, quantity_text
 from vizd.cli.times import duration_text
@@ -32,9 +37,9 @@ _MAX_WAIT_S = 0.2
 
 
 class _CheckedIncident(IncidentReader):
-    """An incident file whose nodes must not be connected. They are checked before anything is published.
+    """An incident file whose nodes must not be connected. Each item is checked before it is yielded.
 
-    :ivar connected: the nodes that are connected to ``target``.
+    :ivar connected: the names of the nodes that are connected to ``target``, by number. While it is empty, all pass.
     """
 
     def __init__(self, file: BinaryIO, target: str) -> None:
@@ -50,14 +55,14 @@ class _CheckedIncident(IncidentReader):
         for kind, item in super().items():
             # The coverage is early in the file, and lists all nodes. The other checks matter if it is damaged.
             if kind == "coverage":
-                self._check({node["node"] for node in item["nodes"]})
+                self._refuse_connected({node["node"] for node in item["nodes"]})
             elif kind == "state":
-                self._check({item["node"]})
+                self._refuse_connected({item["node"]})
             elif kind == "window":
-                self._check({event["node"] for event in item["events"]})
+                self._refuse_connected({event["node"] for event in item["events"]})
             yield kind, item
 
-    def _check(self, nodes: set[int]) -> None:
+    def _refuse_connected(self, nodes: set[int]) -> None:
         conflict = conflict_message(self._target, self.connected, nodes)
         if conflict is not None:
             raise CannotReplay(f"{conflict}: use another daemon, or --force")
@@ -73,7 +78,7 @@ def replay_file(
     force: bool,
     publish_token_file: Path | None,
 ) -> NoReturn:
-    """Replay a file, print the result, and exit.
+    """Replay a file, print the result, and exit: with 0 only if the file is undamaged and all its events are stored.
 
     :param name: that of the file; ``-`` is standard input.
     :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
@@ -131,7 +136,7 @@ def _connected_nodes(
 ) -> dict[int, str]:
     """Return the names of the connected nodes by their numbers. If the daemon does not tell, warn and return none.
 
-    :raises CannotReplay: no daemon answers at ``target``.
+    :raises CannotReplay: no daemon answers at ``target``, or it refuses the token.
     """
     try:
         return request_connected_nodes(target, token, credentials)
@@ -145,12 +150,12 @@ def _connected_nodes(
         return {}
 
 
-def _show_progress(update_bar: UpdateProgress, incident: IncidentReader, at_ms: int) -> None:
+def _show_progress(update_bar: UpdateProgress, incident: IncidentReader, reached_ms: int) -> None:
     header = incident.header
-    from_ms = header.get("from_ms", at_ms)
-    # The header has no ``to_ms`` if the export was requested without an end.
-    to_ms = header.get("to_ms") or header.get("at_ms", at_ms)
-    update_bar(at_ms, from_ms, to_ms)
+    from_ms = header.get("from_ms", reached_ms)
+    # An export that was requested without an end has no ``to_ms``. It ends at its own time, the header's ``at_ms``.
+    to_ms = header.get("to_ms") or header.get("at_ms", reached_ms)
+    update_bar(reached_ms, from_ms, to_ms)
 
 
 def _run_replay(replay: Replay) -> bool:
@@ -176,6 +181,7 @@ def _print_result(output: Output, result: ReplayResult, incident: IncidentReader
     if not result.stored:
         text += ", not all stored"
     output.print_message(text)
+    # Less than a second would be printed as "0 s".
     if speed is not None and result.behind_s >= 1:
         output.print_message(f"the speed could not be kept: up to {duration_text(result.behind_s * 1_000)} late")
     if result.skipped:

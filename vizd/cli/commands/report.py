@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 __all__ = ["report"]
 
 _ID_FORM = re.compile(r"\w[\w.-]{0,127}", re.ASCII)
+"""What the id of an incident can look like. Any other argument is a file."""
 _MAX_LISTED_IDS = 5
 """A message about an unknown incident lists this many known ones."""
 
@@ -56,17 +57,21 @@ async def _print_reports(output: Output, reports: Sequence[str]) -> None:
 
 
 def _reports_in_file(output: Output, name: str, incident_id: str | None) -> list[str]:
-    """Return the reports of the incidents in a file, the oldest first. Exit if there are none."""
+    """Return the reports of the incidents in a file, the oldest first. Exit if there are none.
+
+    :param incident_id: only this incident; ``None``: all.
+    """
     from vizd.incidents.report import report as write_report  # It loads the code of the daemon, which is slow.
 
     incidents = _load_file(output, name).folds.incidents
-    oldest_first = sorted(incidents.between(None, None), key=lambda incident: incident.from_ms)
+    oldest_first = sorted(incidents.between(from_ms=None, to_ms=None), key=lambda incident: incident.from_ms)
     all_ids = [incident.id for incident in oldest_first]
     wanted_ids = [incident_id] if incident_id else all_ids
+    # ``get`` also finds an incident that has become a part of another one, and is not in the list.
     reports = [write_report(incident) for incident in map(incidents.get, wanted_ids) if incident]
-    if not reports and not all_ids:
-        exit_with_error(f"{file_text(name)} has no incident")
     if not reports:
+        if not all_ids:
+            exit_with_error(f"{file_text(name)} has no incident")
         listed_ids = ", ".join(all_ids[:_MAX_LISTED_IDS])
         exit_with_error(f"{file_text(name)} has no incident {incident_id!r}; it has {listed_ids}")
     return reports

@@ -1,4 +1,7 @@
-"""The command ``shards``, which prints the table of shards."""
+"""The command ``shards``, which prints a table with the verdict and the measurements of each shard.
+
+It also requests the nodes, for their names and states, and the open incidents, for problems such as two leaders.
+"""
 
 import shutil
 import sys
@@ -63,7 +66,7 @@ async def _print_shards(options: CommonOptions, column: str, at: Time | None) ->
 
 
 async def _read_shards(output: Output, api: Api, at_ms: int | None) -> dict[str, Any]:
-    """Return ``/api/shards``, or the statuses of the shards if an older daemon has at least these."""
+    """Return ``/api/shards``. An older daemon lacks it: then warn, and return the shards of ``/api/cluster``."""
     try:
         return await api.shards(at_ms=at_ms)
     except DaemonError as refusal:
@@ -87,7 +90,7 @@ def _new_table(nodes: Iterable[Mapping[str, Any]], incidents: Iterable[Incident]
         if label:
             labels[node["node"]] = label
         states[node["node"]] = state_word(node.get("verdict", node["state"]))
-    return ShardTable(labels, states, shard_problems(incidents))
+    return ShardTable(labels=labels, states=states, problems=shard_problems(incidents))
 
 
 def _print_table(table: ShardTable, rows: Sequence[Mapping[str, Any]], sorted_column: str) -> None:
@@ -96,6 +99,7 @@ def _print_table(table: ShardTable, rows: Sequence[Mapping[str, Any]], sorted_co
     heading, *lines = table.lines(rows, width, kept=sorted_column)
     click.secho(heading.plain, bold=True)
     for line in lines:
+        # The style of a row is the name of a colour, or empty.
         colour = str(line.style) or None
         click.secho(line.plain, fg=colour)
 

@@ -1,8 +1,10 @@
 """The command ``silence``, with which an operator suppresses notifications during planned work."""
 
 import re
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
 import click
 
@@ -15,14 +17,19 @@ from vizd.cli.text import escape_unprintable
 from vizd.cli.times import UNITS_MS
 from vizd.client.errors import DaemonError
 
+if TYPE_CHECKING:
+    from vizd.wire.vizd_pb2 import BeginSilenceResponse
+
 __all__ = ["silence"]
 
 _OFF = "off"
 _PART = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,9})?)([smhd])")
 """A number with its unit. ``1h30m`` has two parts."""
-_SHORTEST_MS = UNITS_MS["s"]
-_LONGEST_MS = 7 * UNITS_MS["d"]
-"""The daemon accepts no silence outside these bounds."""
+_LONGEST_DAYS = 7
+_DURATIONS_MS = range(UNITS_MS["s"], _LONGEST_DAYS * UNITS_MS["d"] + 1)
+"""The durations that the daemon accepts."""
+_MAX_QUOTE_LENGTH = 60
+"""An error repeats this much of an invalid duration."""
 
 
 @click.command()
@@ -51,25 +58,40 @@ def silence(
     # Imported here because it loads gRPC, which is slow.
     from vizd.client.operator_requests import request_end_of_silences, request_silence
 
-    if duration == _OFF and (nodes or reason):
-        raise click.UsageError("off ends all silences, and takes no NODE or --reason; to end one, replace it with 1s")
-    duration_ms = None if duration == _OFF else _parse_duration(duration)
     output = Output(options.is_json)
-    try:
-        token, credentials = operator_access(options, publish_token_file, tls_cert, tls_key)
-        if duration_ms is None:
+    if duration == _OFF:
+        if nodes or reason:
+            raise click.UsageError(
+                "off ends all silences, and takes no NODE or --reason; to end one, replace it with 1s"
+            )
+        with _exit_on_errors():
+            token, credentials = operator_access(options, publish_token_file, tls_cert, tls_key)
             ended_count = request_end_of_silences(target, token, credentials)
-            _print_ended(output, ended_count)
-            return
-        started = request_silence(
-            target, duration_ms=duration_ms, nodes=nodes, reason=reason, token=token, credentials=credentials
-        )
+        _print_ended(output, ended_count)
+    else:
+        duration_ms = _parse_duration(duration)
+        with _exit_on_errors():
+            token, credentials = operator_access(options, publish_token_file, tls_cert, tls_key)
+            started = request_silence(
+                target, duration_ms=duration_ms, nodes=nodes, reason=reason, token=token, credentials=credentials
+            )
+        _print_started(output, started, reason)
+
+
+@contextmanager
+def _exit_on_errors() -> Iterator[None]:
+    try:
+        yield
     except UnicodeError:
+        # Protobuf refuses an argument whose bytes Python could not decode.
         exit_with_error("NODE or --reason is not valid text in the encoding of this terminal")
     except (DaemonError, ValueError) as error:
         exit_with_error(str(error))
+
+
+def _print_started(output: Output, started: "BeginSilenceResponse", reason: str) -> None:
     # The same fields as a silence has in the daemon's summary.
-    fields: dict[str, Any] = {
+    fields = {
         "nodes": list(started.nodes),
         "about": ", ".join(started.labels),
         "from_ms": started.from_ms,
@@ -87,7 +109,7 @@ def _parse_duration(text: str) -> int:
 
     :raises click.UsageError: it has another form, or is too short or too long.
     """
-    shown = repr(text[:60])
+    shown = repr(text[:_MAX_QUOTE_LENGTH])
     unparsed = _PART.sub("", text)
     if unparsed or not text:
         raise click.UsageError(
@@ -95,8 +117,8 @@ def _parse_duration(text: str) -> int:
         )
     parts_ms = [float(number) * UNITS_MS[unit] for number, unit in _PART.findall(text)]
     duration_ms = round(sum(parts_ms))
-    if not _SHORTEST_MS <= duration_ms <= _LONGEST_MS:
-        raise click.UsageError(f"{shown}: a silence lasts from 1s to 7d")
+    if duration_ms not in _DURATIONS_MS:
+        raise click.UsageError(f"{shown}: a silence lasts from 1s to {_LONGEST_DAYS}d")
     return duration_ms
 
 

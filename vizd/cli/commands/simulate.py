@@ -11,13 +11,15 @@ from pathlib import Path
 
 import click
 
-from vizd.cli.grpc_options import connected_nodes_over_http, with_force, with_publish_token
+from vizd.cli.grpc_options import with_force, with_publish_token
+from vizd.cli.nodes_over_http import connected_nodes_over_http
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.running import PIPE_CLOSED
 
 __all__ = ["simulate"]
 
 _NAME = "vizctl simulate"
+"""The name of the program in the simulator's help and errors."""
 
 
 @click.command(add_help_option=False, context_settings={"ignore_unknown_options": True})
@@ -55,19 +57,21 @@ def _run_simulator(options: CommonOptions, arguments: Sequence[str]) -> int:
     from vizd.sim.__main__ import main
     from vizd.sim.options import parse_options
 
+    # ``main`` parses the arguments again. This is for the help, and for the port and the CA that they name.
     try:
         simulation = parse_options(arguments, _NAME)
     except SystemExit as early_exit:
-        # The simulator has printed its help, which lacks the options of this command.
+        # With the status 0, the simulator has printed its help, which lacks the options of this command.
         if not early_exit.code:
             _print_own_options()
         raise
     options = replace(options, ca=simulation.tls_ca)
     ask_http_port = partial(connected_nodes_over_http, options, simulation.grpc)
-    return main(arguments, _NAME, ask_http_port, refuses_connected=True)
+    return main(arguments, _NAME, ask_elsewhere=ask_http_port, refuses_connected=True)
 
 
 def _print_own_options() -> None:
+    """Print the part of click's help that lists the options of this command."""
     context = click.get_current_context()
     # The simulator has --force, too, and has listed it.
     parameters = [parameter for parameter in context.command.params if parameter.name != "force"]

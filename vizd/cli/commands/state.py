@@ -1,4 +1,7 @@
-"""The command ``state``, which prints the newest event of each key, such as the leadership of one shard."""
+"""The command ``state``, which prints the daemon's verdicts, and the newest event of each key.
+
+A key is what an event is about, such as the leadership of one shard.
+"""
 
 from collections.abc import Mapping
 from typing import Any, NamedTuple
@@ -19,11 +22,21 @@ __all__ = ["state"]
 
 _COLUMNS = ("type", "subject", "", "since")
 
-_Key = tuple[str, int | None]
-"""The type of an event, and the number of the shard (for ``Raft``) or the node that it is about."""
+
+class _Subject(NamedTuple):
+    """What an event or a verdict is about.
+
+    :ivar type: that of the event. A verdict about a node counts as ``Swim``, and one about a shard as ``Raft``.
+    :ivar number: that of the shard for ``Raft``, and otherwise that of the node, if there is one.
+    """
+
+    type: str
+    number: int | None
 
 
 class _Row(NamedTuple):
+    """The cells of ``_COLUMNS``. Rows are sorted by them, in this order."""
+
     type: str
     subject: str
     text: str
@@ -49,6 +62,7 @@ async def _print_state(options: CommonOptions, at: Time | None, event_filter: Fi
             await load_node_names(output, api)
     output.print_stale(answer)
     if output.is_json:
+        # Each event gets a line, and the rest of the answer follows in the last one.
         for event in answer.pop("events"):
             output.print_json(event)
         output.print_json(answer)
@@ -70,37 +84,40 @@ def _rows(output: Output, answer: Mapping[str, Any], is_filtered: bool) -> list[
     rows = []
     for reported_event in answer["events"]:
         event = with_known_nodes(reported_event, output.node_names)
-        key = _key_of(event)
-        if key in verdicts:
-            shown_verdicts.add(key)
+        subject = _subject_of(event)
+        if subject in verdicts:
+            shown_verdicts.add(subject)
         else:
             rows.append(_event_row(event, output.node_name))
-    rows += [verdicts[key] for key in shown_verdicts]
+    rows += [verdicts[subject] for subject in shown_verdicts]
     return sorted(rows)
 
 
-def _verdict_rows(answer: Mapping[str, Any], name_of: NameOf) -> dict[_Key, _Row]:
-    """Return a row for each node, and for each shard that may take no writes; by the key of the replaced events."""
-    rows: dict[_Key, _Row] = {}
+def _verdict_rows(answer: Mapping[str, Any], name_of: NameOf) -> dict[_Subject, _Row]:
+    """Return a row for each node, and for each shard that may take no writes."""
+    rows = {}
     for status in answer.get("nodes", ()):
         # Older daemons have a state, but no verdict.
         verdict = status.get("verdict", status["state"])
-        rows["Swim", status["node"]] = _Row("Swim", name_of(status["node"]), verdict, _since(status))
+        node = status["node"]
+        rows[_Subject("Swim", node)] = _Row("Swim", subject=name_of(node), text=verdict, since=_since(status))
     for status in answer.get("shards", ()):
         problem = shard_text(status, name_of)
         if problem:
-            rows["Raft", status["shard"]] = _Row("Raft", f"s{status['shard']}", problem, _since(status))
+            shard = status["shard"]
+            rows[_Subject("Raft", shard)] = _Row("Raft", subject=f"s{shard}", text=problem, since=_since(status))
     return rows
 
 
 def _since(status: Mapping[str, Any]) -> str:
+    """Return when a status has last changed. Without that time, return when its state has started."""
     return time_text(status.get("changed_ms", status["since_ms"]))
 
 
-def _key_of(event: Mapping[str, Any]) -> _Key:
+def _subject_of(event: Mapping[str, Any]) -> _Subject:
     type_name = event["event"]["type"]
     subject_field = "shard" if type_name == "Raft" else "node"
-    return type_name, event["event"]["data"].get(subject_field)
+    return _Subject(type_name, event["event"]["data"].get(subject_field))
 
 
 def _event_row(event: Mapping[str, Any], name_of: NameOf) -> _Row:

@@ -1,4 +1,4 @@
-"""The command ``stats``, which prints the counters of the daemon itself."""
+"""The command ``stats``, which prints ``/api/stats``: the counters of the daemon itself, and those of each node."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -14,6 +14,8 @@ __all__ = ["stats"]
 
 _MIB = 1024 * 1024
 _INGEST_PROBLEMS = ("lost", "duplicates", "invalid", "unknown")
+"""The counters of events that were not stored. Their names in the answer are also the words that are printed."""
+_NO_HEADINGS = ("", "")
 _PUBLISHER_COLUMNS = ("node", "name", "stream", "stored", "lost", "invalid", "clock skew")
 
 
@@ -31,13 +33,14 @@ async def _print_stats(options: CommonOptions) -> None:
     if output.is_json:
         output.print_json(answer)
         return
-    output.print_table(("", ""), _daemon_rows(answer))
+    output.print_table(_NO_HEADINGS, _daemon_rows(answer))
     if answer["publishers"]:
         click.echo()
         output.print_table(_PUBLISHER_COLUMNS, map(_publisher_row, answer["publishers"]))
 
 
 def _daemon_rows(answer: Mapping[str, Any]) -> list[tuple[str, str]]:
+    """Return the name and the value of each line about the daemon."""
     problems = ", ".join(f"{answer['ingest'][name]:,} {name}" for name in _INGEST_PROBLEMS)
     content = f"{answer['buffer_events']:,} events in {answer['buffer_size']:,} windows"
     retention = duration_text(answer["retention_ms"])
@@ -54,6 +57,7 @@ def _daemon_rows(answer: Mapping[str, Any]) -> list[tuple[str, str]]:
 
 
 def _publisher_row(publisher: Mapping[str, Any]) -> list[str]:
+    """Return the cells of ``_PUBLISHER_COLUMNS``."""
     stream = "connected" if publisher["connected"] else "disconnected"
     skew = "-" if publisher["skew_ms"] is None else f"{publisher['skew_ms']:,} ms"
     return [

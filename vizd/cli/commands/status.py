@@ -33,6 +33,7 @@ class ExitStatus(IntEnum):
 
 
 _BY_SEVERITY = {"well": ExitStatus.OK, "warning": ExitStatus.WARNING, "critical": ExitStatus.CRITICAL}
+"""Any other severity of a verdict is ``UNKNOWN``."""
 
 
 @click.command()
@@ -53,7 +54,7 @@ def status(options: CommonOptions) -> None:
     try:
         run_to_end(print_status())
     except SystemExit as early_exit:
-        # The usual status of an error would mean a warning here.
+        # ``run_to_end`` exits with 1 after an error, which a monitoring system would take for a warning.
         if early_exit.code == ExitStatus.WARNING:
             sys.exit(ExitStatus.UNKNOWN.value)
         raise
@@ -65,16 +66,19 @@ async def _read_status(options: CommonOptions) -> tuple[Verdict, list[Silence]]:
     try:
         async with options.api() as api:
             model = await _read_model(api)
-            return await _read_verdict(api, model), model.silences
+            verdict = await _read_verdict(api, model)
+            return verdict, model.silences
     except (DaemonError, ValueError) as error:
         return Verdict("unknown", str(error)), []
     except (LookupError, TypeError, AttributeError):
+        # The JSON has another shape. A traceback would end with the status 1, which means a warning.
         return Verdict("unknown", f"{options.url}: the answer is not understood; is this norikv-vizd?"), []
 
 
 async def _read_model(api: Api) -> Model:
     """Return a model with just enough for its verdict. Problems of the severity ``info`` are left out."""
     model = Model()
+    # A new model waits for a live stream, and this one gets none.
     model.connection_error = None
     try:
         answer = await api.incidents(only_open=True)
@@ -91,7 +95,7 @@ async def _read_model(api: Api) -> Model:
 
 
 async def _read_older_daemon(api: Api, model: Model) -> None:
-    """Fill the model from a daemon that has findings, but no summary and no statuses."""
+    """Fill the model from a daemon without ``/api/incidents``. Its findings and its connected nodes have to do."""
     model.has_statuses = False
     model.update_coverage(await api.coverage())
     insight = await api.insight()

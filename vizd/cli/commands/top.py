@@ -18,12 +18,13 @@ from vizd.client.subscription import Subscription
 __all__ = ["top"]
 
 MAX_KBPS = 2_000
-"""Limits the cost of many events. Transitions are sent even if they exceed it."""
+"""The budget of the live stream, so that a busy cluster does not overload ``top``. The event rates stay exact."""
 FIRST_DATA_S = 1.5
 """The time to collect data before the first screen is printed."""
 PLAIN_REFRESH_S = 5.0
-"""For a terminal that cannot move its cursor, so that each screen is printed below the last one."""
+"""The time between two screens in a terminal that cannot redraw. It is long, because each is printed below the last."""
 JSON_REFRESH_S = 1.0
+"""The time between two lines of JSON. Each has the event rates of one second."""
 _MEMBERSHIPS = ("alive", "suspect", "dead", "left")
 """The states of a node that come from Swim."""
 
@@ -39,9 +40,10 @@ def top(options: CommonOptions, once: bool) -> None:
 async def _run_top(options: CommonOptions, console: Console, once: bool) -> None:
     can_redraw = console.is_terminal and not console.is_dumb_terminal
     is_live = can_redraw and not once and not options.is_json
-    screen = Top(options, console, is_live)
+    screen = Top(options, console, is_live=is_live)
     subscription = Subscription(findings=True, incidents=True, max_kbps=MAX_KBPS)
     async with options.api() as api:
+        # This request also reports a wrong address or token before the screen is drawn.
         screen.model.update_coverage(await api.coverage())
         async with options.subscriber(subscription) as stream:
             reading = asyncio.create_task(screen.read_stream(stream))
@@ -95,7 +97,9 @@ async def _print_json_maps(screen: Top, once: bool) -> None:
 
 
 def _cluster_map(model: Model, now_ms: int) -> dict[str, object]:
+    """Return one line of ``top --json``. ``docs/reference/vizctl.md`` describes its fields."""
     verdict = verdict_of(model)
+    rates = model.rates.per_second(now_ms)
     labels = model.labels
     led_counts = model.led_shards()
     return {
@@ -109,7 +113,7 @@ def _cluster_map(model: Model, now_ms: int) -> dict[str, object]:
         "writes_unknown": model.with_writes("unknown"),
         "at_risk": model.at_risk,
         "findings": [finding.id for finding in model.open_findings],
-        "events_per_s": {name: counts[-1] for name, counts in model.rates.per_second(now_ms).items()},
+        "events_per_s": {name: counts[-1] for name, counts in rates.items()},
     }
 
 

@@ -25,14 +25,15 @@ def watch(options: CommonOptions, addresses: tuple[str, ...], target: str, publi
 
     The default ports are 7447 and 8080. The nodes and the daemon can start later.
     """
-    # gRPC would log each connection that a node ends.
+    # gRPC would log each connection that a node ends. It reads this variable when it is loaded.
     os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
     from vizd.watch.watcher import Watcher  # Imported here because it loads gRPC, which is slow.
 
     check_grpc_host(options)
     try:
         entries = parse_addresses(",".join(addresses))
-        watcher = Watcher(entries, target, grpc_token(options, publish_token_file), grpc_credentials(options))
+        token = grpc_token(options, publish_token_file)
+        watcher = Watcher(entries, target, token=token, credentials=grpc_credentials(options))
     except ValueError as error:
         exit_with_error(str(error), click.UsageError.exit_code)
     logging.basicConfig(format="%(asctime)s %(message)s", datefmt="%H:%M:%S")
@@ -40,11 +41,12 @@ def watch(options: CommonOptions, addresses: tuple[str, ...], target: str, publi
     # SIGTERM ends the command as Ctrl-C does.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
+        # This blocks until Ctrl-C or an error, because the watcher never ends by itself.
         watcher.start().result()
     except KeyboardInterrupt:
         pass
     except ValueError as error:
-        # Of the arguments of its publishers, only the target can be invalid.
+        # The watcher learns that the target is a URL only when it creates its first publisher.
         exit_with_error(f"--grpc: {error}", click.UsageError.exit_code)
     finally:
         watcher.stop()

@@ -23,23 +23,30 @@ from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, 
 
 __all__ = ["STEP_MS", "TIMELINE_MS", "Model", "NodeRow"]
 
+# These limits bound the memory, whatever a server sends. What exceeds them is not shown.
 MAX_NODES = 10_000
 MAX_SHARDS = 100_000
 MAX_FINDINGS = 1_000
-"""Anything above these limits is not shown. The last one also applies to incidents. The daemon's limits are lower."""
+MAX_INCIDENTS = 1_000
+
 MAX_WAITING = 100
 """The number of messages that wait for statuses. Beyond it the oldest one is shown without them."""
 TIMELINE_MS = 60_000
+"""How much of the timeline is read: the time after which a report of write pressure expires."""
 STEP_MS = 5_000
-"""The part of the timeline that is read, and its resolution. An older write pressure is not current."""
+"""The resolution in which the timeline is read."""
+_RECENT_STEPS = 3
+"""The running step, and the two before it."""
+_ALL_STEPS = TIMELINE_MS // STEP_MS + 1
+"""The first and the last one are incomplete."""
 _CURRENT_STEPS = {
-    "fsync_p99": 3,
-    "requests": 3,
-    "requests_failed": 3,
-    "writes_unanswered": 3,
-    "writes_not_leader": 3,
-    "request_mean_ms": 3,
-    "pressure": 13,
+    "fsync_p99": _RECENT_STEPS,
+    "requests": _RECENT_STEPS,
+    "requests_failed": _RECENT_STEPS,
+    "writes_unanswered": _RECENT_STEPS,
+    "writes_not_leader": _RECENT_STEPS,
+    "request_mean_ms": _RECENT_STEPS,
+    "pressure": _ALL_STEPS,
 }
 """The arrays of the timeline that are used, each with the number of its last steps that are current."""
 
@@ -98,7 +105,7 @@ class NodeRow:
 
     @property
     def state_word(self) -> str:
-        """Its verdict as the page names it."""
+        """Its verdict as the page names it. Without one, its state, or else whether it is connected."""
         connection = {True: "connected", False: "disconnected", None: ""}[self.is_connected]
         return state_word(self.verdict or self.state or connection)
 
@@ -114,15 +121,15 @@ class Model:
 
     :ivar nodes: by number.
     :ivar shards: their statuses, by number.
-    :ivar change: the newest known change of ``/api/cluster``; ``None`` if none is known.
-    :ivar moves: the last step of each shard that is moving.
+    :ivar change: the ``change`` of the newest answer of ``/api/cluster``, after which the next request continues.
+    :ivar moves: for each shard that is moving, the kind of its last event, such as ``SnapshotStart``.
     :ivar summary: the newest summary of the daemon; ``None``: it has sent none on this connection.
     :ivar findings: the open ones, by id.
     :ivar incidents: the open ones, by id.
-    :ivar measured: the newest answer of ``/api/shards``; ``None`` if there is none.
+    :ivar shard_measurements: the newest answer of ``/api/shards``; ``None`` if there is none.
     :ivar has_statuses: false for a daemon without ``/api/cluster``.
     :ivar connection_error: why there is no connection; ``None`` if there is one.
-    :ivar gaps: the number of gaps in the stream.
+    :ivar gap_count: the number of gaps in the stream.
     :ivar is_truncated: whether the state that the stream has sent was not complete.
     """
 
@@ -134,13 +141,14 @@ class Model:
         self.summary: Summary | None = None
         self.findings: dict[str, FindingUpdate] = {}
         self.incidents: dict[str, Incident] = {}
-        self.measured: Mapping[str, Any] | None = None
+        self.shard_measurements: Mapping[str, Any] | None = None
         self.rates = EventRates()
         self.has_statuses = True
         self.connection_error: str | None = "connecting"
-        self.gaps = 0
+        self.gap_count = 0
         self.is_truncated = False
         self._has_verdicts = False
+        """Whether the statuses of nodes have a verdict. Those of older daemons do not."""
         self._waiting_messages: deque[Summary | IncidentUpdate] = deque()
         self._waiting_statuses: deque[Status] = deque()
 
@@ -158,7 +166,7 @@ class Model:
                 self.connection_error = reason
                 self._forget_present()
             case Gap():
-                self.gaps += 1
+                self.gap_count += 1
             case Summary() | IncidentUpdate():
                 self._show_or_delay(message)
             case FindingUpdate():
@@ -169,7 +177,7 @@ class Model:
     def _forget_present(self) -> None:
         """Forget what can end while there is no connection. The next connection brings what still holds."""
         self.summary = None
-        self.measured = None
+        self.shard_measurements = None
         self.incidents.clear()
         self.moves.clear()
         self._waiting_messages.clear()
@@ -190,7 +198,7 @@ class Model:
         if is_ahead or self._waiting_messages:
             self._waiting_messages.append(message)
             excess = len(self._waiting_messages) - MAX_WAITING
-            self.show_waiting(excess)
+            self.show_waiting(max(0, excess))
         else:
             self._show(message)
 
@@ -212,10 +220,12 @@ class Model:
             self.summary = message
         elif not message.open:
             self.incidents.pop(message.id, None)
-        elif message.id in self.incidents or len(self.incidents) < MAX_FINDINGS:
+        elif message.id in self.incidents or len(self.incidents) < MAX_INCIDENTS:
+            # ``Incident`` is the map with the fields of this message.
             self.incidents[message.id] = cast(Incident, msgspec.structs.asdict(message))
 
     def _process_batch(self, batch: Batch, now_ms: int) -> None:
+        # A history is not the present, and provisional events are sent again when they are stored.
         if batch.history or batch.provisional:
             return
         if batch.snapshot:
@@ -235,6 +245,7 @@ class Model:
     def _process_move(self, event: Mapping[str, Any]) -> None:
         shard = event["event"]["data"]["shard"]
         step = kind_of(event)
+        # This is the last step of a move.
         if step == "Cutover":
             self.moves.pop(shard, None)
         elif shard in self.moves or len(self.moves) < MAX_SHARDS:
@@ -286,7 +297,10 @@ class Model:
         self.change = cluster["change"]
         waiting = self._waiting_statuses
         waiting.extend(cluster["statuses"])
-        while waiting and (is_first or self._is_counted(waiting[0]) or len(waiting) > MAX_SHARDS):
+        while waiting:
+            is_overfull = len(waiting) > MAX_SHARDS
+            if not (is_first or self._is_counted(waiting[0]) or is_overfull):
+                break
             status = waiting.popleft()
             if "shard" in status:
                 self._show_shard_status(status)
@@ -309,6 +323,7 @@ class Model:
         return status["changed_ms"] <= self.summary.at_ms
 
     def _show_shard_status(self, status: Status) -> None:
+        # The old status is removed first, so that a known shard has room even at the limit.
         self.shards.pop(status["shard"], None)
         if status["state"] != "forgotten" and len(self.shards) < MAX_SHARDS:
             self.shards[status["shard"]] = status
@@ -348,7 +363,7 @@ class Model:
 
     @property
     def worst_incident(self) -> Incident | None:
-        """The open incident that the summary is about: an ongoing one, of these a critical one, of these the newest."""
+        """The open incident to show. Ongoing ones have priority, then critical ones, then newer ones."""
 
         def order(incident: Incident) -> tuple[bool, bool, int]:
             return is_over(incident), incident["severity"] != "critical", -incident["from_ms"]

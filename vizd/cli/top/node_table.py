@@ -39,16 +39,18 @@ _DROPPED_FIRST = (
 )
 """The columns that a narrow table loses, in this order."""
 _STATE_RANKS = {"dead": 0, "unreachable": 1, "partitioned": 2, "left": 4}
-_OTHER_STATE_RANK = 3
 """The order of the nodes that have a problem, the worst first."""
+_OTHER_STATE_RANK = 3
+"""Any other problem, such as ``no data``, still comes before a node that has left in order."""
 _MIN_LABEL_WIDTH = 12
-"""A label can take a third of the table, or this many characters."""
+"""A label can take a third of the table, but at least this many characters."""
 
 
 def node_lines(model: Model, now_ms: int, width: int, *, scroll: int, max_rows: int) -> list[Text]:
     """Return the section with the nodes. Those with a problem come first.
 
     :param scroll: the number of nodes to skip. The last node is never skipped.
+    :param max_rows: no more nodes can be on the screen, so no more are formatted.
     """
     labels = model.labels
     led_counts = model.led_shards()
@@ -65,10 +67,11 @@ def node_lines(model: Model, now_ms: int, width: int, *, scroll: int, max_rows: 
     nodes = sorted(model.members, key=order)
     first = max(0, min(scroll, len(nodes) - 1))
     shown = nodes[first : first + max(0, max_rows)]
-    column_names, *rows = table_lines(_useful_columns(shown), [row(node) for node in shown], width, _DROPPED_FIRST)
+    rows = [row(node) for node in shown]
+    column_names, *row_texts = table_lines(_useful_columns(shown), rows, width, droppable=_DROPPED_FIRST)
 
     lines = [heading(f"nodes ({len(nodes)})"), Text(column_names, "bold")]
-    for node, text in zip(shown, rows, strict=True):
+    for node, text in zip(shown, row_texts, strict=True):
         style = "" if node.is_healthy else "red"
         lines.append(Text(text, style))
     return lines
@@ -77,9 +80,10 @@ def node_lines(model: Model, now_ms: int, width: int, *, scroll: int, max_rows: 
 def _useful_columns(nodes: Sequence[NodeRow]) -> list[str]:
     """Return the columns without those that would say nothing about any of these nodes."""
     unused = set()
-    # Only a watcher counts requests. It can't see the storage.
+    # Only a watcher counts requests.
     if not any(node.is_watched or "requests" in node.measures for node in nodes):
         unused |= {"requests", "failed", "mean latency"}
+    # A watcher can't see the storage. The column of fsyncs stays, and says so.
     if nodes and all(node.is_watched for node in nodes):
         unused |= {"write pressure", "compacts"}
     if not any(node.measure("writes_unanswered") for node in nodes):
@@ -105,6 +109,7 @@ def _state_cell(node: NodeRow, now_ms: int) -> str:
     age_ms = now_ms - node.since_ms
     if age_ms < 1_000:
         return node.state_word
+    # Of "3 min 25 s", only the first two words are kept.
     amount, unit, *_ = duration_text(age_ms).split()
     return f"{node.state_word}, {amount} {unit}"
 

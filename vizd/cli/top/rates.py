@@ -1,4 +1,4 @@
-"""The event rates that ``top`` shows."""
+"""The event rates that ``top`` shows: how many events of each type have arrived in each of the last seconds."""
 
 from collections import Counter, deque
 from collections.abc import Mapping
@@ -9,7 +9,7 @@ from vizd.events.catalogue import TYPES
 __all__ = ["RATES_KEPT_S", "EventRates"]
 
 RATES_KEPT_S = 60
-"""The sparklines show the last minute."""
+"""The longest time that a sparkline shows."""
 _TYPE_NAMES = {f"{event_type.count_name}_count": event_type.name for event_type in TYPES}
 """The name of the type for each key in the ``summary`` of a batch."""
 
@@ -43,8 +43,9 @@ class EventRates:
     def per_second(self, now_ms: int) -> dict[str, list[int]]:
         """Return the count of each complete second, oldest first, by type. Types without events are left out."""
         now_s = now_ms // 1_000
-        counts_by_second = dict(self._seconds)
+        counts_by_second = {second.unix_s: second.counts for second in self._seconds}
         history = [counts_by_second.get(unix_s, Counter()) for unix_s in range(now_s - RATES_KEPT_S, now_s)]
         seen_names = {name for counts in counts_by_second.values() for name in counts}
+        # In the order of the catalogue, so that the lines of the screen keep their order.
         names = [event_type.name for event_type in TYPES if event_type.name in seen_names]
         return {name: [counts[name] for counts in history] for name in names}

@@ -29,24 +29,27 @@ __all__ = ["Top"]
 
 REFRESH_S = 0.25
 """The screen is drawn at this interval, and after each key."""
-CLUSTER_S = 0.5
-"""The interval of requests for changes of nodes and leaders. Most answers are empty."""
-NODES_S = 2.0
-SHARDS_S = 5.0
-"""The intervals of requests for the measurements of nodes and of shards, whose answers are larger."""
+POLL_STATUSES_S = 0.5
+"""The pause between two requests for changes of nodes and shards. It can be short, because most answers are empty."""
+POLL_NODES_S = 2.0
+"""The same for the measurements of the nodes, whose answers are larger."""
+POLL_SHARDS_S = 5.0
+"""The same for the measurements of the shards, whose answers are the largest."""
 _UNLIMITED_HEIGHT = 10_000
-"""The height of a screen that is printed, so that it can scroll."""
+"""The height for a screen that is printed. Nothing has to be left out there, because the terminal can scroll."""
 _JOB_CONTROL = (signal.SIGTSTP, signal.SIGCONT)
-"""At these signals, ``top`` restores the terminal and takes it again. With SIGTSTP it stops in between. SIGCONT ends a
-stop without that signal, during which the shell may have changed the settings of the terminal."""
+"""At these signals, ``top`` restores the terminal and takes it again. After SIGTSTP (Ctrl-Z) it stops in between. A
+SIGCONT alone follows a SIGSTOP, which can't be handled, and the shell may have changed the terminal meanwhile."""
 
 _KEY = re.compile(rb"\x1b[\[O].|.", re.DOTALL)
 """An escape sequence such as that of an arrow key, or one byte."""
-_QUIT_KEYS = (b"q", b"Q", b"\x03")
+_QUIT_KEYS = (b"q", b"Q", b"\x03")  # The last one is Ctrl-C.
 _PAUSE_KEY = b"p"
+# An arrow key sends one of two sequences, depending on the mode of the terminal. The letters are those of vi.
 _DOWN_KEYS = (b"\x1b[B", b"\x1bOB", b"j")
 _UP_KEYS = (b"\x1b[A", b"\x1bOA", b"k")
 _READ_BYTES = 64
+"""Enough for the keys of one moment. Any further ones are read next."""
 
 
 class _Moment(NamedTuple):
@@ -71,8 +74,11 @@ class Top:
         self._is_live = is_live
         self._has_unicode = (console.encoding or "").lower().startswith("utf")
         self._paused_at: _Moment | None = None
+        """What is shown while the screen is paused."""
         self._scroll = 0
+        """The number of nodes that the table skips."""
         self._released_by: signal.Signals | None = None
+        """The signal of ``_JOB_CONTROL`` for which the terminal is being restored."""
         self._connected = asyncio.Event()
         self._needs_redraw = asyncio.Event()
         self._ended = asyncio.Event()
@@ -90,7 +96,7 @@ class Top:
             scroll=self._scroll,
             is_paused=self._paused_at is not None,
             has_unicode=self._has_unicode,
-            with_keys=self._is_live,
+            is_live=self._is_live,
         )
         return Group(*lines)
 
@@ -114,9 +120,9 @@ class Top:
     async def poll_api(self, api: Api) -> None:
         """Request the data that the live stream does not have, until the task is cancelled."""
         await asyncio.gather(
-            self._repeat(api, self.read_statuses, CLUSTER_S),
-            self._repeat(api, self.read_nodes, NODES_S),
-            self._repeat(api, self.read_shards, SHARDS_S),
+            self._repeat(api, self.read_statuses, POLL_STATUSES_S),
+            self._repeat(api, self.read_nodes, POLL_NODES_S),
+            self._repeat(api, self.read_shards, POLL_SHARDS_S),
         )
 
     async def _repeat(self, api: Api, read: Callable[[Api], Awaitable[None]], interval_s: float) -> None:
@@ -137,9 +143,11 @@ class Top:
         except DaemonError as error:
             if error.status != HTTPStatus.NOT_FOUND:
                 raise
+            # An older daemon has no such endpoint.
             self.model.has_statuses = False
             return
         finally:
+            # Also after an error, or the summary would freeze. It is shown first, because it releases the statuses.
             self.model.show_waiting(waiting_count)
         self.model.update_statuses(cluster)
         self.model.has_statuses = True
@@ -154,9 +162,9 @@ class Top:
     async def read_shards(self, api: Api) -> None:
         """Request the measurements of the shards, if they are shown."""
         if is_large(*self._size) and not self._options.is_json:
-            self.model.measured = await api.shards()
+            self.model.shard_measurements = await api.shards()
         else:
-            self.model.measured = None
+            self.model.shard_measurements = None
 
     # The keyboard.
 

@@ -5,6 +5,7 @@ left, nodes and shards on the right. Any other screen has one column.
 """
 
 from collections.abc import Sequence
+from enum import IntEnum, auto
 from itertools import zip_longest
 from typing import NamedTuple
 
@@ -18,29 +19,42 @@ __all__ = ["KEYS", "draw", "is_large"]
 
 KEYS = "q quit   p pause   up/down scroll"
 _MIN_HEIGHT_WITH_KEYS = 5
+"""A lower screen needs its last line for the cluster."""
 _WIDE = 120
 """From this width on, the incident is beside the cluster."""
 _TALL = 30
 """From this height on, a wide screen has the table of shards."""
 _MAX_LEFT_WIDTH = 80
+"""The left column has sentences, which are hard to read in longer lines. Below this width it gets two fifths."""
 _COLUMN_GAP = "   "
 _PRINTED_TABLE_LINES = 22
 """A printed screen has no height. Its table of shards has a heading, 20 rows and a note."""
-_LOWEST_PRIORITY = 5
-"""Such a section gets more than its wanted lines only if all others are complete."""
+_MIN_SECTION_LINES = 2
+"""A heading is of no use without a line below it."""
+
+
+class _Priority(IntEnum):
+    """The order in which sections get their lines."""
+
+    ADVICE = auto()
+    IMPACT = auto()
+    NODES = auto()
+    DETAILS = auto()
+    EXTRAS = auto()
+    LOWEST = auto()
+    """Such a section gets more than its wanted lines only after all others."""
 
 
 class _Section(NamedTuple):
     """A part of the screen.
 
     :ivar wanted: it gets up to this many lines before any section gets more.
-    :ivar priority: sections with a lower number get their lines first.
     :ivar command: shows all of it. If lines are left out, the last one names this command.
     """
 
     lines: list[Text]
     wanted: int
-    priority: int
+    priority: _Priority
     command: str = ""
 
 
@@ -59,20 +73,21 @@ def draw(
     scroll: int = 0,
     is_paused: bool = False,
     has_unicode: bool = True,
-    with_keys: bool = True,
+    is_live: bool = True,
 ) -> list[Text]:
     """Return the lines of the screen: at most ``height``, each at most ``width`` wide.
 
     :param url: that of the daemon.
     :param scroll: the number of nodes to skip.
     :param has_unicode: whether characters other than ASCII can be used.
-    :param with_keys: whether the screen is live, and not printed. Its last line then lists the keys.
+    :param is_live: whether the screen is redrawn, and not printed. Its last line then lists the keys.
     """
     width = max(1, width)
     height = max(1, height)
-    has_key_line = with_keys and height >= _MIN_HEIGHT_WITH_KEYS
+    has_key_line = is_live and height >= _MIN_HEIGHT_WITH_KEYS
     content_height = height - 1 if has_key_line else height
 
+    # A long verdict must leave most of the screen to its details.
     lines = sections.verdict_lines(model, width, max_lines=max(1, height // 3))
     lines.append(sections.connection_line(model, now_ms, url, is_paused))
     lines += sections.silence_lines(model, width)
@@ -85,7 +100,7 @@ def draw(
         scroll=scroll,
         has_unicode=has_unicode,
         has_table=is_large(width, height),
-        is_live=with_keys,
+        is_live=is_live,
     )
     del lines[content_height:]
     if has_key_line:
@@ -119,39 +134,53 @@ def _body(
         left_width = min(_MAX_LEFT_WIDTH, width * 2 // 5)
         right_width = width - left_width - len(_COLUMN_GAP)
 
-    wanted_findings = 2 if model.incidents else 4
-    urgent = [
-        _Section(sections.advice_lines(model, left_width), wanted=7, priority=0, command="vizctl incidents"),
-        _Section(sections.impact_lines(model, left_width), wanted=4, priority=1, command="vizctl incidents"),
-    ]
+    urgent = _urgent_sections(model, left_width)
+    nodes = node_lines(model, now_ms, right_width, scroll=scroll, max_rows=room)
+    watched = sections.watched_lines(model, right_width, url)
+    shards = sections.shard_lines(model, right_width, with_leaders=not has_table)
     cluster = [
-        _Section(node_lines(model, now_ms, right_width, scroll=scroll, max_rows=room), wanted=7, priority=2),
-        _Section(sections.watched_lines(model, right_width, url), wanted=3, priority=4),
-        _Section(sections.shard_lines(model, right_width, with_leaders=not has_table), wanted=3, priority=3),
+        _Section(nodes, wanted=7, priority=_Priority.NODES),
+        _Section(watched, wanted=3, priority=_Priority.EXTRAS),
+        _Section(shards, wanted=3, priority=_Priority.DETAILS),
     ]
-    background = [
-        _Section(sections.step_lines(model, left_width), wanted=4, priority=3, command="vizctl incidents"),
-        _Section(
-            sections.finding_lines(model, now_ms, left_width),
-            wanted=wanted_findings,
-            priority=_LOWEST_PRIORITY,
-            command="vizctl findings",
-        ),
-        _Section(sections.rate_lines(model, now_ms, left_width, has_unicode), wanted=3, priority=_LOWEST_PRIORITY),
-    ]
+    background = _background_sections(model, now_ms, left_width, has_unicode=has_unicode)
     if has_table:
         neighbours = cluster if has_two_columns else urgent + cluster + background
         table_room = _room_beside(neighbours, room) if is_live else _PRINTED_TABLE_LINES
         table = sections.shard_table_lines(model, right_width, table_room)
-        cluster.append(_Section(table, wanted=len(table), priority=4))
+        cluster.append(_Section(table, wanted=len(table), priority=_Priority.EXTRAS))
 
     if has_two_columns:
         return _join_columns(_fit(urgent + background, room), _fit(cluster, room), left_width)
     return _fit(urgent + cluster + background, room)
 
 
+def _urgent_sections(model: Model, width: int) -> list[_Section]:
+    """Return what to do about the incident, and what it affects."""
+    advice = sections.advice_lines(model, width)
+    impact = sections.impact_lines(model, width)
+    return [
+        _Section(advice, wanted=7, priority=_Priority.ADVICE, command="vizctl incidents"),
+        _Section(impact, wanted=4, priority=_Priority.IMPACT, command="vizctl incidents"),
+    ]
+
+
+def _background_sections(model: Model, now_ms: int, width: int, *, has_unicode: bool) -> list[_Section]:
+    """Return the steps of the incident, the findings, and the event rates."""
+    steps = sections.step_lines(model, width)
+    findings = sections.finding_lines(model, now_ms, width)
+    rates = sections.rate_lines(model, now_ms, width, has_unicode)
+    # An incident already tells most of what its findings say.
+    wanted_findings = 2 if model.incidents else 4
+    return [
+        _Section(steps, wanted=4, priority=_Priority.DETAILS, command="vizctl incidents"),
+        _Section(findings, wanted=wanted_findings, priority=_Priority.LOWEST, command="vizctl findings"),
+        _Section(rates, wanted=3, priority=_Priority.LOWEST),
+    ]
+
+
 def _room_beside(neighbours: Sequence[_Section], room: int) -> int:
-    """Return the lines that are left if no other section of a column takes more than a third of them."""
+    """Return the lines for the table of shards, if no other section of its column takes more than a third of all."""
     return room - sum(min(len(section.lines), room // 3) for section in neighbours)
 
 
@@ -161,7 +190,7 @@ def _fit(column: Sequence[_Section], room: int) -> list[Text]:
     for section, count in zip(column, _share_lines(column, room), strict=True):
         lines += section.lines[:count]
         # The command does not replace the only line below a heading.
-        if section.command and 2 < count < len(section.lines):
+        if section.command and _MIN_SECTION_LINES < count < len(section.lines):
             lines[-1] = sections.more_line(section.command)
     return lines
 
@@ -174,15 +203,15 @@ def _share_lines(column: Sequence[_Section], room: int) -> list[int]:
     counts = [0] * len(column)
 
     def grow(index: int, limit: int) -> None:
+        """Give a section free lines, until it has ``limit`` or all of its own."""
         length = len(column[index].lines)
         free = room - sum(counts)
         count = min(length, limit, counts[index] + free)
-        # A heading is of no use without a line below it.
-        if count >= min(2, length):
+        if count >= min(_MIN_SECTION_LINES, length):
             counts[index] = count
 
     def completion_order(index: int) -> tuple[bool, int]:
-        return column[index].priority == _LOWEST_PRIORITY, len(column[index].lines)
+        return column[index].priority is _Priority.LOWEST, len(column[index].lines)
 
     by_priority = sorted(range(len(column)), key=lambda index: column[index].priority)
     for index in by_priority:

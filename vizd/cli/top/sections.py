@@ -1,7 +1,7 @@
 """The content of the screen of ``top``, except its table of nodes. The functions are pure.
 
-Each public function returns all lines of one section, or none if it has nothing to show. ``screen`` decides how many of
-them fit.
+Each public function that ends in ``_lines`` returns one section, which is empty if there is nothing to show. ``screen``
+decides how many of its lines fit.
 """
 
 from collections import defaultdict
@@ -38,6 +38,7 @@ __all__ = [
 ]
 
 _STYLES = {"critical": "bold red", "warning": "yellow", "unknown": "magenta", "well": "green"}
+"""By the severity of a ``Verdict``."""
 _SYMBOLS = {"critical": "!!", "warning": "! ", "unknown": "? ", "well": "ok"}
 """They show the severity also without colours."""
 _INDENT = 3
@@ -50,8 +51,9 @@ _RATE_LABEL_WIDTH = 16
 """The part of a line that a sparkline leaves to its type and its rate."""
 
 _MAX_SILENCES = 2
-"""Their lines are taken from the problems of the cluster."""
+"""More would take lines from the problems of the cluster."""
 _MAX_FINDINGS = 100
+"""More fit on no screen, and would make a printed one very long."""
 _MAX_FINDINGS_BESIDE_INCIDENT = 5
 """The incident already tells most of what its findings say."""
 _MAX_LISTED_SHARDS = 100
@@ -61,8 +63,11 @@ _MAX_SHARDS_WITH_LEADERS = 64
 _MAX_REASONS = 3
 """The number of reasons that are shown for each list of shards."""
 _MIN_TABLE_ROWS = 3
+"""The table of shards asks for this many rows even if there is no room."""
+_TABLE_FRAME_LINES = 2
+"""Its heading and the note below it."""
 _WRITES_SEVERITIES = {"no": "critical", "at-risk": "critical", "failing": "critical", "unknown": "unknown"}
-"""The results of ``writes_of`` that are listed, in this order."""
+"""The results of ``writes_of`` whose shards are listed, in this order, each with the severity of its line."""
 
 
 def heading(title: str) -> Text:
@@ -113,8 +118,8 @@ def connection_line(model: Model, now_ms: int, url: str, is_paused: bool) -> Tex
         return Text(escape_unprintable(f"not live: everything below is as of {as_of}Z  {url}"), _STYLES["unknown"])
     mode = "paused" if is_paused else "live"
     parts = [mode, time_text(now_ms)[TIME_OF_DAY] + "Z"]
-    if model.gaps:
-        parts.append(f"{model.gaps} gaps")
+    if model.gap_count:
+        parts.append(f"{model.gap_count} gaps")
     lost = sum(node.lost for node in model.nodes.values())
     if lost:
         parts.append(f"{lost:,} events lost by nodes")
@@ -163,7 +168,7 @@ def impact_lines(model: Model, width: int) -> list[Text]:
 
 
 def _past_impact(model: Model, impact: Impact) -> Impact:
-    """Return an impact without the parts that are ongoing. The effects name these, and the durations are outdated."""
+    """Return an impact without the parts that still last. The effects name those, and their durations are outdated."""
     impact = impact.copy()
     if model.with_writes("no"):
         impact["shards"] = 0
@@ -183,6 +188,7 @@ def step_lines(model: Model, width: int) -> list[Text]:
         style = "dim" if step["over"] else ""
         lines += _item(time_text(step["at_ms"])[_TENTHS_OF_DAY], step["text"], width, style)
     for change in incident["changes"]:
+        # The bullet is as wide as the time of a step.
         lines += _item("changed   ", change["text"], width)
     return _titled("what happened", lines)
 
@@ -284,11 +290,13 @@ def _shard_list(severity: str, problem: str, shards: Sequence[int], width: int) 
     text = f"{_SYMBOLS[severity]} {problem}: {names}"
     if len(text) > width or len(shards) > _MAX_LISTED_SHARDS:
         total = f" ... ({len(shards):,})"
-        text = wrap(text, width - len(total))[0] + total
+        first_line, *_ = wrap(text, width - len(total))
+        text = first_line + total
     return Text(escape_unprintable(text), _STYLES[severity])
 
 
 def _leader_lines(model: Model, width: int) -> list[Text]:
+    """Return lines such as ``s0:node 1  s1:node 3``."""
     labels = model.labels
     cells = []
     for shard, status in sorted(model.shards.items()):
@@ -317,22 +325,22 @@ def shard_table_lines(model: Model, width: int, room: int) -> list[Text]:
     states = {node.number: node.state_word for node in model.members}
     table = ShardTable(model.labels, states, shard_problems(model.incidents.values()))
     rows = table.sort(_shard_rows(model))
-    shown = rows[: max(_MIN_TABLE_ROWS, room - 2)]
+    shown = rows[: max(_MIN_TABLE_ROWS, room - _TABLE_FRAME_LINES)]
     notes = []
     if len(rows) > len(shown):
         notes.append(f"{len(rows) - len(shown):,} more: vizctl shards")
-    if model.measured:
-        notes.append(spans_text(model.measured))
+    if model.shard_measurements:
+        notes.append(spans_text(model.shard_measurements))
     return [*table.lines(shown, width), Text("; ".join(notes), "dim")]
 
 
 def _shard_rows(model: Model) -> list[Mapping[str, Any]]:
     """Return the status of each shard, with its measurements if it has some."""
     rows = dict(model.shards)
-    if model.measured:
-        for measured in model.measured["shards"]:
+    if model.shard_measurements:
+        for measured in model.shard_measurements["shards"]:
             status = model.shards.get(measured["shard"])
-            # The status is newer, so its fields win. But its replicas have no measurements.
+            # The status is newer, so its fields win, except for the replicas: only the measured ones have values.
             if status is not None:
                 rows[measured["shard"]] = {**measured, **status, "replicas": measured["replicas"]}
     return list(rows.values())
@@ -363,6 +371,7 @@ def _sparkline(counts: Sequence[int], width: int, bars: str) -> str:
     def bar(count: int) -> str:
         if count == 0:
             return " "
+        # With 1 added, the highest count gets the last bar, and not an index beyond it.
         return bars[count * len(bars) // (highest + 1)]
 
     return "".join(map(bar, shown))

@@ -38,6 +38,7 @@ def verdict_of(model: Model) -> Verdict:
 
 
 def _severity_of(summary: Summary) -> str:
+    """Return the severity of the summary's problem. Without one, all is well only if the numbers prove it."""
     if summary.severity:
         return summary.severity
     if _are_all_shards_well(summary) and _are_all_nodes_up(summary):
@@ -53,6 +54,7 @@ def _are_all_shards_well(summary: Summary) -> bool:
     shards = summary.shards
     # Older daemons count only the shards with a leader.
     working = shards.get("with_writes", shards["led"])
+    # A cluster without any shard is well, but not one in which no shard works.
     if not working:
         return shards["total"] == 0
     # NoriKV opens a shard at its first request, so an unopened one is no problem while others work.
