@@ -13,6 +13,7 @@ from typing import Any, BinaryIO
 from vizd.archive.directory import Directory
 from vizd.archive.service import Archive, Clocks, Retention
 from vizd.config.options import Config
+from vizd.daemon.opened_file import open_file
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
 from vizd.util.time_units import DAY_MS
 from vizd.web.endpoints.archive import OpenedFiles
@@ -56,9 +57,6 @@ def create_archive(
         await write_file(parts, file, from_ms, to_ms, wait=before_each_slice, url=config.public_url or "")
 
     async def open_archived(file: BinaryIO) -> Any:
-        # Most daemons never need this module.
-        from vizd.daemon.opened_file import open_file
-
         return await open_file(file, parts.admission, reactor, wait=wait_for_turn)
 
     retention = Retention(
