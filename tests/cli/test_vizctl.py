@@ -15,6 +15,7 @@ from typing import Any
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import event_json
+from tests.support.file_content import read_content
 from tests.support.processes import preloaded
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.processes.vizctl import VIZCTL, VizctlCase, environment
@@ -26,7 +27,6 @@ from vizd.cli.filters import Filter
 from vizd.cli.options import CommonOptions
 from vizd.client.errors import DaemonError
 from vizd.client.subscription import Subscription
-from vizd.incident_file.content import read_content
 from vizd.wire.vizd_pb2 import (
     SWIM_KIND_ALIVE,
     SWIM_KIND_CONFIRM,

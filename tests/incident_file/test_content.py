@@ -4,8 +4,8 @@ import io
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.file_content import read_content
 from tests.support.paths import NODE_CRASH
-from vizd.incident_file.content import read_content
 from vizd.incident_file.reader import IncidentReader
 
 

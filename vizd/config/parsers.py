@@ -152,8 +152,8 @@ def thresholds_file(name: str) -> Thresholds:
     return parse_thresholds(text)
 
 
-# The remaining parsers return absolute paths, because ``twistd`` may change the working directory. They import what
-# they need when they are called, so that a daemon without their option does not load it.
+# The remaining parsers return absolute paths, because ``twistd`` may change the working directory. Some import a
+# module only when they are called, so that a daemon without their option does not load it.
 
 
 def directory(name: str) -> Path:

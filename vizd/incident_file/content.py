@@ -1,13 +1,12 @@
 """Sums up what an incident file contains, and finds out whether it is complete, without decoding its events."""
 
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, BinaryIO
+from typing import Any
 
-from vizd.incident_file.chunks import DamagedPart, NotAnIncident, PackedChunk, find_chunks
+from vizd.incident_file.chunks import DamagedPart, PackedChunk
 
-__all__ = ["ContentCounter", "Exported", "Progress", "read_content"]
+__all__ = ["ContentCounter", "Exported", "Progress"]
 
 Progress = Callable[[int, int], None]
 """``progress(at_ms, from_ms)`` is called while a file is written: it has the windows from ``from_ms`` to ``at_ms``."""
@@ -75,12 +74,3 @@ class ContentCounter:
                     keys=self._keys,
                     gaps=totals["gaps"],
                 )
-
-
-def read_content(file: BinaryIO) -> Exported | None:
-    """Return what an incident file contains; ``None`` if it is damaged or not complete."""
-    counter = ContentCounter()
-    with suppress(NotAnIncident):
-        for chunk in find_chunks(file):
-            counter.add(chunk)
-    return counter.exported

@@ -23,8 +23,9 @@ MAX_STEP = 0.15
 FIRST_EVENTS_PER_MS = 100
 """Until there are measurements: about what a core takes."""
 MIN_EVENTS_PER_MS = 5
+"""Far below what a core takes. It keeps wrong measurements from stopping the nodes."""
 MAX_EVENTS_PER_MS = 1_000
-"""The limits are far from what a core takes. They keep a wrong measurement from having a lasting effect."""
+"""Far above what a core takes. From here, the allowance is right again within a second."""
 
 
 class CpuTimes(NamedTuple):

@@ -74,8 +74,7 @@ def _json(event: LogEvent) -> str:
     traceback = _traceback(event)
     if traceback is not None:
         line["traceback"] = traceback
-    # DEL is the only control character that ``json`` does not escape.
-    return json.dumps(line).replace("\x7f", "\\u007f") + "\n"
+    return json.dumps(line) + "\n"
 
 
 FORMATS: Mapping[str, Callable[[LogEvent], str]] = {"text": _text, "json": _json}

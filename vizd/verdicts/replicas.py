@@ -108,15 +108,15 @@ class Group(msgspec.Struct, array_like=True):
 
         :param size: the number of replicas that the group should have. It has more.
         :param second: the current second.
-        :param away: the replicas that are not talking.
+        :param away: the replicas whose nodes are away, see ``Member.is_away``.
         :param gone: those of them whose processes have ended.
         """
         excess = len(self.replicas) - size
         newest_s = max(replica.seen_s for replica in self.replicas.values())
         joined_s = max(replica.first_s for replica in self.replicas.values())
-        # A replica has "stopped" if its node is talking, but no longer reports this shard.
-        talking = [node for node in self.replicas if node not in away]
-        stopped = [node for node in talking if newest_s - self.replicas[node].seen_s > _STOPPED_S]
+        # A replica has "stopped" if its node is not away, but no longer reports this shard.
+        present = [node for node in self.replicas if node not in away]
+        stopped = [node for node in present if newest_s - self.replicas[node].seen_s > _STOPPED_S]
         if not stopped and not away:
             # Raft groups have an odd size, so an even number is a replacement that takes long.
             is_odd = len(self.replicas) % 2 == 1
@@ -126,7 +126,7 @@ class Group(msgspec.Struct, array_like=True):
 
         # A replica that is away need not be the one that has moved. So it is removed only if two things hold.
         # First, the others have shown that they remain.
-        do_others_remain = all(self._has_remained(node, joined_s) for node in talking if node not in stopped)
+        do_others_remain = all(self._has_remained(node, joined_s) for node in present if node not in stopped)
         # Second, it can't still be a replica: all missing ones can have moved, or the processes that are away ended.
         can_all_have_moved = len(stopped) + len(away) <= excess
         have_all_ended = len(gone) == len(away)
