@@ -53,7 +53,7 @@ ALLOWED_PACKAGES = {
     "sim": ("client", "events", "wire"),
     "watch": ("client", "events", "wire"),
     "incident_file": ("client", "events", "wire", "eventlog", "state", "folds", "legacy.export"),
-    "cli": ("client", "events", "incident_file", "sim", "watch", "notify.notice", "notify.receivers",
+    "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "notify.notice", "notify.receivers",
             "daemon.loaded_file", "daemon.opened_file", "incidents.report", "util.time_units"),
 }  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has
