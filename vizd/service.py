@@ -71,7 +71,7 @@ from vizd.web.service import HttpService
 from vizd.web.site import make_site
 from vizd.web.tls import tls_site
 from vizd.web.websocket.budget_waker import BudgetWaker
-from vizd.web.websocket.dashboard import DaemonServices
+from vizd.web.websocket.services import DaemonServices
 
 # These are imported only when they are used, so that a daemon without them starts sooner.
 if TYPE_CHECKING:

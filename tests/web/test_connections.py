@@ -1,4 +1,4 @@
-"""Tests of ``vizd.web.http_channel``."""
+"""Tests of ``vizd.web.connections``."""
 
 from collections import Counter
 
@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.web.memory_http import LOCAL, Transport
 from vizd.web.admission import Admission
-from vizd.web.http_channel import Connections
+from vizd.web.connections import Connections
 from vizd.web.site import Root, make_site
 
 

@@ -22,7 +22,7 @@ from vizd.web.parts import DaemonParts
 from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.websocket.clients import Clients
-from vizd.web.websocket.dashboard import DaemonServices
+from vizd.web.websocket.services import DaemonServices
 
 __all__ = ["Status", "create_parts", "create_sessions"]
 

@@ -1,4 +1,8 @@
-"""The AsyncAPI 3.0 document of the WebSocket interface."""
+"""The AsyncAPI 3.0 document of the WebSocket interface, which ``/api/asyncapi.json`` serves.
+
+It has a schema and an example of each message, and the parameters of the opening request. Throughout this module, the
+name of a message is the value of its field ``type``.
+"""
 
 import json
 from typing import Any
@@ -70,6 +74,7 @@ def asyncapi_document(opening: Operation) -> dict[str, Any]:
                 "bindings": {"ws": {"method": "GET", "query": query, "bindingVersion": "0.1.0"}},
             }
         },
+        # AsyncAPI names the actions from the daemon's side.
         "operations": {
             "toClient": _operation("send", "Messages that a client receives", list(server_schemas)),
             "fromClient": _operation("receive", "Messages that a client can send", list(request_schemas)),
@@ -106,6 +111,7 @@ def _operation(action: str, summary: str, names: list[str]) -> dict[str, Any]:
 
 
 def _server_schema(name: str) -> Schema:
+    """Return the schema of a message to a client, with its ``type`` as the first field."""
     schema = schema_of(SERVER_MESSAGES[name])
     return schema | {
         "properties": {"type": {"const": name}, **schema["properties"]},
@@ -122,5 +128,6 @@ def _server_example(name: str) -> dict[str, Any]:
 def _parameter_schema(parameter: Parameter[Any]) -> Schema:
     # AsyncAPI has no style for lists in a query, so they are described as strings.
     if parameter.is_list:
-        return with_description(STRING, f"separated by commas, each one of {json.dumps(parameter.schema['items'])}")
+        item_schema = json.dumps(parameter.schema["items"])
+        return with_description(STRING, f"{parameter.description}; separated by commas, each one of {item_schema}")
     return with_description(parameter.schema, parameter.description)

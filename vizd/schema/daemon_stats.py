@@ -1,4 +1,4 @@
-"""The fields of ``/api/stats``. A new field is one line in one of these tables.
+"""The fields of ``/api/stats``. A new field is one entry in one of these tables.
 
 ``vizd/monitoring/health.py`` makes the answer from the tables, and ``StatsEndpoint`` its schema in the OpenAPI
 document. The table "Statistics" in ``docs/reference/http.md`` is generated from them, too.
@@ -20,6 +20,7 @@ from vizd.schema.schema import (
     Schema,
     array,
     integer,
+    map_of,
     nullable,
     object_with,
     ref,
@@ -36,7 +37,7 @@ class Statistic:
 
     :ivar schema: its type.
     :ivar meaning: its description, as a phrase without a full stop.
-    :ivar value: returns the value. The docstring of each table says from what.
+    :ivar value: reads the value from a source object. The docstring of each table names its source.
     """
 
     name: str
@@ -46,7 +47,7 @@ class Statistic:
 
 
 def read_fields(fields: Iterable[Statistic], source: Any) -> dict[str, Any]:
-    """Return the values of ``fields`` by name."""
+    """Return the values that ``fields`` read from ``source``, by name."""
     return {field.name: field.value(source) for field in fields}
 
 
@@ -56,7 +57,7 @@ def fields_schema(fields: Iterable[Statistic]) -> Schema:
 
 
 _SIGNED = integer(-MAX_U64)
-_COUNTS_BY_NAME: Schema = {"type": "object", "additionalProperties": COUNT}
+_COUNTS_BY_NAME = map_of(COUNT)
 
 _INGEST_FIELDS = (
     Statistic("duplicates", COUNT, "events that were received again", lambda daemon: daemon.totals.duplicates),
@@ -78,6 +79,13 @@ _ARCHIVE_FIELDS = (
     Statistic("last_error", nullable(STRING), "the last of them", lambda archive: archive.last_error),
 )
 """The fields of ``archive``. Their source is the ``Archive``."""
+
+
+def _read_archive(daemon: Any) -> dict[str, Any] | None:
+    if daemon.archive is None:
+        return None
+    return read_fields(_ARCHIVE_FIELDS, daemon.archive)
+
 
 PUBLISHER_FIELDS = (
     Statistic("node", U32, "number of the node", lambda stream: stream.known.publisher.node),
@@ -176,7 +184,7 @@ STATS = (
         "archive",
         nullable(fields_schema(_ARCHIVE_FIELDS)),
         "the [archive](archive.md); `null` if there is none",
-        lambda daemon: daemon.archive and read_fields(_ARCHIVE_FIELDS, daemon.archive),
+        _read_archive,
     ),
     Statistic("tick_late_ms", COUNT, "how late the tick is", lambda daemon: max(0, int(daemon.tick_late_s * 1000))),
     Statistic("tick_failures", COUNT, "number of failed ticks", lambda daemon: daemon.tick_failures),

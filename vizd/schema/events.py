@@ -1,4 +1,10 @@
-"""The JSON Schemas of events, made from their catalogue in ``vizd.events.catalogue``."""
+"""The JSON Schemas of events, made from their catalogue in ``vizd.events.catalogue``.
+
+An event has a type, such as ``Wal``, and most types have several kinds, such as ``Fsync``. Both can have fields::
+
+    {"ts": 1765000000123, "node": 1,
+     "event": {"type": "Wal", "data": {"node": 1, "seg": 7, "kind": {"kind": "Fsync", "ms": 4}}}}
+"""
 
 from collections.abc import Iterable
 
@@ -36,7 +42,7 @@ _SCHEMAS_BY_VALUE_TYPE: dict[str, Schema] = {
 
 
 def event_schemas() -> dict[str, Schema]:
-    """Return schemas for ``components``, by name."""
+    """Return by name: ``Event``, a schema for each type such as ``WalEvent``, and ``Summary``, a batch's counts."""
     schemas = {"Event": _event_schema()}
     for event_type in TYPES:
         schemas[_schema_name(event_type)] = _event_type_schema(event_type)
@@ -61,6 +67,7 @@ def _event_type_schema(event_type: EventType) -> Schema:
         "event": object_with({"type": {"const": event_type.name}, "data": _data_schema(event_type)}),
     }
     optional = {}
+    # The data of these types does not name the shard, so it is given beside the event.
     if event_type.shard == OWNER_SHARD:
         optional["shard"] = with_description(U32, "the shard whose engine produced the event")
     return object_with(required, optional)
@@ -69,11 +76,10 @@ def _event_type_schema(event_type: EventType) -> Schema:
 def _data_schema(event_type: EventType) -> Schema:
     required = _field_schemas(event_type.fields, are_optional=False)
     optional = _field_schemas(event_type.fields, are_optional=True)
-    # A type without kinds has a single one without a name.
-    has_kinds = event_type.has_named_kinds
+    # The kind is a plain string if it is an enum, and otherwise an object with fields of its own.
     if event_type.has_enum_kind:
         required["kind"] = string_enum([kind.name for kind in event_type.kinds])
-    elif has_kinds:
+    elif event_type.has_named_kinds:
         required["kind"] = {"oneOf": [_kind_schema(kind) for kind in event_type.kinds]}
     return object_with(required, optional)
 

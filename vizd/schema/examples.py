@@ -1,4 +1,4 @@
-"""An example of each WebSocket message, for the AsyncAPI document."""
+"""An example of each WebSocket message, for the AsyncAPI document. Tests check each one against its schema."""
 
 from typing import Any
 
@@ -13,7 +13,7 @@ _FSYNC_EVENT = {
     "node": 1,
     "event": {"type": "Wal", "data": {"node": 1, "seg": 7, "kind": {"kind": "Fsync", "ms": 4}}},
 }
-_SUMMARY = {f"{event_type.count_name}_count": 0 for event_type in TYPES} | {"wal_count": 1}
+_EVENT_COUNTS = {f"{event_type.count_name}_count": 0 for event_type in TYPES} | {"wal_count": 1}
 
 SERVER_EXAMPLES: dict[str, dict[str, Any]] = {
     "connected": {
@@ -29,7 +29,7 @@ SERVER_EXAMPLES: dict[str, dict[str, Any]] = {
             "window_start": 1765000000100,
             "window_end": 1765000000150,
             "events": [_FSYNC_EVENT],
-            "summary": _SUMMARY,
+            "summary": _EVENT_COUNTS,
         },
         "position": _POSITION,
     },
@@ -110,7 +110,7 @@ SERVER_EXAMPLES: dict[str, dict[str, Any]] = {
         "shards": {"total": 24, "led": 22, "with_writes": 22, "without_writes": 2},
     },
 }
-"""Without their ``type``. Fields that are missing here have their defaults."""
+"""The messages to a client, by ``type``. The document adds that field, and the defaults of missing ones."""
 
 CLIENT_EXAMPLES: dict[str, dict[str, Any]] = {
     "filter": {"nodes": [1, 2], "types": ["Raft", "Swim"], "shards": [], "state": True},
@@ -120,4 +120,4 @@ CLIENT_EXAMPLES: dict[str, dict[str, Any]] = {
     "history_cancel": {},
     "ping": {},
 }
-"""Without their ``type``."""
+"""The messages from a client, by ``type``. The document adds that field."""

@@ -24,6 +24,7 @@ from vizd.schema.schema import (
     Schema,
     array,
     integer,
+    map_of,
     nullable,
     object_with,
     ref,
@@ -53,12 +54,12 @@ FORMATS: dict[Format, Schema] = {
     Format.COUNTS: ref("Summary"),
     Format.WINDOWS: ref("Batch"),
 }
-"""The schemas of the values that need more than their Python type."""
+"""The schema for each ``Format``. A declaration gives a field a format if its Python type says too little."""
 _SCALARS = {bool: BOOLEAN, int: COUNT, float: NUMBER, str: STRING}
 
 
 def schema_of(declaration: type, description: str = "", *, with_optional: bool = True) -> Schema:
-    """Return the schema of a ``Struct`` without its ``type``, or of a ``TypedDict``.
+    """Return the schema of a ``Struct`` or a ``TypedDict``. The field ``type`` of a message is not included.
 
     :param with_optional: false leaves out the optional fields.
     """
@@ -98,15 +99,17 @@ def _field_schema(field: FieldType) -> Schema:
 
 
 def _value_schema(field: FieldType) -> Schema:
+    """Return the schema of a field's value, without null and without a description."""
     if field.format:
         return FORMATS[field.format]
     if field.choices:
         return string_enum(field.choices)
+    # Lists and dictionaries have an item type.
     if field.item:
         item_schema = _field_schema(field.item)
         if field.base is list:
             return array(item_schema)
-        return {"type": "object", "additionalProperties": item_schema}
+        return map_of(item_schema)
     # An optional flag is left out if it is false.
     if field.base is bool and field.is_optional:
         return {"const": True}
@@ -118,6 +121,7 @@ def _value_schema(field: FieldType) -> Schema:
 def client_schemas() -> dict[str, Schema]:
     """Return the schemas of the messages from a client, by ``type``."""
     declarations = get_args(ClientMessage)
+    # msgspec parses these messages, so its own schemas say exactly what is accepted.
     _, schemas_by_class = msgspec.json.schema_components(declarations, ref_template="{name}")
     return {
         str(declaration.__struct_config__.tag): _without_title(schemas_by_class[declaration.__name__])
@@ -126,5 +130,5 @@ def client_schemas() -> dict[str, Schema]:
 
 
 def _without_title(schema: Schema) -> Schema:
-    """Remove the title, which is the name of the Python class."""
+    """Return ``schema`` without its title, which is the name of the Python class."""
     return {key: value for key, value in schema.items() if key != "title"}

@@ -33,16 +33,18 @@ class _ErrorResponse(NamedTuple):
 
 
 _ERRORS = {
-    "400": _ErrorResponse("BadRequest", "A parameter is invalid; the message names it and describes valid values."),
-    "401": _ErrorResponse("Unauthorized", "The token is missing or invalid."),
-    "403": _ErrorResponse("Forbidden", "The Origin or the Host is not allowed. With UNAUTHENTICATED: see 401."),
-    "404": _ErrorResponse("NotFound", "There is no such path, or no such incident."),
-    "405": _ErrorResponse("MethodNotAllowed", "Only GET, HEAD and OPTIONS are supported."),
-    "410": _ErrorResponse("Gone", "The requested time is too old; the message contains the oldest available time."),
-    "429": _ErrorResponse("TooManyRequests", "There were too many requests or invalid tokens from this address."),
-    "503": _ErrorResponse("Unavailable", "Too many requests of this kind are in progress; try again."),
+    400: _ErrorResponse("BadRequest", "A parameter is invalid; the message names it and describes valid values."),
+    401: _ErrorResponse("Unauthorized", "The token is missing or invalid."),
+    403: _ErrorResponse(
+        "Forbidden", "The Origin or the Host is not allowed; or the code is UNAUTHENTICATED, as for 401."
+    ),
+    404: _ErrorResponse("NotFound", "There is no such path, or no such incident."),
+    405: _ErrorResponse("MethodNotAllowed", "Only GET, HEAD and OPTIONS are supported."),
+    410: _ErrorResponse("Gone", "The requested time is too old; the message contains the oldest available time."),
+    429: _ErrorResponse("TooManyRequests", "There were too many requests or invalid tokens from this address."),
+    503: _ErrorResponse("Unavailable", "Too many requests of this kind are in progress; try again."),
 }
-"""By HTTP status."""
+"""The shared responses of the document, by HTTP status."""
 _LICENSE = {"name": "MIT", "identifier": "MIT"}
 _RETRY_AFTER = {"Retry-After": {"description": "seconds", "schema": integer(minimum=1), "required": True}}
 _ERROR_FIELDS = {
@@ -71,15 +73,16 @@ class Parameter(Generic[T]):
         return "items" in self.schema
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Operation:
     """The GET request of one path, and its answers.
 
     :ivar name: the ``operationId``.
-    :ivar schemas: by name. The first is that of the answer, and can refer to the others.
-    :ivar content: the schemas of the answer by media type, if it is not only JSON of the first schema.
-    :ivar refusals: the statuses of errors besides those of the access control and of invalid parameters.
-    :ivar failure: for a health check: when the answer has the status 503.
+    :ivar summary: what the answer contains, in one line.
+    :ivar schemas: the schemas that it adds to the document, by name.
+    :ivar content: the answer by media type; ``None``: it is JSON, with the first of ``schemas``.
+    :ivar refusals: its own error statuses. Those for access control and for invalid parameters are added.
+    :ivar fails_when: only for a health check: when it sends its usual answer with the status 503.
     """
 
     path: str
@@ -88,9 +91,9 @@ class Operation:
     parameters: Sequence[Parameter[Any]] = ()
     schemas: Mapping[str, Schema] = field(default_factory=dict)
     content: Mapping[str, Mapping[str, Schema]] | None = None
-    refusals: Sequence[str] = ()
+    refusals: Sequence[int] = ()
     requires_token: bool = True
-    failure: str | None = None
+    fails_when: str | None = None
 
 
 def openapi_document(operations: Sequence[Operation]) -> dict[str, Any]:
@@ -130,6 +133,7 @@ def _describe_parameter(parameter: Parameter[Any], operation: Operation) -> dict
     if _is_in_path(parameter, operation):
         return description | {"in": "path", "required": True}
     if parameter.is_list:
+        # This is OpenAPI's way to say ``nodes=1,2``.
         return description | {"in": "query", "style": "form", "explode": False}
     return description | {"in": "query"}
 
@@ -145,26 +149,26 @@ def _describe_responses(operation: Operation) -> dict[str, Any]:
         content = {"application/json": {"schema": ref(answer_schema)}}
     responses: dict[str, Any] = {"200": {"description": operation.summary, "content": content}}
     for status in _error_statuses(operation):
-        responses[status] = {"$ref": f"#/components/responses/{_ERRORS[status].name}"}
-    if operation.failure:
-        responses["503"] = {"description": operation.failure, "content": content}
+        responses[str(status)] = {"$ref": f"#/components/responses/{_ERRORS[status].name}"}
+    if operation.fails_when:
+        responses["503"] = {"description": operation.fails_when, "content": content}
     return responses
 
 
-def _error_statuses(operation: Operation) -> list[str]:
-    statuses = {"429", *operation.refusals}
+def _error_statuses(operation: Operation) -> list[int]:
+    statuses = {429, *operation.refusals}
     # A health check needs no token, and may use any Host and Origin.
-    is_health_check = operation.failure is not None
+    is_health_check = operation.fails_when is not None
     if not is_health_check:
-        statuses |= {"401", "403"}
+        statuses |= {401, 403}
     has_query = any(not _is_in_path(parameter, operation) for parameter in operation.parameters)
     if has_query:
-        statuses.add("400")
+        statuses.add(400)
     return sorted(statuses)
 
 
-def _error_response(status: str, text: str) -> dict[str, Any]:
+def _error_response(status: int, text: str) -> dict[str, Any]:
     response: dict[str, Any] = {"description": text, "content": {"application/json": {"schema": ref("Error")}}}
-    if status in ("429", "503"):
+    if status in (429, 503):
         response["headers"] = _RETRY_AFTER
     return response

@@ -18,7 +18,9 @@ __all__ = [
     "U32",
     "Schema",
     "array",
+    "timestamp",
     "integer",
+    "map_of",
     "nullable",
     "object_with",
     "ref",
@@ -62,6 +64,16 @@ def ref(name: str) -> Schema:
 def array(items: Schema) -> Schema:
     """Return the schema of an array."""
     return {"type": "array", "items": items}
+
+
+def map_of(values: Schema) -> Schema:
+    """Return the schema of an object that has any keys, and values of one schema."""
+    return {"type": "object", "additionalProperties": values}
+
+
+def timestamp(meaning: str) -> Schema:
+    """Return the schema of a time. Its description is ``meaning``, followed by the unit."""
+    return with_description(MS, f"{meaning}, in {MS['description']}")
 
 
 def nullable(schema: Schema) -> Schema:

@@ -1,8 +1,8 @@
 """Access control for HTTP requests: checks of the Host and Origin headers, tokens and request rates.
 
-A page of another site can make a browser send requests to the daemon. The browser adds an Origin header, which reveals
-that. With DNS rebinding the requests can even have the origin of the daemon's own page; then the Host header reveals
-it. Neither check replaces a token.
+A page of another site can make a browser send requests to the daemon. The Origin header then names that site. With DNS
+rebinding, the site points its own name at the daemon, so that the origin looks right; but then the Host header has a
+name that the daemon does not know. Neither check replaces a token.
 """
 
 import ipaddress
@@ -20,17 +20,19 @@ __all__ = ["Admission", "Refused", "is_loopback"]
 
 LOOPBACK_NAMES = frozenset({"localhost", "127.0.0.1", "::1"})
 REQUESTS_PER_S = 100.0
+"""The lasting rate of requests from one address. An open page sends about one a second."""
 MAX_REQUEST_BURST = 1_000
-"""For one address. The page sends 60 requests when it opens, and then one a second, so ten users behind one address can
-open it at the same time."""
+"""How many requests one address may send at once: enough for ten users who open the page at the same time."""
 LOOPBACK_FACTOR = 10
-"""Loopback addresses have higher limits, because a local proxy sends the requests of all clients. With
-``trusted_proxies`` the clients are known."""
+"""Both limits are this much higher for loopback, where a proxy may send the requests of all clients. This does not
+apply with ``trusted_proxies``, because each client is then counted under its own address."""
 _WILDCARDS = frozenset({"0.0.0.0", "::", ""})  # noqa: S104 -- compared, not bound
+"""The interfaces that mean all addresses of the machine."""
+_MAX_QUOTED_LENGTH = 80
 
 
 class Refused(Exception):
-    """The request is refused before it is processed.
+    """A request is answered with an error.
 
     :ivar status: the HTTP status.
     :ivar code: the reason, for programs and counters.
@@ -61,9 +63,9 @@ class Admission:
     :ivar interfaces: the addresses that the daemon listens on.
     :ivar hosts: the allowed hosts besides loopback and ``interfaces``, in lower case.
     :ivar origins: the allowed origins of other sites; ``None``: those of this machine, on any port.
-    :ivar trusted_proxies: the addresses of proxies that report the addresses of their clients.
     :ivar tokens: the valid tokens; ``None``: no token is needed.
-    :ivar refusals: the number of refused requests, by ``Refused.code``.
+    :ivar trusted_proxies: the addresses of proxies that report the addresses of their clients.
+    :ivar refusals: the number of refused requests, by ``Refused.code``. Whoever sends a refusal counts it here.
     """
 
     interfaces: Sequence[str] = ()
@@ -92,7 +94,7 @@ class Admission:
             raise Refused(
                 403,
                 "host",
-                f"Host {header[:80]!r} is not allowed: use localhost or the address of the daemon,"
+                f"Host {_quote(header)} is not allowed: use localhost or the address of the daemon,"
                 " or add the name to --allowed-hosts",
             )
 
@@ -103,12 +105,13 @@ class Admission:
             return False
         if host in LOOPBACK_NAMES or host in self.hosts or host in self.interfaces:
             return True
-        # DNS rebinding needs a name. A published port of a container has addresses that the daemon does not know.
+        # In a container, the daemon does not know the addresses of its published port. Any address is safe to allow,
+        # because DNS rebinding needs a name.
         listens_on_all_addresses = not _WILDCARDS.isdisjoint(self.interfaces)
         return listens_on_all_addresses and _is_address(host)
 
     def check_rate(self, peer: str) -> None:
-        """Check the rate of requests from the address ``peer``.
+        """Count a request from the address ``peer``, and check its rate.
 
         :raises Refused: 429.
         """
@@ -120,25 +123,26 @@ class Admission:
                 429, "rate", "too many requests from this address: send fewer a second", rates.retry_after_s()
             )
 
-    def check_token(self, headers: Sequence[str], peer: str) -> None:
+    def check_token(self, authorizations: Sequence[str], peer: str) -> None:
         """Check the token of a request from the address ``peer``.
 
-        :param headers: its tokens, each as the value of an ``Authorization`` header.
+        :param authorizations: the tokens of the request, each as ``Bearer TOKEN``. There must be exactly one.
         :raises Refused: 401, or 429 if the address has sent too many invalid tokens.
         """
         if self.tokens is None:
             return
-        if len(headers) == 1 and self.tokens.accepts_header(headers[0]):
+        if len(authorizations) == 1 and self.tokens.accepts_header(authorizations[0]):
             return
         # A request without a token guesses nothing, so it does not count as a failure.
-        if headers and not self.failed_tokens.record_failure(peer):
-            raise Refused(
-                429, "wrong_tokens", "too many invalid tokens from this address", self.failed_tokens.retry_after_s()
-            )
+        if authorizations:
+            is_within_limit = self.failed_tokens.record_failure(peer)
+            if not is_within_limit:
+                text = "too many invalid tokens from this address"
+                raise Refused(429, "wrong_tokens", text, self.failed_tokens.retry_after_s())
 
-        if not headers:
+        if not authorizations:
             problem = "a token is required"
-        elif len(headers) == 1:
+        elif len(authorizations) == 1:
             problem = "invalid token"
         else:
             problem = "more than one token"
@@ -152,7 +156,7 @@ class Admission:
     def check_origin(self, origin: str | None, host_header: str | None, peer: str) -> None:
         """Check the Origin header.
 
-        :param origin: its value; ``None``: the request is not from a page of another site.
+        :param origin: its value; ``None``: the request has none, as those of programs, and is allowed.
         :param peer: the address that the request comes from.
         :raises Refused: 403.
         """
@@ -165,7 +169,7 @@ class Admission:
             raise Refused(
                 403,
                 "origin",
-                f"Origin {origin[:80]!r} is not allowed, such as that of a file or a sandboxed frame:"
+                f"Origin {_quote(origin)} is not allowed, such as that of a file or a sandboxed frame:"
                 " serve the page over HTTP, and add its origin to --allowed-origins",
             ) from None
 
@@ -175,12 +179,13 @@ class Admission:
         raise Refused(
             403,
             "origin",
-            f"Origin {origin[:80]!r} is not allowed for Host {host_header[:80]!r}: if this is the daemon's own"
+            f"Origin {_quote(origin)} is not allowed for Host {_quote(host_header)}: if this is the daemon's own"
             " page behind a proxy, let the proxy send the Host header of the browser, with its port; otherwise add the"
             " origin to --allowed-origins",
         )
 
     def _is_own_origin(self, origin: Origin, host_header: str, peer: str) -> bool:
+        """Return whether ``origin`` is that of the daemon's own page: it has the host and port of the request."""
         try:
             own_host, own_port = parse_host_and_port(host_header)
         except ValueError:
@@ -188,7 +193,7 @@ class Admission:
         # Many proxies send the name without the port, such as nginx with ``$host``.
         if own_port is None and is_trusted_proxy(self.trusted_proxies, peer):
             return origin.host == own_host
-        # The scheme is that of the origin, because a proxy may terminate TLS.
+        # The default port follows from the scheme of the origin, not of the connection: a proxy may terminate TLS.
         own_port = own_port or DEFAULT_PORTS[origin.scheme]
         return origin.host == own_host and origin.port == own_port
 
@@ -196,6 +201,11 @@ class Admission:
         if self.origins is None:
             return origin.host in LOOPBACK_NAMES
         return origin in self.origins
+
+
+def _quote(header: str) -> str:
+    """Return the start of a header in quotes, for a message. A client can make it very long."""
+    return repr(header[:_MAX_QUOTED_LENGTH])
 
 
 def _is_address(text: str) -> bool:

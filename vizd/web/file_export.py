@@ -1,9 +1,11 @@
 """Writes a time span of the log as an incident file, in slices that do not delay live windows.
 
-Folds are what the daemon computes from the log, and a keyframe is their saved content at one position. For earlier
-times, the log has keyframes only of the state. But coverage, verdicts and incidents contain their own history, so the
-file stores them as they are now, and its reader rewinds them to the end of the file. They come before the windows, so
-that an incomplete file has them, too.
+Besides the windows, a file has keyframes: the saved content of the folds, which compute the state, the verdicts and so
+on from the log. The log can restore only the state of an earlier time. But the folds for coverage, verdicts and
+incidents contain their own history. So the file stores them as they are now, and its reader rewinds them.
+
+The order in a file is: the header, the first state, these folds, the windows with further states between them, the
+last state, and the timeline. The folds come before the windows, so that an incomplete file has them, too.
 """
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
@@ -26,17 +28,18 @@ from vizd.web.parts import DaemonParts
 __all__ = ["STATE_EVERY_EVENTS", "NoWindows", "write_file"]
 
 Wait = Callable[[], Awaitable[object]]
+"""Waits until the next slice may be written."""
 
 STATE_EVERY_EVENTS = 100_000
 """The file has a state after about this many events, so that the state at any time is quick to compute."""
 _MAX_ATTEMPTS = 5
-"""The log may delete the oldest window while the state before it is computed."""
+"""How many first windows are tried. The log may delete one while the state before it is computed."""
 _NODES_PER_SLICE = 50
-"""Of the coverage in the header."""
+"""How many nodes of the header's coverage are described in one slice."""
 _PAGE_LIMITS = PageLimits(windows=16, memory_bytes=48 * 1024)
-"""Converted in one slice: about 3 ms."""
-_INDEX_WINDOWS = 200
-"""The maximum of one block, which windows without events would never fill."""
+"""How much of the log is converted in one slice. That takes about 3 ms."""
+_MAX_BLOCK_WINDOWS = 200
+"""A block also ends after this many windows, because empty ones would never fill it."""
 _MARK_BYTES = 100
 """The estimated size of a mark: a note in a window beside its events, such as that a node has connected."""
 
@@ -54,7 +57,7 @@ async def write_file(
     :param to_ms: ``None``: until now.
     :param wait: is awaited before each slice.
     :param url: the address of the daemon, for the header of the file.
-    :raises NoWindows: nothing was written then.
+    :raises NoWindows: the log has none of these windows, or not the state before them. Nothing has been written.
     """
     start = await _find_start(parts, from_ms, to_ms, wait)
     export = _Export(parts, IncidentWriter(file), start, wait)
@@ -80,6 +83,8 @@ async def _find_start(parts: DaemonParts, from_ms: int | None, to_ms: int | None
 
     The oldest windows of a log can lack their keyframe, such as after a stop that was longer than the history. The
     state before them is not known, so the file starts at the next keyframe.
+
+    :raises NoWindows: there is no such window.
     """
     log = parts.log
     earliest = log.oldest
@@ -95,10 +100,12 @@ async def _find_start(parts: DaemonParts, from_ms: int | None, to_ms: int | None
             earliest = log.next_keyframe_position(position) or earliest
             continue
         page = await log.read_page(position, end, lambda _: True, PageLimits(windows=1))
-        if page.gap and page.gap.reason == "trimmed":
+        was_deleted_meanwhile = page.gap is not None and page.gap.reason == "trimmed"
+        if was_deleted_meanwhile:
             continue
         if page.windows:
             return _Start(state, page.windows[0].start_ms)
+        # The first window is unreadable, so the end of the one before it stands for its start.
         return _Start(state, position.end_ms or 0)
     raise NoWindows("the log has no window of this time span")
 
@@ -113,8 +120,9 @@ class _Export:
         self._first_ms = start.first_ms
         self._wait = wait
         self._timeline = Timeline(parts.coverage)
-        # The positions after the windows that were added, and of the newest state in the file.
+        # The position after the last window that was added.
         self._position = start.state.position
+        # The position of the newest state in the file.
         self._state_position = start.state.position
         # The windows that were added and are not written yet, and the position before them.
         self._block: list[_PackedWindow] = []
@@ -122,8 +130,9 @@ class _Export:
         self._block_start = start.state.position
 
     async def write(self, from_ms: int | None, to_ms: int | None, url: str) -> None:
+        """Write the whole file. The parameters are those of ``write_file``."""
         log = self._parts.log
-        # These are taken before the first wait, in which the log grows.
+        # The log grows during each wait. So these three are taken before the first one, to fit each other.
         end = end_of_range(log, to_ms)
         last_state = self._parts.past_states.current_view() if end == log.head else None
         folds_position, folds = self._current_folds(to_ms)
@@ -147,15 +156,22 @@ class _Export:
         self._writer.end()
 
     def _current_folds(self, to_ms: int | None) -> StoredFolds:
+        """Return the keyframes of the ``FOLD_PARTS``, and their position."""
         parts = self._parts
+        # The log is itself that of a file. Its folds may be rewound, and then cannot make keyframes.
         if parts.stored_folds is not None:
             return parts.stored_folds
-        keyframes = parts.coverage.keyframe(), parts.insight.keyframe(), parts.incidents.keyframe(self._first_ms, to_ms)
-        return parts.log.head, dict(zip(FOLD_PARTS, keyframes, strict=True))
+        keyframes = {
+            "coverage": parts.coverage.keyframe(),
+            "insight": parts.insight.keyframe(),
+            "incidents": parts.incidents.keyframe(self._first_ms, to_ms),
+        }
+        return parts.log.head, {part: keyframes[part] for part in FOLD_PARTS}
 
     async def _write_header(self, to_ms: int | None, url: str) -> None:
         parts = self._parts
         state = self._first_state
+        # Verdicts that were only inferred from the events of a file stay inexact in an export of that file.
         is_exact = parts.file is None or parts.file.exact
         self._writer.start(
             url=url,
@@ -196,6 +212,7 @@ class _Export:
             page = await self._parts.log.read_page(self._position, end, lambda _: True, _PAGE_LIMITS)
             if page.gap:
                 self._add_gap(page.gap)
+                # The next block starts after the missing windows.
                 if page.windows:
                     self._position = _position_before(page.windows[0])
             for window in page.windows:
@@ -203,6 +220,7 @@ class _Export:
             self._position = page.position
 
             events_since_check = self._position.total_events - last_state_check.total_events
+            # The reader cannot compute the state across a gap.
             if page.gap or events_since_check >= STATE_EVERY_EVENTS:
                 last_state_check = self._position
                 await self._add_newer_state()
@@ -219,7 +237,7 @@ class _Export:
         self._position = window.position
         self._block.append(_PackedWindow(window, data))
         self._block_bytes += len(data) + _MARK_BYTES * len(window.marks)
-        if self._block_bytes >= CHUNK_BYTES or len(self._block) >= _INDEX_WINDOWS:
+        if self._block_bytes >= CHUNK_BYTES or len(self._block) >= _MAX_BLOCK_WINDOWS:
             self._write_block()
 
     def _write_block(self) -> None:
@@ -242,20 +260,23 @@ class _Export:
         self._writer.flush()
 
     def _add_gap(self, gap: Gap) -> None:
+        # The windows before the gap must come first in the file.
         self._write_block()
         self._writer.add_gap(MESSAGEPACK.message({"gap": gap_fields(gap)}))
 
     async def _add_newer_state(self) -> None:
-        """Write the newest state up to here that the log has, unless the file has it."""
+        """Write the log's last keyframe of the state up to the current position, unless the file has it already."""
         try:
             keyframe = await self._parts.log.read_keyframe(self._position)
         except LookupError:
+            # The log has deleted it. The reader then starts from an earlier state.
             return
         if keyframe.position.seq > self._state_position.seq:
             self._state_position = keyframe.position
             await self._add_keyframe(keyframe.position, {STATE: keyframe.pieces()})
 
     async def _add_keyframe(self, position: Position, pieces_by_part: Mapping[str, Iterable[bytes]]) -> None:
+        """Write a keyframe in chunks of about ``CHUNK_BYTES``. Each piece is a slice of its own."""
         items: list[Piece] = []
         size_bytes = 0
         for part, pieces in pieces_by_part.items():
@@ -272,5 +293,7 @@ class _Export:
 
 
 def _position_before(window: Window) -> Position:
-    """Return the position before a window that follows a gap. The end of the window before it is not known."""
-    return Position(window.seq - 1, window.position.total_events - sum(window.counts), window.start_ms)
+    """Return the position before a window that follows a gap."""
+    events_before = window.position.total_events - sum(window.counts)
+    # The end of the missing window is not known, so the start of this one stands for it.
+    return Position(window.seq - 1, events_before, end_ms=window.start_ms)

@@ -1,14 +1,13 @@
-"""HTTP connections: limits for the duration, size and number of requests.
+"""Twisted's HTTP connection and request, with limits for the duration and the size of a request.
 
-WebSocket connections are not included: ``--max-clients`` limits them.
+All clients share one reactor, so no request may take long to parse, and no silent client may keep a connection.
+``connections`` limits the number of connections.
 """
 
 import re
-from collections import Counter
-from collections.abc import Callable
 from io import BytesIO
 from itertools import islice
-from typing import Any, Protocol
+from typing import Any
 
 from twisted.internet.protocol import connectionDone
 from twisted.logger import Logger, LogPublisher
@@ -22,26 +21,24 @@ __all__ = [
     "REQUEST_TIMEOUT_S",
     "SPARE_CONNECTIONS",
     "BoundedRequest",
-    "Connections",
     "HttpConnection",
-    "TrackedConnection",
 ]
 
 HEADERS_TIMEOUT_S = 10
-"""For the TLS handshake and the headers of the first request, and for later headers from their first byte."""
+"""The time for the headers of a request. It starts with the connection, and for later requests with the first byte."""
 REQUEST_TIMEOUT_S = 60
-"""From the end of the headers to the end of the request, and between two requests."""
+"""The time for the body of a request, and the time that a connection may be idle between two requests."""
 MAX_HEADER_BYTES = 128 * 1024
-"""For the request line and all headers together. A filter by 10,000 nodes fits in the request line."""
+"""The size of the request line and all headers together. A filter by 10,000 nodes fits in the request line."""
 MAX_PARAMETERS = 64
-"""Of a query. No endpoint has a dozen, and each one takes time to parse."""
+"""The number of parameters in a query. Each one takes time to parse, and no endpoint has nearly as many."""
 MAX_INVALID_ESCAPES = 1_024
-"""Percent signs in a request target that no two hexadecimal digits follow. Twisted needs 0.1 s for 128 KiB of them.
-Further ones are replaced by ``^``. No valid path or value contains either character, so the answer is the same."""
+"""An invalid escape is a ``%`` without two hexadecimal digits after it. Twisted needs 0.1 s to parse 128 KiB of them,
+so those beyond this number are replaced by ``^``. No valid path or value has either, so the answer is the same."""
 REQUESTS_PER_ITERATION = 16
-"""Started in one reactor iteration, for all connections together: at most about 5 ms of small answers."""
+"""How many requests of all connections start in one reactor iteration. So many small answers take about 5 ms."""
 SPARE_CONNECTIONS = 256
-"""In addition to ``--max-clients``: a browser opens up to six, and a health check must always get one."""
+"""Connections beyond ``--max-clients``: a browser opens up to six, and a health check must always get one."""
 
 _TLS_HANDSHAKE = b"\x16"
 """The first byte of a client that uses TLS."""
@@ -51,12 +48,18 @@ _ABSOLUTE_TARGET = re.compile(rb"https?://(?P<host>[^/?#]*)(?P<path>[^#]*)(?:#.*
 
 
 class HttpConnection(HTTPChannel):
-    """An HTTP connection. Its timeouts start with the request, so that single bytes do not keep it open."""
+    """An HTTP connection. Unlike in Twisted, data does not restart its timeouts, so single bytes do not keep it open.
+
+    :ivar site: the site from ``make_site``, with what all connections share.
+    :ivar _is_new: no data has arrived yet.
+    :ivar _is_idle: a request was answered, and no byte of the next one has arrived.
+    :ivar _is_accepted: the connection is within the limit; otherwise it is being closed.
+    """
 
     MAX_LENGTH = MAX_HEADER_BYTES
     totalHeadersSize = MAX_HEADER_BYTES
 
-    # Twisted would log a line for each connection that times out, and there may be thousands.
+    # This logger discards its lines. Twisted logs each connection that times out, and there may be thousands.
     _log = Logger(observer=LogPublisher())
 
     site: Any
@@ -70,7 +73,7 @@ class HttpConnection(HTTPChannel):
         self.setTimeout(HEADERS_TIMEOUT_S)
         self._is_accepted = self.site.connections.add_connection(self)
         if not self._is_accepted:
-            self._send_error(b"503 Service Unavailable\r\nRetry-After: 5")
+            self._send_error(b"503 Service Unavailable", headers=b"Retry-After: 5\r\n")
 
     def close_immediately(self) -> None:
         """Close the connection without an answer, and drop what it has not sent."""
@@ -92,7 +95,7 @@ class HttpConnection(HTTPChannel):
         if self._is_idle:
             self._is_idle = False
             self.setTimeout(HEADERS_TIMEOUT_S)
-        # ``HTTPChannel.dataReceived`` would reset the timeout.
+        # Skip ``HTTPChannel.dataReceived``, which would restart the timeout.
         super(HTTPChannel, self).dataReceived(data)
 
     def lineReceived(self, line: bytes) -> None:
@@ -111,9 +114,10 @@ class HttpConnection(HTTPChannel):
         self.site.refusals["malformed"] += 1
         self._send_error(b"400 Bad Request")
 
-    def _send_error(self, status: bytes) -> None:
+    def _send_error(self, status: bytes, headers: bytes = b"") -> None:
+        """Send an answer without a body, and close the connection. Each line of ``headers`` has its line end."""
         if self.transport is not None:
-            self.transport.write(b"HTTP/1.1 " + status + b"\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
+            self.transport.write(b"HTTP/1.1 %s\r\n%sContent-Length: 0\r\nConnection: close\r\n\r\n" % (status, headers))
             self.loseConnection()
 
     def allHeadersReceived(self) -> None:
@@ -139,6 +143,7 @@ class HttpConnection(HTTPChannel):
         super().requestDone(request)
 
     def timeoutConnection(self) -> None:
+        """Close an idle connection normally. A timeout in the middle of a request counts as a refusal."""
         if self._is_idle:
             super().timeoutConnection()
         else:
@@ -151,17 +156,18 @@ class HttpConnection(HTTPChannel):
 
 
 class BoundedRequest(Request):
-    """A request that starts when the iteration limit allows it.
+    """A request that is quick to parse, and waits if too many others have started in this reactor iteration.
 
     Its body and cookies are discarded, because no endpoint uses them.
 
-    :ivar has_too_many_parameters: it had too many parameters; all of them were removed.
+    :ivar has_too_many_parameters: its query was removed unparsed. ``Endpoint`` refuses such a request.
     """
 
     has_too_many_parameters = False
     channel: Any
 
     def gotLength(self, length: int | None) -> None:
+        """Prepare an empty body. Twisted would open a temporary file for a long one."""
         self.content = BytesIO()
 
     def handleContentChunk(self, data: bytes) -> None:
@@ -171,7 +177,7 @@ class BoundedRequest(Request):
         """Ignore cookies."""
 
     def requestReceived(self, command: bytes, path: bytes, version: bytes) -> None:
-        """Start the request when the iteration limit allows it."""
+        """Make the target safe to parse, and start the request when it is its turn."""
         path = _limit_invalid_escapes(path)
         absolute = _ABSOLUTE_TARGET.fullmatch(path)
         if absolute:
@@ -185,7 +191,7 @@ class BoundedRequest(Request):
         self.channel.site.request_limit.call_when_allowed(lambda: self._start_processing(command, path, version))
 
     def write(self, data: bytes) -> None:
-        """Write a part of the body; not for a HEAD request."""
+        """Write a part of the body."""
         self._disable_encoder_for_head()
         super().write(data)
 
@@ -195,7 +201,10 @@ class BoundedRequest(Request):
         super().finish()
 
     def _disable_encoder_for_head(self) -> None:
-        """Otherwise Twisted sends the end of the gzip stream, and the length of the body without gzip."""
+        """Turn gzip off for a HEAD request.
+
+        Twisted would send the end of the gzip stream as a body, and the uncompressed size as ``Content-Length``.
+        """
         if self.method == b"HEAD" and self._encoder is not None:
             self._encoder = None
             self.responseHeaders.removeHeader(b"Content-Length")
@@ -214,62 +223,3 @@ def _limit_invalid_escapes(target: bytes) -> bytes:
         return target
     start = first_excess.start()
     return target[:start] + _INVALID_ESCAPE.sub(b"^", target[start:])
-
-
-class TrackedConnection(Protocol):
-    """An HTTP connection, as this module needs it."""
-
-    def close_immediately(self) -> None:
-        """Close the connection without an answer."""
-
-
-class Connections:
-    """The open HTTP connections. When there are too many, the one that has waited longest for its client is closed.
-
-    It may wait for a TLS handshake, a request or the rest of one. Connections on which the daemon is answering are not
-    closed. So connections of clients that send nothing displace each other, and a client that sends its request
-    immediately gets an answer.
-    """
-
-    def __init__(self, max_connections: Callable[[], int], refusals: Counter[str]) -> None:
-        """
-        :param max_connections: returns the current limit.
-        :param refusals: by reason; counts the closed connections.
-        """
-        self._max_connections = max_connections
-        self._refusals = refusals
-        # An ordered set: the one that has waited longest is first.
-        self._waiting: dict[TrackedConnection, None] = {}
-        self._answering: set[TrackedConnection] = set()
-
-    def __len__(self) -> int:
-        return len(self._waiting) + len(self._answering)
-
-    def add_connection(self, connection: TrackedConnection) -> bool:
-        """Add a new connection, which waits for its client. Return false if all others are being answered."""
-        if len(self) >= self._max_connections():
-            self._refusals["connections"] += 1
-            if not self._waiting:
-                return False
-            oldest = next(iter(self._waiting))
-            del self._waiting[oldest]
-            oldest.close_immediately()
-        self._waiting[connection] = None
-        return True
-
-    def mark_answering(self, connection: TrackedConnection) -> None:
-        """Mark the connection as being answered."""
-        if connection in self._waiting:
-            del self._waiting[connection]
-            self._answering.add(connection)
-
-    def mark_waiting(self, connection: TrackedConnection) -> None:
-        """Mark the connection as waiting for its client."""
-        if connection in self._answering:
-            self._answering.remove(connection)
-            self._waiting[connection] = None
-
-    def remove_connection(self, connection: TrackedConnection) -> None:
-        """Remove a connection that was closed or became a WebSocket."""
-        self._waiting.pop(connection, None)
-        self._answering.discard(connection)

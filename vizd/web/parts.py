@@ -1,4 +1,7 @@
-"""What the endpoints read: the parts of the daemon."""
+"""The parts of the daemon that the endpoints read.
+
+A running daemon and an opened incident file each fill a ``DaemonParts``, so the same endpoints serve both.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -21,7 +24,7 @@ from vizd.verdicts.status import Statuses
 from vizd.web.admission import Admission
 from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler
-from vizd.web.websocket.dashboard import DaemonServices
+from vizd.web.websocket.services import DaemonServices
 
 __all__ = ["DaemonParts"]
 
@@ -32,17 +35,18 @@ class DaemonParts:
 
     The fields from ``coverage`` to ``availability`` are folds: what the daemon has computed from the log.
 
+    :ivar read_slots: limits how many histories and exports are read at a time.
     :ivar position_text: returns a position as the text that clients use.
     :ivar wall_ms: returns the wall clock, in milliseconds since the Unix epoch.
-    :ivar present: whether the results of the folds are old, and the silences.
+    :ivar present: what the folds cannot know: whether their results are stale, and which silences hold now.
     :ivar health: returns the HTTP status and the body of ``/health``.
     :ivar ready: the same for ``/ready``.
     :ivar stats: returns the body of ``/api/stats``.
     :ivar metrics: returns a content type and a body: OpenMetrics if its argument is true, else Prometheus text.
     :ivar sessions: what the WebSocket clients share.
     :ivar settings: the options that an incident file stores.
-    :ivar file: ``None`` unless the log is that of a file.
-    :ivar stored_folds: the folds as that file stores them. Rewound folds cannot make keyframes.
+    :ivar file: describes the opened file; ``None`` in a running daemon.
+    :ivar stored_folds: the folds as that file stores them, which an export of it copies.
     :ivar archive: ``None``: the daemon has none.
     """
 
@@ -72,7 +76,7 @@ class DaemonParts:
     cluster_name: str | None = None
 
     def now_ms(self) -> int:
-        """Return the current time. That of the log can be ahead of the clock, after the clock was set back."""
+        """Return the wall clock, or the end of the log if that is later because the clock was set back."""
         return max(self.wall_ms(), self.log.head.end_ms or 0)
 
     def stale_field(self) -> dict[str, Any]:
@@ -82,7 +86,10 @@ class DaemonParts:
         return {"stale": self.present.stale}
 
     def outside_field(self, from_ms: int | None, to_ms: int | None) -> dict[str, Any]:
-        """Return the field ``outside`` of an answer if a time range lies wholly outside the log, or else no field."""
+        """Return the field ``outside`` of an answer if a time range lies wholly outside the log, or else no field.
+
+        ``None`` leaves that end of the range open.
+        """
         if from_ms is None and to_ms is None:
             return {}
         now_ms = self.now_ms()

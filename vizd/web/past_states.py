@@ -1,8 +1,9 @@
-"""The state at any position of the log.
+"""The state, which is the newest event of each key, at any position of the log.
 
-At the head it is available immediately. Elsewhere it is restored from a keyframe, a saved state of an earlier position,
-and the windows after that are applied to it, one page in each reactor iteration. Only one state is computed at a time,
-because each needs the memory of a whole state. The newest ones are kept for further requests.
+A ``Projection`` computes the state from windows, and a ``View`` is its result at one position. The view at the head is
+available immediately. For an earlier one, a new projection is restored from a keyframe (a saved state), and receives
+the windows after it, one page at a time. Only one state is computed at a time, because each needs much memory. The
+last ones that were computed are kept for further requests.
 """
 
 from collections import OrderedDict
@@ -20,7 +21,7 @@ from vizd.web.scheduling import ReadScheduler
 __all__ = ["PastStates"]
 
 PAGE_LIMITS = PageLimits(memory_bytes=64 * 1024)
-"""Folded in one reactor iteration: about 2 ms if each event has another key."""
+"""How much of the log is applied in one turn. That takes about 2 ms if all events have different keys."""
 MAX_KEPT_VIEWS = 2
 """One for a position that many clients need, such as the oldest, and one for a user who looks at the past."""
 
@@ -28,7 +29,7 @@ MAX_KEPT_VIEWS = 2
 class PastStates:
     """Computes past states.
 
-    :ivar pending_count: the number of requests that are not complete.
+    :ivar pending_count: the number of requests whose state is being computed, or that wait for that.
     """
 
     def __init__(
@@ -47,6 +48,7 @@ class PastStates:
         self._create_empty_projection = create_empty_projection
         self._read_scheduler = read_scheduler
         self._lock = DeferredLock()
+        # By the seq of their position, the oldest result first.
         self._kept_views: OrderedDict[int, View] = OrderedDict()
         self.pending_count = 0
 
@@ -57,7 +59,7 @@ class PastStates:
     async def view_at(self, position: Position) -> View:
         """Return the state after ``position``.
 
-        :raises LookupError: the log has deleted this position.
+        :raises LookupError: the log has deleted this position, or has no keyframe before it.
         """
         # A state that is available does not wait for the lock.
         view = self._find_view(position)
@@ -76,7 +78,7 @@ class PastStates:
             self.pending_count -= 1
 
     def _find_view(self, position: Position) -> View | None:
-        """Return the state if no window has to be folded for it."""
+        """Return the state if it need not be computed."""
         if position.seq == self._current_projection.position.seq:
             return self.current_view()
         return self._kept_views.get(position.seq)
@@ -89,8 +91,9 @@ class PastStates:
     async def _compute_view(self, position: Position) -> View:
         projection = self._create_empty_projection()
         keyframe = await self._log.read_keyframe(position)
-        # Before the first window, the state is empty.
-        if keyframe.position.seq:
+        # At seq 0, before the first window, the state is empty.
+        if keyframe.position.seq > 0:
+            # Each step of the iterator restores a part of the state.
             for _ in restore_projection(projection, keyframe.pieces()):
                 await self._read_scheduler.schedule_read()
         while projection.position.seq < position.seq:
@@ -98,6 +101,7 @@ class PastStates:
             page = await self._log.read_page(projection.position, position, lambda _: True, PAGE_LIMITS)
             if page.gap and page.gap.reason == "trimmed":
                 raise LookupError(f"window {position.seq} has been trimmed")
+            # Any other gap is damage, which stays. The state goes on without those windows.
             if page.gap:
                 projection.skip_unreadable(page.position)
             for window in page.windows:

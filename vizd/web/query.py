@@ -1,4 +1,7 @@
-"""Declares and parses query parameters. The common ones are declared here, with the fields that answers share.
+"""Query parameters: functions that declare them, those that several endpoints share, and the values of one request.
+
+An endpoint lists its parameters in its ``Operation``, and reads a value as ``query[PARAMETER]``. The schemas of two
+fields that many answers share, ``OUTSIDE`` and ``STALE``, are here too.
 
 Unknown parameters are ignored, like unknown keys of messages, so that a newer client works with an older daemon.
 """
@@ -14,12 +17,36 @@ from vizd.schema.openapi import Parameter
 from vizd.schema.schema import BOOLEAN, MAX_U64, MS, U32, array, integer, nullable, object_with, string_enum
 from vizd.stream.filter import Filter, ids_from_text
 
-__all__ = ["AT", "FILTER", "FROM", "NODES", "OUTSIDE", "SHARDS", "STALE", "TO", "Query", "flag", "instant", "number"]
+__all__ = [
+    "AT",
+    "FILTER",
+    "FROM",
+    "NODES",
+    "OUTSIDE",
+    "SHARDS",
+    "STALE",
+    "TO",
+    "Query",
+    "flag",
+    "instant",
+    "invalid_value",
+    "number",
+]
 
 T = TypeVar("T")
 
 _MAX_DIGITS = len(str(MAX_U64))
 _TEN_DIGITS = range(10**9, 10**10)
+"""As seconds, these are the years 2001 to 2286. As milliseconds they would be in 1970, which nobody asks for."""
+_MAX_QUOTED_LENGTH = 40
+
+
+def invalid_value(name: str, text: str, expected: str) -> ValueError:
+    """Return the error for the parameter ``name`` with the value ``text``.
+
+    :param expected: describes the valid values, such as ``json or csv``.
+    """
+    return ValueError(f"{name}: {text[:_MAX_QUOTED_LENGTH]!r} is wrong: use {expected}")
 
 
 def number(
@@ -27,7 +54,8 @@ def number(
 ) -> Parameter[int | None]:
     """Declare a whole number; ``None`` if it is not given.
 
-    :param expected: describes valid values in an error.
+    :param description: its meaning, for the OpenAPI document.
+    :param expected: describes the valid values in an error. The default names only the minimum.
     """
     if not expected:
         expected = f"a number of {minimum} or more"
@@ -35,9 +63,10 @@ def number(
     def parse(text: str | None) -> int | None:
         if text is None:
             return None
+        # ``int`` alone would also accept signs, underscores and the digits of other scripts.
         is_number = text.isascii() and text.isdigit() and len(text) <= _MAX_DIGITS
         if not is_number or not minimum <= int(text) <= maximum:
-            raise ValueError(f"{name}: {text[:40]!r} is wrong: use {expected}")
+            raise invalid_value(name, text, expected)
         return int(text)
 
     return Parameter(name, integer(minimum, maximum), description, parse)
@@ -69,7 +98,7 @@ def flag(name: str, description: str) -> Parameter[bool]:
     def parse(text: str | None) -> bool:
         text = (text or "false").lower()
         if text not in ("true", "false", "1", "0"):
-            raise ValueError(f"{name}: {text[:40]!r} is wrong: use true or false")
+            raise invalid_value(name, text, "true or false")
         return text in ("true", "1")
 
     return Parameter(name, BOOLEAN | {"default": False}, description, parse)
@@ -96,6 +125,7 @@ def _type_names() -> list[str]:
 AT = instant("at", "a time in the future means now")
 FROM = instant("from", "not after `to`")
 TO = instant("to", "not part of the range")
+# The same two without the conversion of seconds.
 _FROM_AS_GIVEN = number("from", "")
 _TO_AS_GIVEN = number("to", "")
 
@@ -134,9 +164,9 @@ class Query:
         return parameter.parse(text.decode("utf-8", "replace").strip())
 
     def range_ms(self) -> tuple[int | None, int | None]:
-        """Return ``FROM`` and ``TO``.
+        """Return the values of ``FROM`` and ``TO``; ``None`` for one that is not given.
 
-        :raises ValueError: the range ends before it starts.
+        :raises ValueError: one is invalid, or the range ends before it starts.
         """
         from_ms = self[FROM]
         to_ms = self[TO]
@@ -152,5 +182,8 @@ class Query:
         raise ValueError(f"from: {from_ms} is after to, {to_ms}: use a from that is not after to")
 
     def filter(self) -> Filter:
-        """Return the filter from the parameters ``FILTER``."""
+        """Return the filter from the parameters ``FILTER``.
+
+        :raises ValueError: one of them is invalid.
+        """
         return Filter.of(self[_TYPES], self[NODES], self[SHARDS])

@@ -1,6 +1,6 @@
 """Reads the headers of a request: single values, lists, and what the client accepts.
 
-A client can send any bytes in a header, so these functions raise no error for them.
+A client can send any bytes in a header. No value makes these functions raise an error.
 """
 
 from collections.abc import Sequence
@@ -10,17 +10,18 @@ from twisted.web.server import Request
 __all__ = ["accepts_gzip", "header", "headers", "list_header", "parse_weights"]
 
 MAX_READ_BYTES = 2_048
-"""Of a header with weights. Browsers and Prometheus send less than 400, and 128 KiB would take 0.1 s to parse."""
+"""How much of a header with weights is parsed. Browsers and Prometheus send less than 400 bytes, and the largest
+possible header would take 0.1 s."""
 
 
 def header(request: Request, name: str) -> str | None:
-    """Return the last value of a header. ``Request.getHeader`` would raise an error if it is not UTF-8."""
+    """Return the last value of a header, or ``None``. Unlike ``Request.getHeader``, it need not be UTF-8."""
     values = headers(request, name)
     return values[-1] if values else None
 
 
 def headers(request: Request, name: str) -> list[str]:
-    """Return all values of a header."""
+    """Return all values of a header. They are decoded as Latin-1, in which all bytes are valid."""
     return [value.decode("latin-1") for value in request.requestHeaders.getRawHeaders(name.encode(), [])]
 
 
@@ -32,6 +33,8 @@ def list_header(request: Request, name: str) -> list[str]:
 
 def parse_weights(values: Sequence[bytes]) -> dict[bytes, float]:
     """Parse a header such as ``Accept``. Return the weight of each entry, by its name in lower case.
+
+    For example, ``text/html, */*;q=0.8`` gives the weights 1 and 0.8.
 
     A weight of 0 means that the client does not accept it. Entries that differ only in their parameters, such as a
     version, have the highest of their weights.

@@ -1,6 +1,11 @@
 """The base classes of the API's endpoints, and long answers that are written as fast as the client reads.
 
-A long answer is made in slices: pieces of its body that are quick enough for one reactor iteration.
+A long answer is made in slices: pieces of its body that are quick enough for one reactor iteration. Each base class
+adds to the one before it:
+
+- ``ApiEndpoint`` declares its operation, and reads the query.
+- ``PacedEndpoint`` runs a coroutine that writes to a ``PacedResponse``.
+- ``SlicedEndpoint`` only has to yield the slices of a JSON object.
 """
 
 from collections.abc import Callable, Coroutine, Iterable, Iterator
@@ -37,7 +42,7 @@ __all__ = [
 ]
 
 CHECK_EVERY_S = 10.0
-"""How often a full socket is checked for progress: several times within ``INACTIVITY_TIMEOUT_S``."""
+"""How often a full socket is checked for progress. A stuck client stays up to this much longer than the timeout."""
 BUSY_RETRY_S = 1
 """The ``Retry-After`` of a request that is refused because too many of its kind are in progress."""
 
@@ -49,11 +54,13 @@ class PacedResponse:
     """The body of one answer. Nothing is created while the socket is full, so memory does not grow with the answer."""
 
     def __init__(self, request: Request, read_scheduler: ReadScheduler, urgency: Urgency = Urgency.PAST) -> None:
+        """Register as the producer of ``request``, so that Twisted reports when its socket is full."""
         self._urgency = urgency
         self._request = request
         self._read_scheduler = read_scheduler
         # While the socket is full: fires when it accepts data again.
         self._resumed: Deferred[None] | None = None
+        # While the socket is full: the result of the last check, and for how long it has not changed.
         self._acknowledged_bytes: int | None = None
         self._stalled_s = 0.0
         self._check_loop = LoopingCall(self._check_progress)
@@ -93,7 +100,7 @@ class PacedResponse:
     def _check_progress(self) -> None:
         """Close the connection if the client has acknowledged nothing for ``INACTIVITY_TIMEOUT_S``.
 
-        This is only called while the socket is full, which can take long on a slow connection.
+        A full socket alone proves nothing: on a slow connection, it stays full for long although the client reads.
         """
         acknowledged = self._read_acknowledged_bytes()
         if acknowledged != self._acknowledged_bytes:
@@ -103,6 +110,7 @@ class PacedResponse:
         self._stalled_s += CHECK_EVERY_S
         if self._stalled_s >= INACTIVITY_TIMEOUT_S:
             self._stop_checks()
+            # ``make_site`` makes every channel an ``HttpConnection``.
             cast(HttpConnection, self._request.channel).close_immediately()
 
     async def wait_until_ready(self) -> None:
@@ -126,7 +134,7 @@ class PacedResponse:
 class ApiEndpoint(Endpoint):
     """An endpoint that declares its path, parameters and answer. ``routes`` lists them.
 
-    :cvar operation: this declaration.
+    :cvar operation: that declaration.
     :cvar is_compressed: its answers are compressed if the client accepts this.
     """
 
@@ -148,7 +156,10 @@ class PacedEndpoint(ApiEndpoint):
     def start_response(
         self, request: Request, content_type: bytes = b"application/json", vary: bytes = b"Accept-Encoding"
     ) -> bool:
-        """Set the headers. Return false for a HEAD request, which is then already answered."""
+        """Set the headers, and return whether a body must follow. A HEAD request is finished here.
+
+        :param vary: the request headers that the answer depends on.
+        """
         request.setHeader(b"Content-Type", content_type)
         request.responseHeaders.addRawHeader(b"Vary", vary)
         if request.method == b"HEAD":
@@ -174,14 +185,15 @@ class PacedEndpoint(ApiEndpoint):
         finished.addBoth(lambda _: slots.release_slot())
 
     def _on_error(self, failure: Failure, request: Request) -> None:
-        """Close the connection: after the status 200 there is no other way to report an error."""
+        """Log the error and close the connection: after the status 200, the client cannot be told in another way."""
+        # A cancelled answer only means that the client has disconnected.
         if not failure.check(CancelledError):
             self.logger.failure("{path} failed during the answer", failure, path=request.path.decode("latin-1"))
             request.loseConnection()
 
 
 async def write_slices(paced: PacedResponse, slices: Iterator[bytes]) -> None:
-    """Write the whole body. Each slice is created in its own reactor iteration; slices may be empty."""
+    """Write the whole body. Each slice is created in a turn of its own; an empty one only ends the turn."""
     await paced.wait_until_ready()
     for text in slices:
         paced.write(text)
@@ -190,12 +202,15 @@ async def write_slices(paced: PacedResponse, slices: Iterator[bytes]) -> None:
 
 
 def json_items(items: Iterable[Any], per_slice: int = 1) -> Iterator[bytes]:
-    """Yield the items of a JSON array in slices, without the brackets. A slice should take less than 1 ms."""
+    """Yield the items of a JSON array in slices, without the brackets.
+
+    :param per_slice: the number of items in a slice. Choose it so that a slice takes less than 1 ms.
+    """
     remaining = iter(items)
     separator = b""
     while next_items := list(islice(remaining, per_slice)):
         encoded_array = msgspec.json.encode(next_items)
-        yield separator + encoded_array[1:-1]
+        yield separator + encoded_array.removeprefix(b"[").removesuffix(b"]")
         separator = b","
 
 
@@ -205,23 +220,26 @@ def last_fields(fields: dict[str, Any]) -> bytes:
 
 
 def with_fields(fields: dict[str, Any], slices: Iterator[bytes]) -> Iterator[bytes]:
-    """Yield the slices of a JSON object that is not empty, with further fields at its start, if there are any."""
+    """Yield ``slices``, which are those of a JSON object that is not empty, with ``fields`` inserted at its start."""
     if fields:
         first_slice = next(text for text in slices if text)
-        yield msgspec.json.encode(fields).removesuffix(b"}") + b"," + first_slice.removeprefix(b"{")
+        new_start = msgspec.json.encode(fields).removesuffix(b"}")
+        yield new_start + b"," + first_slice.removeprefix(b"{")
     yield from slices
 
 
 class SlicedEndpoint(PacedEndpoint):
     """An endpoint whose answer is a JSON object that depends only on the query.
 
-    This class adds the field ``stale`` to the answer and, if the query has a time range, the field ``outside``.
+    This class adds the fields ``stale`` and ``outside`` to the answer when they apply.
     """
 
     def slices(self, query: Query) -> Iterator[bytes]:
-        """Return the slices of the body, see ``write_slices``.
+        """Return the slices of the body.
 
-        :raises ValueError: a parameter is invalid; raised by the call itself, not by the iterator.
+        A method that reads ``query`` must not be a generator. Its errors would be raised only after the status 200.
+
+        :raises ValueError: a parameter is invalid.
         """
         raise NotImplementedError
 

@@ -1,4 +1,7 @@
-"""The list of endpoints. The routes and the descriptions of the interfaces follow from their declarations."""
+"""The list of endpoints. The routes, the OpenAPI document and the AsyncAPI document follow from their declarations.
+
+To add an endpoint, write its class in ``vizd.web.endpoints`` and list it in ``ENDPOINTS``.
+"""
 
 from functools import cached_property
 from typing import Any
@@ -29,7 +32,9 @@ from vizd.web.websocket.endpoint import EventsEndpoint
 __all__ = ["ENDPOINTS", "asyncapi", "create_root", "openapi"]
 
 _ANY_OBJECT = {"application/json": {"schema": {"type": "object"}}}
-_PAGE = Operation("/", "page", "The built-in page", content={"text/html": {"schema": STRING}}, requires_token=False)
+_PAGE = Operation(
+    path="/", name="page", summary="The built-in page", content={"text/html": {"schema": STRING}}, requires_token=False
+)
 
 
 def openapi() -> dict[str, Any]:
@@ -43,12 +48,13 @@ def asyncapi() -> dict[str, Any]:
     return asyncapi_document(EventsEndpoint.operation)
 
 
-class _OpenApiEndpoint(ApiEndpoint):
-    """The document is made when it is first requested."""
+class _DocumentEndpoint(ApiEndpoint):
+    """Serves the description of an interface, which is built when it is first requested."""
 
     log_source = "descriptions"
-    operation = Operation("/api/openapi.json", "openapi", "This document", content=_ANY_OBJECT)
-    build_document = staticmethod(openapi)
+
+    def build_document(self) -> dict[str, Any]:
+        raise NotImplementedError
 
     @cached_property
     def _body(self) -> bytes:
@@ -58,11 +64,23 @@ class _OpenApiEndpoint(ApiEndpoint):
         return send_body(request, b"application/json", self._body)
 
 
-class _AsyncApiEndpoint(_OpenApiEndpoint):
+class _OpenApiEndpoint(_DocumentEndpoint):
+    operation = Operation(path="/api/openapi.json", name="openapi", summary="This document", content=_ANY_OBJECT)
+
+    def build_document(self) -> dict[str, Any]:
+        return openapi()
+
+
+class _AsyncApiEndpoint(_DocumentEndpoint):
     operation = Operation(
-        "/api/asyncapi.json", "asyncapi", "The WebSocket messages as an AsyncAPI 3 document", content=_ANY_OBJECT
+        path="/api/asyncapi.json",
+        name="asyncapi",
+        summary="The WebSocket messages as an AsyncAPI 3 document",
+        content=_ANY_OBJECT,
     )
-    build_document = staticmethod(asyncapi)
+
+    def build_document(self) -> dict[str, Any]:
+        return asyncapi()
 
 
 ENDPOINTS: tuple[type[ApiEndpoint], ...] = (
@@ -88,11 +106,15 @@ ENDPOINTS: tuple[type[ApiEndpoint], ...] = (
     _AsyncApiEndpoint,
     monitoring.MetricsEndpoint,
 )
-"""All but the page and the WebSocket."""
+"""The endpoints of the API, in the order of the OpenAPI document. The page, the WebSocket and the archive are added by
+``create_root``."""
 
 
 def create_root(parts: DaemonParts, archived: archive.OpenedFiles | None = None) -> Root:
-    """Return the root resource with the page, all endpoints, the WebSocket, and the files of the archive."""
+    """Return the root resource with the page, all endpoints, the WebSocket, and the files of the archive.
+
+    :param archived: opens the files of the archive; ``None``: there is no archive.
+    """
     root = Root(parts.admission)
     page = page_files(parts.admission)
     if archived is not None:

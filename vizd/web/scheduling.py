@@ -1,8 +1,10 @@
 """Divides long work among the iterations of the reactor, so that it does not delay live windows.
 
-However many clients read data behind the head, everything else (live batches, the tick, sockets) waits for at most one
-page. A turn is the time in which one reader reads one page. Readers of the same urgency take turns, and a reader waits
-for few turns of less urgent ones.
+``ReadScheduler`` serves readers in turns. In a turn, one reader reads one page of the log or writes one slice of an
+answer. An iteration normally has one turn, so however many readers there are, live batches and the tick wait only for
+that. The daemon is overloaded if nodes have to wait for it. Then the readers get a limited share of the time.
+
+``IterationLimit`` is simpler: it limits how many requests or TLS handshakes start in one iteration.
 """
 
 import time
@@ -16,14 +18,14 @@ from twisted.internet.interfaces import IDelayedCall, IReactorTime
 __all__ = ["IterationLimit", "ReadScheduler", "Urgency"]
 
 MAX_OVERTAKES = 7
-"""After this many turns of more urgent readers, a waiting reader has one. So no flood of requests stops the others."""
+"""After this many turns of others, an urgency with waiting readers is overdue and goes first. So none starves."""
 OVERLOADED_SHARE = 0.15
-"""While nodes have to wait, all turns but those of answers use at most this share of the time."""
+"""Under overload, all turns but those of answers together use this share of the time."""
 OVERLOADED_BURST_S = 0.03
-"""While nodes have to wait, an iteration has turns for this time. The reactor then has few iterations, and turns that
-follow each other share a view of the state, which can take longer than any of them."""
+"""Under overload, an iteration runs turns for this much CPU time. Iterations are rare then. And consecutive turns share
+one view of the state, which can cost more to make than a turn."""
 MAX_PAUSE_S = 0.25
-"""After one very long turn, the others must not wait for seconds."""
+"""The longest pause after a burst. Without it, one very long turn would make the other readers wait for seconds."""
 
 
 class Urgency(IntEnum):
@@ -42,10 +44,10 @@ class Urgency(IntEnum):
 
 
 class ReadScheduler:
-    """The queues of readers. Each connection has at most two readers.
+    """A queue of readers for each urgency. The queues need no limit, because a connection has at most two readers.
 
     :ivar reactor: the reactor whose iterations are used.
-    :ivar is_overloaded: returns whether nodes have to wait.
+    :ivar is_overloaded: returns whether nodes have to wait. The daemon replaces the default, which is never.
     :ivar cpu_s: the CPU time of all turns so far.
     """
 
@@ -58,6 +60,7 @@ class ReadScheduler:
         self._waiting: dict[Urgency, deque[Deferred[None]]] = {urgency: deque() for urgency in Urgency}
         self._overtakes = dict.fromkeys(Urgency, 0)
         self._next_turn: IDelayedCall | None = None
+        # While this call is pending, only answers have turns.
         self._pause: IDelayedCall | None = None
 
     def schedule_read(self, urgency: Urgency = Urgency.PAST) -> Deferred[None]:
@@ -91,6 +94,7 @@ class ReadScheduler:
     def _run_burst(self) -> None:
         """Run turns for ``OVERLOADED_BURST_S``. Then all but answers pause, to keep within ``OVERLOADED_SHARE``."""
         until_s = self.cpu_s + OVERLOADED_BURST_S
+        # The CPU time of the turns that count towards the share.
         limited_s = 0.0
         while self.cpu_s < until_s:
             ready = self._ready_urgencies()
@@ -118,6 +122,7 @@ class ReadScheduler:
         """Run the next turn of this urgency, and return its CPU time."""
         start_s = self._thread_time()
         turn = self._waiting[urgency].popleft()
+        # The reader does its work inside this call.
         turn.callback(None)
         used_s = self._thread_time() - start_s
         self.cpu_s += used_s
@@ -145,7 +150,8 @@ class IterationLimit:
 
     def _call(self, function: Callable[[], None]) -> None:
         self._call_count += 1
-        # Reset only when the limit is reached, so that there is no timer while few calls arrive.
+        # The count is reset only after it has reached the limit, so most calls need no timer. It can therefore include
+        # calls of earlier iterations, which at worst delays a call by one iteration.
         if self._call_count == self._max_calls:
             self._reactor.callLater(0, self._start_iteration)
         function()

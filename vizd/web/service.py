@@ -13,8 +13,8 @@ from vizd.access.forwarded import join_address
 __all__ = ["HttpService"]
 
 BACKLOG = 1_024
-"""Connections that the kernel holds during one iteration of the reactor. With Twisted's default of 50, a client that
-opens many connections at once delays all others for a second, until the kernel tries again."""
+"""How many new connections the kernel holds until the reactor accepts them. With Twisted's default of 50, one client
+that opens many connections at once fills this queue, and the others have to try again a second later."""
 
 
 class HttpService(Service):
@@ -36,7 +36,7 @@ class HttpService(Service):
         self._listening: list[IListeningPort] = []
 
     def startService(self) -> None:
-        """Open the port.
+        """Open the port on each address.
 
         :raises OSError: the port cannot be opened; the message names it.
         """
@@ -46,6 +46,7 @@ class HttpService(Service):
             except CannotListenError as why:
                 address = join_address(host, self.port)
                 raise OSError(f"can't listen on {address} for HTTP: {why.socketError}") from None
+            # If the port was 0, the next address gets the one that the system has selected.
             self.port = listening.getHost().port
             self._listening.append(listening)
         super().startService()

@@ -1,6 +1,7 @@
 """The Twisted site, and what all its endpoints have in common: access control, JSON errors, CORS and security headers.
 
-``http_channel`` has the limits of connections.
+``make_site`` returns the factory of connections. Its ``Root`` finds the ``Endpoint`` of a request, which checks the
+request with the rules of ``admission`` before it answers.
 """
 
 import json
@@ -17,13 +18,13 @@ from twisted.web.server import NOT_DONE_YET, GzipEncoderFactory, Request, Site
 
 from vizd.access.forwarded import Client, find_client
 from vizd.web.admission import Admission, Refused, is_loopback
+from vizd.web.connections import Connections
 from vizd.web.http_channel import (
     MAX_PARAMETERS,
     REQUEST_TIMEOUT_S,
     REQUESTS_PER_ITERATION,
     SPARE_CONNECTIONS,
     BoundedRequest,
-    Connections,
     HttpConnection,
 )
 from vizd.web.request_headers import accepts_gzip, header, headers
@@ -43,11 +44,14 @@ _HEADERS = {
     b"Cross-Origin-Resource-Policy": b"same-origin",
     b"Cross-Origin-Opener-Policy": b"same-origin",
 }
+"""The headers of every answer. An endpoint can replace them."""
 _METHODS = b"GET, HEAD, OPTIONS"
 TOKEN_HEADER = "vizd-token"  # noqa: S105 -- a name, no token
+"""Carries the token if a proxy needs ``Authorization`` for its own passwords."""
 _PASSWORD_SCHEMES = ("basic ", "digest ", "negotiate ", "ntlm ")
+"""An ``Authorization`` header that starts with one of these is meant for a proxy."""
 _HSTS = b"max-age=86400"
-"""A day, because HSTS applies to all ports of a host, and another port may have no TLS."""
+"""How long a browser insists on TLS. Only a day, because this applies to all ports of a host, also those without it."""
 
 _logger = Logger("vizd.site")
 """For refusals, which are the same for all endpoints."""
@@ -75,6 +79,7 @@ def send_body(request: Request, content_type: bytes, body: bytes) -> bytes:
 
 def peer_address(request: Request) -> str:
     """Return the IP address that ``request`` comes from: that of its client, or of the last proxy."""
+    # The address of a Unix socket has no host.
     return str(getattr(request.getClientAddress(), "host", ""))
 
 
@@ -91,7 +96,10 @@ def _is_browser_with_password(request: Request) -> bool:
 class Endpoint(Resource):
     """A resource that answers GET, HEAD and OPTIONS.
 
-    :cvar checks_host_and_origin: whether the Host and Origin headers are checked.
+    A subclass implements ``get``, and can relax the checks with these class variables.
+
+    :cvar checks_host_and_origin: false skips the checks of Host and Origin, and also those of the rate and the number
+        of parameters.
     :cvar is_public: the answer contains nothing about the cluster. Requests of any origin and at any rate are answered.
     :cvar requires_token: whether a token is required if the daemon has a token file.
     :cvar methods: the methods that ``get`` answers; ``None``: all.
@@ -122,7 +130,7 @@ class Endpoint(Resource):
         raise NotImplementedError
 
     def client_of(self, request: Request) -> Client:
-        """Return the client of the request, in front of all trusted proxies."""
+        """Return the client of the request: its peer, or the client that trusted proxies have reported."""
         return find_client(self._admission.trusted_proxies, peer_address(request), lambda name: headers(request, name))
 
     def authorization_values(self, request: Request) -> list[str]:
@@ -186,6 +194,7 @@ class Endpoint(Resource):
         try:
             self._admission.check_origin(origin, host, peer_address(request))
         except Refused:
+            # A public answer is sent all the same, but without the CORS headers.
             if self.is_public:
                 return
             raise
@@ -211,7 +220,7 @@ class Endpoint(Resource):
     def send_refusal(self, request: Request, why: Refused) -> bytes:
         """Count a refusal, set the status and the headers of its answer, and return the body."""
         self._admission.refusals[why.code] += 1
-        # The browser does not show these reasons to the user of a page.
+        # A browser hides these answers from the page, so the log is the only place where a user finds the reason.
         if why.code in ("host", "origin"):
             client = self.client_of(request).address
             _logger.warn("refused a request from {client}: {text}", client=client, text=why.text)
@@ -222,6 +231,7 @@ class Endpoint(Resource):
             status = 403
         if status == 401:
             request.setHeader(b"WWW-Authenticate", b"Bearer")
+        # A client that sends too much also loses its connection, with the requests that are queued on it.
         if status == 429:
             request.setHeader(b"Connection", b"close")
             request.channel.persistent = False
@@ -233,9 +243,12 @@ class Endpoint(Resource):
 
 
 class _NotFoundEndpoint(Endpoint):
+    """Answers any method with 404, and lists the paths that exist."""
+
     methods = None
 
     def __init__(self, admission: Admission, paths: Collection[str]) -> None:
+        """:param paths: is read for each answer, so it can still grow."""
         super().__init__(admission)
         self._paths = paths
 
@@ -253,6 +266,7 @@ class _Gzip(GzipEncoderFactory):
         """Return an encoder if the client accepts gzip. Twisted ignores the weights in ``Accept-Encoding``."""
         if not accepts_gzip(request.requestHeaders.getRawHeaders(b"Accept-Encoding", [])):
             return None
+        # Twisted checks the header again, and would not understand ``*``.
         request.requestHeaders.setRawHeaders(b"Accept-Encoding", [b"gzip"])
         return super().encoderForRequest(request)
 
@@ -266,8 +280,7 @@ def with_gzip(resource: Resource) -> IResource:
 class Root(Resource):
     """Finds endpoints by their whole path."""
 
-    _PLACEHOLDER = re.compile(rb"\\{\w+\\}")
-    """Finds a part such as ``{id}`` in the result of ``re.escape``."""
+    _PLACEHOLDER = re.compile(rb"\{\w+\}")
 
     def __init__(self, admission: Admission) -> None:
         super().__init__()
@@ -283,8 +296,8 @@ class Root(Resource):
         """
         self._paths.append(path)
         if "{" in path:
-            escaped_path = re.escape(path.encode())
-            pattern = self._PLACEHOLDER.sub(rb"[^/]+", escaped_path)
+            fixed_parts = self._PLACEHOLDER.split(path.encode())
+            pattern = b"[^/]+".join(re.escape(part) for part in fixed_parts)
             self._patterns.append((re.compile(pattern), endpoint))
         else:
             self._endpoints[path.encode()] = endpoint
@@ -296,6 +309,7 @@ class Root(Resource):
 
     def getChildWithDefault(self, path: bytes, request: Request) -> IResource:
         """Return the endpoint at the whole path of the request."""
+        # Without this, Twisted would look for children of the endpoint with the remaining segments.
         request.postpath = []
         # Proxies that replace a prefix often double the first slash.
         path = b"/" + request.path.lstrip(b"/")
@@ -315,7 +329,7 @@ class _Site(Site):
     :ivar refusals: the number of refused requests, by reason.
     """
 
-    # The service that starts and stops the site logs that.
+    # Twisted need not log the start and the stop, because the daemon does.
     noisy = False
     connections: Connections
     request_limit: IterationLimit

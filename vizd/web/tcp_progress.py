@@ -1,7 +1,7 @@
 """Reads from the kernel how many bytes the peer of a TCP connection has acknowledged.
 
-A transport only reports that its buffer is empty. On a slow connection this can take longer than the timeout for a dead
-peer. The acknowledged bytes distinguish the two.
+A Twisted transport reports progress only when its whole buffer has been sent. For a slow client, that can take longer
+than the timeout for a dead one. The acknowledged bytes tell the two apart.
 """
 
 import socket
@@ -18,7 +18,7 @@ INACTIVITY_TIMEOUT_S = 60.0
 perhaps a slot that other clients need. A dashboard that does not answer pings is closed after the same time."""
 
 _TCPI_BYTES_ACKED = struct.Struct("=120xQ")
-"""``tcp_info.tcpi_bytes_acked`` in Linux's <linux/tcp.h>, since 4.1."""
+"""Skips 120 bytes of Linux's ``struct tcp_info`` (<linux/tcp.h>), and reads ``tcpi_bytes_acked``."""
 
 
 def socket_of(transport: Any) -> socket.socket | None:
@@ -37,7 +37,9 @@ def acknowledged_bytes(connection: socket.socket) -> int | None:
     try:
         info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCPI_BYTES_ACKED.size)
     except (OSError, AttributeError):
+        # The socket is closed, or it is not a TCP socket.
         return None
+    # Linux has the field only since version 4.1.
     if len(info) < _TCPI_BYTES_ACKED.size:
         return None
     (acked,) = _TCPI_BYTES_ACKED.unpack(info)

@@ -18,7 +18,7 @@ from vizd.web.scheduling import IterationLimit
 __all__ = ["TlsConnectionCreator", "tls_site"]
 
 HANDSHAKES_PER_ITERATION = 4
-"""In one reactor iteration. With an RSA key of 2048 bits each takes about a millisecond."""
+"""How many handshakes advance in one reactor iteration. With an RSA key of 2048 bits, each takes about 1 ms."""
 _TLS_1_2_CIPHERS = b"ECDHE+AESGCM:ECDHE+CHACHA20"
 """Only ciphers with forward secrecy and authenticated encryption; TLS 1.3 has no others."""
 
@@ -33,20 +33,21 @@ class TlsConnectionCreator:
     """
 
     def __init__(self, cert: Path, key: Path) -> None:
-        """See ``load``."""
+        """Read the first certificate with ``load``, which describes the parameters and errors."""
         self.load(cert, key)
 
     def load(self, cert: Path, key: Path) -> None:
         """Read both files, and use them for all later connections.
 
         :param cert: the daemon's certificate, followed by those of the CAs, in PEM format.
-        :raises ValueError: a file cannot be used.
+        :param key: its private key, in PEM format.
+        :raises ValueError: a file cannot be used. The previous certificate then stays in use.
         """
         context = SSL.Context(SSL.TLS_SERVER_METHOD)
         context.set_min_proto_version(SSL.TLS1_2_VERSION)
         context.set_options(SSL.OP_NO_COMPRESSION | SSL.OP_NO_RENEGOTIATION)
         # Session tickets arrive while the client writes its request. Clients that read in another thread, such as
-        # ``websockets.sync``, then sometimes lose the request. OpenSSL before 4.1 still sends tickets in TLS 1.3.
+        # ``websockets.sync``, then sometimes lose the request. In TLS 1.3, OpenSSL before 4.1 sends them anyway.
         context.set_options(SSL.OP_NO_TICKET)
         # An idle connection keeps no buffer.
         context.set_mode(SSL.MODE_RELEASE_BUFFERS)
@@ -56,7 +57,8 @@ class TlsConnectionCreator:
         context.use_certificate(own_certificate)
         for ca_certificate in ca_certificates:
             context.add_extra_chain_cert(ca_certificate)
-        context.use_privatekey(read_key(key))  # type: ignore[arg-type] # It refuses unsupported kinds of keys.
+        # ``read_key`` can return more kinds of keys than pyOpenSSL declares. It checks the kind itself.
+        context.use_privatekey(read_key(key))  # type: ignore[arg-type]
         self._context = context
 
     def serverConnectionForTLS(self, protocol: TLSMemoryBIOProtocol) -> SSL.Connection:
@@ -78,6 +80,7 @@ class _Transport(BufferingTLSTransport):
         self._pending_data += data
         if not self._is_waiting_for_handshake:
             self._is_waiting_for_handshake = True
+            # Nothing is read while it waits, so the pending data cannot grow.
             self.transport.pauseProducing()
             self.factory.handshake_limit.call_when_allowed(self._continue_handshake)
 
@@ -85,6 +88,7 @@ class _Transport(BufferingTLSTransport):
         self._is_waiting_for_handshake = False
         data = self._pending_data
         self._pending_data = b""
+        # The client may have disconnected while it waited.
         if self.connected:
             self.transport.resumeProducing()
             super().dataReceived(data)
@@ -96,6 +100,8 @@ class _Transport(BufferingTLSTransport):
 
 
 class _Factory(TLSMemoryBIOFactory):
+    """Twisted's TLS factory, with what all ``_Transport`` objects share."""
+
     protocol = _Transport
     handshake_limit: IterationLimit
     refusals: Counter[str]

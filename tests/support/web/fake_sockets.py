@@ -19,7 +19,9 @@ from vizd.stream.snapshot import StateRequest
 from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.websocket.clients import Clients
-from vizd.web.websocket.dashboard import ConnectionOptions, DaemonServices, Dashboard
+from vizd.web.websocket.dashboard import Dashboard
+from vizd.web.websocket.options import ConnectionOptions
+from vizd.web.websocket.services import DaemonServices
 
 WALL_MS = 1_765_000_000_000
 

@@ -29,8 +29,8 @@ from vizd.web.service import BACKLOG
 from vizd.web.site import Root, make_site
 from vizd.web.tls import TlsConnectionCreator, tls_site
 from vizd.web.websocket.clients import Clients
-from vizd.web.websocket.dashboard import DaemonServices
 from vizd.web.websocket.endpoint import EventsEndpoint
+from vizd.web.websocket.services import DaemonServices
 
 __all__ = []
 

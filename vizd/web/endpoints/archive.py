@@ -28,10 +28,19 @@ __all__ = ["PREFIX", "ArchiveEndpoint", "OpenedFiles", "page_path", "part_of", "
 
 PREFIX = "/archive/"
 _ANY_PART = "|".join(PARTS).encode()
-_PATH = re.compile(rb"/+archive/(?P<name>[^/]*)(?:/(?P<part>%s)(?=/|$))?(?P<path>.*)" % _ANY_PART, re.DOTALL)
+_PATH = re.compile(
+    rb"""
+    /+archive/(?P<name>[^/]*)
+    (?:/(?P<part>%s)(?=/|$))?  # Only a whole segment is a part.
+    (?P<path>.*)
+    """
+    % _ANY_PART,
+    re.DOTALL | re.VERBOSE,
+)
 _MAX_FILES = 16
-_MAX_BYTES = 128 << 20
-"""The opened files, and their size in memory: about six of the largest. Beyond it the least recently used is closed."""
+"""With more opened files, the least recently used one is closed."""
+_MAX_BYTES = 128 * 1024 * 1024
+"""The same limit for their size in memory. About six of the largest files fit."""
 _IDLE_S = 120
 """A file without requests and WebSockets is closed after one to two times this long."""
 
@@ -45,7 +54,7 @@ def page_path(entry: Entry, part: str) -> str:
 def part_of(entry: Entry, wanted: str | None) -> str:
     """Return the part that a request means; without ``wanted``, the newest.
 
-    :raises Refused: 410: its events are not in the archive.
+    :raises Refused: 410: the archive does not have that part.
     """
     part = wanted or entry.last_part
     if part is not None and part in entry.parts:
@@ -54,6 +63,10 @@ def part_of(entry: Entry, wanted: str | None) -> str:
     if entry.incident.part_of:
         text += f"; it was merged into {entry.incident.part_of}"
     raise Refused(410, "gone", text)
+
+
+_Key = tuple[str, Span]
+"""The name of an incident and the time span of a part. A part that is saved again with more events gets a new key."""
 
 
 @dataclass(slots=True)
@@ -69,7 +82,7 @@ class _Opened:
 
 
 class OpenedFiles(Service):
-    """The files of the archive that are in memory. One is opened at a time."""
+    """The files of the archive that are in memory. They are loaded on request, one after the other."""
 
     name = "opened files"
 
@@ -77,7 +90,8 @@ class OpenedFiles(Service):
         """:param open_file: returns an ``OpenedFile``; raises ``ValueError`` if nothing of the file can be read."""
         self.archive = archive
         self._open_file = open_file
-        self._opened: OrderedDict[tuple[str, Span], _Opened] = OrderedDict()
+        # The least recently used file is first.
+        self._opened: OrderedDict[_Key, _Opened] = OrderedDict()
         self._lock = DeferredLock()
         self._checks = LoopingCall(self._close_idle)
         self._checks.clock = reactor
@@ -91,7 +105,7 @@ class OpenedFiles(Service):
         self._checks.stop()
         return gatherResults([self._close(key) for key in list(self._opened)])
 
-    def _close(self, key: tuple[str, Span]) -> Deferred[Any]:
+    def _close(self, key: _Key) -> Deferred[Any]:
         return maybeDeferred(self._opened.pop(key).file.stopService)
 
     def _close_idle(self) -> None:
@@ -102,9 +116,9 @@ class OpenedFiles(Service):
             opened.is_used = False
 
     async def get(self, entry: Entry, part: str) -> Any:
-        """Return an ``OpenedFile``.
+        """Return the ``OpenedFile`` of a part, and close other files if there are too many.
 
-        :raises Refused: the file can't be read.
+        :raises Refused: 410: the file can't be read; 503: the daemon is stopping.
         """
         key = entry.name, entry.parts[part]
         if key not in self._opened:
@@ -115,6 +129,7 @@ class OpenedFiles(Service):
         opened = self._opened[key]
         opened.is_used = True
         self._opened.move_to_end(key)
+        # The requested file stays, even if it exceeds the limit alone.
         while len(self._opened) > 1 and self._exceeds_limits():
             least_recently_used = next(iter(self._opened))
             self._close(least_recently_used)
@@ -131,6 +146,7 @@ class OpenedFiles(Service):
             file = await self._open_file(content)
         except (OSError, ValueError) as why:
             raise unreadable(self.archive, entry, part, why) from None
+        # If this service has stopped meanwhile, nothing would close the file.
         if not self.running:
             raise Refused(503, "busy", "the daemon stops: try again", BUSY_RETRY_S)
         damage = file.loaded.info.damage
@@ -142,6 +158,7 @@ class OpenedFiles(Service):
 
 def unreadable(archive: Archive, entry: Entry, part: str, why: Exception) -> Refused:
     """Report that a file can't be read, and return the refusal of the request for it."""
+    # The full text of an ``OSError`` has the path, which is not for clients.
     reason = getattr(why, "strerror", None) or why
     archive.report_error(f"{archive.directory.part_path(entry.name, part)} can't be read: {reason}")
     return Refused(410, "gone", f"the archived events of {entry.incident.id} can't be read: {reason}")
@@ -159,6 +176,7 @@ class ArchiveEndpoint(Endpoint):
         self._page = page
 
     def authorization_values(self, request: Request) -> list[str]:
+        """Also accept a token among the subprotocols, because the request may be for the file's WebSocket."""
         return super().authorization_values(request) or subprotocol_tokens(request)
 
     def render(self, request: Request) -> bytes | int:
@@ -183,6 +201,7 @@ class ArchiveEndpoint(Endpoint):
 
         The file is opened even if the client leaves, since a page asks again after its timeout.
         """
+        # This fires when the client disconnects. Nothing may be written after that.
         closed = request.notifyFinish().addErrback(lambda _: None)
         try:
             file = await self._files.get(entry, part)

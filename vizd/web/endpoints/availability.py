@@ -11,7 +11,7 @@ from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import STRING, array, object_with, ref, string_enum
 from vizd.util.time_units import DAY_MS
-from vizd.web.query import FROM, STALE, TO, Query, instant
+from vizd.web.query import FROM, STALE, TO, Query, instant, invalid_value
 from vizd.web.responses import ApiEndpoint
 from vizd.web.site import send_body, send_json
 
@@ -20,7 +20,7 @@ __all__ = ["AvailabilityEndpoint"]
 _DEFAULT_DAYS = 30
 """The range of a request without ``from``, if the daemon has an archive. Without one, it is the whole log."""
 _MAX_DAYS = 400
-"""More than a year. Each day is an item of the answer."""
+"""The longest range, which is more than a year. There is a limit because each day is an item of the answer."""
 _FORMATS = ("json", "csv")
 _CSV_HEADER = ("from", "to", "with_writes_s", "no_writes_s", "at_risk_s", "not_known_s", "judged_s", "share")
 
@@ -29,7 +29,7 @@ def _parse_format(text: str | None) -> str:
     if text is None:
         return "json"
     if text not in _FORMATS:
-        raise ValueError(f"format: {text[:40]!r} is wrong: use json or csv")
+        raise invalid_value("format", text, "json or csv")
     return text
 
 
@@ -38,15 +38,15 @@ _FORMAT = Parameter("format", string_enum(_FORMATS), "`csv`: a line for each day
 
 
 class AvailabilityEndpoint(ApiEndpoint):
-    """See ``docs/reference/availability.md``."""
+    """Adds up the times with and without writes. ``docs/reference/availability.md`` defines them."""
 
     log_source = "availability"
     operation = Operation(
-        "/api/availability",
-        "availability",
-        "For how long all shards took writes, in total and on each day",
-        (FROM, TO, _MIDNIGHT, _FORMAT),
-        {
+        path="/api/availability",
+        name="availability",
+        summary="For how long all shards took writes, in total and on each day",
+        parameters=(FROM, TO, _MIDNIGHT, _FORMAT),
+        schemas={
             "Availability": object_with({"total": ref("Times"), "days": array(ref("Times"))}, STALE),
             "Times": schema_of(Times, summary_of(Times)),
         },
@@ -59,7 +59,7 @@ class AvailabilityEndpoint(ApiEndpoint):
         midnight_ms = query[_MIDNIGHT] or 0
         is_csv = query[_FORMAT] == "csv"
         totals = self._totals(from_ms, to_ms)
-        days = [totals.times(*day) for day in split_into_days(from_ms, to_ms, midnight_ms)]
+        days = [totals.times(start_ms, end_ms) for start_ms, end_ms in split_into_days(from_ms, to_ms, midnight_ms)]
         if is_csv:
             return send_body(request, b"text/csv; charset=utf-8", _csv(days))
         answer = {"total": totals.times(from_ms, to_ms), "days": days}
@@ -74,10 +74,15 @@ class AvailabilityEndpoint(ApiEndpoint):
         if from_ms is None:
             from_ms = self._default_from_ms(to_ms)
         from_ms = max(from_ms, to_ms - _MAX_DAYS * DAY_MS, 0)
+        # A range that starts in the future becomes empty.
         return min(from_ms, to_ms), to_ms
 
     def _present_ms(self) -> int:
-        # The newest window is not stored yet. Only a stale daemon has really missed the time since the head of its log.
+        """Return the latest end of a range: the end of the log, or the clock if the daemon is stale or has no log yet.
+
+        Time after the end of the log counts as not known. That is right only for a stale daemon; any other is about to
+        store its next window.
+        """
         head_ms = self.parts.log.head.end_ms
         if head_ms is None or self.parts.present.stale is not None:
             return self.parts.now_ms()
@@ -90,7 +95,7 @@ class AvailabilityEndpoint(ApiEndpoint):
 
     def _totals(self, from_ms: int, to_ms: int) -> Totals:
         parts = self.parts
-        # The periods are not cut to the range, because they decide whether an incident is from before the record.
+        # Also periods outside the range: ``Totals`` estimates the outage of an incident only if no period overlaps it.
         periods = parts.availability.record.periods
         incidents = parts.incidents.between(from_ms, to_ms)
         if parts.archive is not None:
@@ -107,6 +112,7 @@ def _csv(days: Iterable[Times]) -> bytes:
 
 
 def _csv_row(day: Times) -> Sequence[str]:
+    """Return the values of a day, in the order of ``_CSV_HEADER``."""
     durations_ms = [
         day["with_writes_ms"],
         day["no_writes_ms"],

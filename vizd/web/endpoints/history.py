@@ -32,18 +32,18 @@ __all__ = ["FORMATS", "HistoryEndpoint", "IFormat", "select_format"]
 
 
 class IFormat(Interface):
-    """An answer that is being written: ``format_start``, then batches and gaps in order, then ``format_end``."""
+    """Formats one answer: ``format_start``, then batches and gaps in order, then ``format_end``."""
 
     content_type: bytes = Attribute("The media type of the answer.")
 
     def format_start() -> bytes:
         """Return the start of the answer."""
 
-    def format_batch(part: SelectedEvents) -> Sequence[bytes]:
-        """Return a window in pieces, because joining them would copy much data."""
+    def format_batch(batch: SelectedEvents) -> Sequence[bytes]:
+        """Return the selected events of a window. They are in pieces, so that a page is copied only once."""
 
     def format_gap(gap: Gap) -> bytes:
-        """Return a gap at the current place."""
+        """Return a gap; or nothing, if this format lists the gaps at the end."""
 
     def format_end(totals: dict[str, Any]) -> bytes:
         """Return the end of the answer, with ``total_events`` and ``next_from``."""
@@ -62,13 +62,13 @@ class _Json:
     def format_start(self) -> bytes:
         return b'{"batches":['
 
-    def format_batch(self, part: SelectedEvents) -> Sequence[bytes]:
+    def format_batch(self, batch: SelectedEvents) -> Sequence[bytes]:
         separator = self._separator
         self._separator = b","
-        return separator, *JSON.data_pieces(part.start_ms, part.end_ms, part.fragments, part.counts)
+        return separator, *JSON.data_pieces(batch.start_ms, batch.end_ms, batch.fragments, batch.counts)
 
     def format_gap(self, gap: Gap) -> bytes:
-        """See ``IFormat``. All gaps follow the batches."""
+        # The array of gaps follows that of the batches.
         self._gaps.append(gap_fields(gap))
         return b""
 
@@ -85,8 +85,8 @@ class _Ndjson:
     def format_start(self) -> bytes:
         return b""
 
-    def format_batch(self, part: SelectedEvents) -> Sequence[bytes]:
-        return *JSON.data_pieces(part.start_ms, part.end_ms, part.fragments, part.counts), b"\n"
+    def format_batch(self, batch: SelectedEvents) -> Sequence[bytes]:
+        return *JSON.data_pieces(batch.start_ms, batch.end_ms, batch.fragments, batch.counts), b"\n"
 
     def format_gap(self, gap: Gap) -> bytes:
         return JSON.message({"gap": gap_fields(gap)}) + b"\n"
@@ -104,9 +104,9 @@ class _MessagePack:
     def format_start(self) -> bytes:
         return b""
 
-    def format_batch(self, part: SelectedEvents) -> Sequence[bytes]:
-        events = MESSAGEPACK.events(part.fragments)
-        return [MESSAGEPACK.data(part.start_ms, part.end_ms, events, part.counts)]
+    def format_batch(self, batch: SelectedEvents) -> Sequence[bytes]:
+        events = MESSAGEPACK.events(batch.fragments)
+        return [MESSAGEPACK.data(batch.start_ms, batch.end_ms, events, batch.counts)]
 
     def format_gap(self, gap: Gap) -> bytes:
         return MESSAGEPACK.message({"gap": gap_fields(gap)})
@@ -124,7 +124,7 @@ FORMATS: dict[bytes, Callable[[], IFormat]] = {
 
 
 def select_format(accept: Sequence[bytes]) -> IFormat:
-    """Return a new answer in the requested format.
+    """Return a new formatter for the requested media type.
 
     :param accept: the values of the ``Accept`` headers. The known media type with the highest weight is selected, or
         JSON if there is none.
@@ -139,23 +139,24 @@ def select_format(accept: Sequence[bytes]) -> IFormat:
 
 
 _LIMIT = number("limit", "whole windows with at most this many events, but at least one window", minimum=1)
+_TOTAL_EVENTS = with_description(COUNT, "the number of events in the answer")
 
 
 class HistoryEndpoint(PacedEndpoint):
-    """See ``docs/reference/http.md``, "Events of a time range"."""
+    """Sends the events of a time range that pass a filter, in the format that ``Accept`` selects."""
 
     log_source = "history"
     operation = Operation(
-        "/api/history",
-        "history",
-        "A part of the log, oldest first",
-        (FROM, TO, *FILTER, _LIMIT),
-        {
+        path="/api/history",
+        name="history",
+        summary="A part of the log, oldest first",
+        parameters=(FROM, TO, *FILTER, _LIMIT),
+        schemas={
             "History": object_with(
                 {
                     "batches": array(ref("Batch")),
                     "gaps": array(ref("Gap")),
-                    "total_events": COUNT,
+                    "total_events": _TOTAL_EVENTS,
                     "next_from": ref("NextFrom"),
                 },
                 OUTSIDE,
@@ -164,7 +165,7 @@ class HistoryEndpoint(PacedEndpoint):
                 "oneOf": [
                     ref("Batch"),
                     object_with({"gap": schema_of(messages.Gap, with_optional=False)}),
-                    object_with({"total_events": COUNT, "next_from": ref("NextFrom")}, OUTSIDE),
+                    object_with({"total_events": _TOTAL_EVENTS, "next_from": ref("NextFrom")}, OUTSIDE),
                 ],
                 "description": "a batch, a gap, or the totals at the end",
             },
@@ -172,13 +173,13 @@ class HistoryEndpoint(PacedEndpoint):
                 nullable(integer()), "the `from` of the next request; null: the answer is complete"
             ),
         },
-        # OpenAPI 3.1 cannot describe the items of a sequence.
+        # OpenAPI 3.1 cannot describe the items of a sequence, so their schema is in an extension.
         content={
             "application/json": {"schema": ref("History")},
             "application/x-ndjson": {"schema": STRING, "x-item-schema": ref("HistoryItem")},
             "application/msgpack": {"x-item-schema": ref("HistoryItem")},
         },
-        refusals=("503",),
+        refusals=(503,),
     )
 
     def get(self, request: Request) -> int:
@@ -237,6 +238,7 @@ class _Answer:
         # Without ``from``, the client requests whatever the log has, so nothing is missing.
         self._first_gap = None if from_ms is None else trimmed_gap(log, from_ms, to_ms)
         self._event_count = 0
+        # The start of the first window that the limit has left out.
         self._next_from: int | None = None
 
     @property
@@ -258,21 +260,21 @@ class _Answer:
         return start
 
     def format_page(self, page: Page) -> Iterator[bytes]:
-        """Yield the windows of ``page``, in pieces."""
+        """Yield the gap and the batches of ``page``, in pieces. At the limit, the answer becomes complete."""
         if page.gap:
             yield self._format.format_gap(page.gap)
         for window in page.windows:
-            part = select_events(window, self._filter)
-            if part is None:
+            batch = select_events(window, self._filter)
+            if batch is None:
                 continue
-            new_count = self._event_count + part.events
+            new_count = self._event_count + batch.events
             exceeds_limit = self._limit is not None and new_count > self._limit
             # The first window is always sent. Otherwise a client that follows ``next_from`` would never get past it.
-            if exceeds_limit and self._event_count:
+            if exceeds_limit and self._event_count > 0:
                 self._next_from = window.start_ms
                 return
             self._event_count = new_count
-            yield from self._format.format_batch(part)
+            yield from self._format.format_batch(batch)
 
     def format_end(self) -> bytes:
         """Return the end of the answer."""

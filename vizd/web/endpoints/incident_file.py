@@ -21,28 +21,28 @@ from vizd.web.admission import Refused
 from vizd.web.endpoints.archive import part_of, unreadable
 from vizd.web.endpoints.incidents import ID, find_incident
 from vizd.web.file_export import NoWindows, write_file
-from vizd.web.query import FROM, TO
+from vizd.web.query import FROM, TO, invalid_value
 from vizd.web.request_headers import header
 from vizd.web.responses import PacedEndpoint, PacedResponse
 
 __all__ = ["MARGIN_MS", "ExportEndpoint", "IncidentFileEndpoint"]
 
 MARGIN_MS = 60_000
-"""The time before and after the incident that the file contains, too. Its measurements are compared with the minute
-before it."""
+"""The file of an incident also has this much time before and after it. That includes the minute with which the
+incident compares its measurements."""
 _CONTENT = {"application/octet-stream": {"schema": STRING}}
 _PIECE_BYTES = 256 * 1024
-"""Of an archived file: read from disk and sent at a time."""
+"""How much of an archived file is read from disk and sent at a time."""
 _UNSAFE_CHARACTERS = re.compile(r"[^\w.-]+", re.ASCII)
 
 
 def _parse_part(text: str | None) -> str | None:
     if text is not None and text not in PARTS:
-        raise ValueError(f"part: {text[:40]!r} is wrong: use {BEGIN}, {END}, or {OUTAGES[0]} to {OUTAGES[-1]}")
+        raise invalid_value("part", text, f"{BEGIN}, {END}, or {OUTAGES[0]} to {OUTAGES[-1]}")
     return text
 
 
-_PART = Parameter("part", string_enum(PARTS), "this file, if the incident is in the archive", _parse_part)
+_PART = Parameter("part", string_enum(PARTS), "which of the incident's files in the archive to send", _parse_part)
 
 
 def _file_name(cluster_name: str | None, incident: Incident, part: str | None) -> str:
@@ -53,24 +53,12 @@ def _file_name(cluster_name: str | None, incident: Incident, part: str | None) -
     return "_".join(word for word in safe_words if word)
 
 
-class ExportEndpoint(PacedEndpoint):
-    """See ``docs/reference/http.md``, "The file of a time range"."""
+class _DownloadEndpoint(PacedEndpoint):
+    """An endpoint that answers with an incident file."""
 
     log_source = "incident_file"
+    # The file is compressed already.
     is_compressed = False
-    operation = Operation(
-        "/api/export",
-        "export",
-        "A part of the log, as a file that `vizctl open` and `vizctl replay` can read",
-        (FROM, TO),
-        content=_CONTENT,
-        refusals=("410", "503"),
-    )
-
-    def get(self, request: Request) -> int:
-        from_ms, to_ms = self.query(request).range_ms()
-        if_empty = "the daemon has no events of this time span"
-        return self._send(request, "export", partial(self._write_file, request, from_ms, to_ms, if_empty))
 
     def _send(self, request: Request, name: str, write: Callable[[], Coroutine[Any, Any, None]]) -> int:
         """Answer with a file to download, whose content is written by ``write``."""
@@ -106,16 +94,34 @@ class ExportEndpoint(PacedEndpoint):
             raise NoWindows
 
 
-class IncidentFileEndpoint(ExportEndpoint):
-    """See ``docs/reference/http.md``, "The file of an incident"."""
+class ExportEndpoint(_DownloadEndpoint):
+    """Sends the file of any time span of the log."""
 
     operation = Operation(
-        "/api/incidents/{id}/file",
-        "incidentFile",
-        "The time around an incident, as a file that `vizctl open` and `vizctl replay` can read",
-        (ID, _PART),
+        path="/api/export",
+        name="export",
+        summary="A part of the log, as a file that `vizctl open` and `vizctl replay` can read",
+        parameters=(FROM, TO),
         content=_CONTENT,
-        refusals=("404", "410", "503"),
+        refusals=(410, 503),
+    )
+
+    def get(self, request: Request) -> int:
+        from_ms, to_ms = self.query(request).range_ms()
+        if_empty = "the daemon has no events of this time span"
+        return self._send(request, "export", partial(self._write_file, request, from_ms, to_ms, if_empty))
+
+
+class IncidentFileEndpoint(_DownloadEndpoint):
+    """Sends the file of an incident: from the log, or from the archive if the log lacks it or a part is requested."""
+
+    operation = Operation(
+        path="/api/incidents/{id}/file",
+        name="incidentFile",
+        summary="The time around an incident, as a file that `vizctl open` and `vizctl replay` can read",
+        parameters=(ID, _PART),
+        content=_CONTENT,
+        refusals=(404, 410, 503),
     )
 
     def get(self, request: Request) -> int:
@@ -134,13 +140,16 @@ class IncidentFileEndpoint(ExportEndpoint):
         return self._send(request, name, partial(self._write_file, request, from_ms, to_ms, if_empty))
 
     def _needs_archive(self, incident: Incident, entry: Entry) -> bool:
-        """Return whether only the archive knows the incident, or has it complete while the log has lost its start."""
+        """Return whether the archive has more of the incident than the log."""
+        # ``archived`` means that only the archive still knows it.
         if incident.archived:
             return True
-        is_trimmed = (self.parts.log.oldest_start_ms or 0) > incident.from_ms
-        return is_trimmed and entry.is_final and bool(entry.parts)
+        log_lacks_start = (self.parts.log.oldest_start_ms or 0) > incident.from_ms
+        archive_is_complete = entry.is_final and bool(entry.parts)
+        return log_lacks_start and archive_is_complete
 
     async def _copy_file(self, request: Request, archive: Archive, entry: Entry, part: str) -> None:
+        """Write a file of the archive. ``on_disk`` runs each file operation in the archive's thread."""
         paced = PacedResponse(request, self.parts.read_scheduler)
         try:
             file = await archive.on_disk(lambda: archive.directory.part_path(entry.name, part).open("rb"))

@@ -20,7 +20,18 @@ from vizd.messages import incidents as declared
 from vizd.messages.fields import Format
 from vizd.schema.messages import FORMATS, schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter
-from vizd.schema.schema import MS, STRING, TRUNCATED, array, integer, object_with, ref, string_enum, with_description
+from vizd.schema.schema import (
+    STRING,
+    TRUNCATED,
+    array,
+    integer,
+    map_of,
+    object_with,
+    ref,
+    string_enum,
+    timestamp,
+    with_description,
+)
 from vizd.stream.encoding import JSON
 from vizd.stream.position import position_to_text
 from vizd.web.admission import Refused
@@ -41,6 +52,7 @@ __all__ = [
     "find_incident",
 ]
 
+# So many items take less than 1 ms to encode.
 _FINDINGS_PER_SLICE = 20
 _SHARDS_PER_SLICE = 500
 
@@ -49,17 +61,20 @@ ID = Parameter("id", FORMATS[Format.INCIDENT_ID], "the `id` of an incident", str
 
 
 def find_incident(parts: DaemonParts, request: Request) -> tuple[Incident, Entry | None]:
-    """Return the incident in the path of a request, from the log or else from the archive; and its entry there.
+    """Return the incident that the path of a request names, and its entry in the archive if it has one.
+
+    The incident is taken from the log if that still has it, and otherwise from the archive.
 
     :raises Refused: 404: there is none.
     """
     # The path is /api/incidents/ID, perhaps with a further segment.
-    segments = request.path.lstrip(b"/").split(b"/")
-    name = unquote_to_bytes(segments[2]).decode("utf-8", "replace")
+    _api, _incidents, quoted_name, *_ = request.path.lstrip(b"/").split(b"/")
+    name = unquote_to_bytes(quoted_name).decode("utf-8", "replace")
     entry = None
     if parts.archive is None:
         incident = parts.incidents.get(name)
     else:
+        # The catalog searches the log, too.
         incident, entry = parts.archive.catalog.find(name)
     if incident is None and entry is not None:
         incident = entry.archived_incident()
@@ -82,15 +97,15 @@ def _archived_fields(incident: Incident, entry: Entry) -> dict[str, Any]:
 
 
 class IncidentsEndpoint(SlicedEndpoint):
-    """See ``docs/reference/http.md``, "Incidents". Each slice is an incident."""
+    """Sends the summary and the incidents, as they are now or as they were known at an earlier time."""
 
     log_source = "incidents"
     operation = Operation(
-        "/api/incidents",
-        "incidents",
-        "What has happened in the cluster: findings that belong together, and a summary",
-        (FROM, instant("to"), AT, _OPEN),
-        {
+        path="/api/incidents",
+        name="incidents",
+        summary="What has happened in the cluster: findings that belong together, and a summary",
+        parameters=(FROM, instant("to"), AT, _OPEN),
+        schemas={
             "Incidents": object_with(
                 {"summary": ref("ClusterSummary"), "incidents": array(ref("Incident"))}, STALE | OUTSIDE
             ),
@@ -113,12 +128,14 @@ class IncidentsEndpoint(SlicedEndpoint):
                 incidents = [incident for incident in incidents if incident.open]
         items: Iterator[dict[str, Any]] = (incident.fields(parts.position_text) for incident in incidents)
 
-        needs_closed_ones = at_ms is None and not only_open
-        if needs_closed_ones and from_ms is not None and parts.archive is not None:
+        # The archive has only ended incidents, and no earlier versions of them. It is searched only with ``from``.
+        wants_archived = from_ms is not None and at_ms is None and not only_open
+        if wants_archived and parts.archive is not None:
             archived = parts.archive.catalog.between(from_ms, to_ms)
             items = chain(items, (_archived_fields(incident, entry) for incident, entry in archived))
 
         summary = parts.incidents.summary(at_ms)
+        # Only the summary of the present says whether the daemon is stale, and which silences hold.
         if at_ms is None:
             summary = parts.present.summary(summary)
         return self._answer_slices(summary, items)
@@ -130,26 +147,26 @@ class IncidentsEndpoint(SlicedEndpoint):
 
 
 class IncidentEndpoint(ApiEndpoint):
-    """See ``docs/reference/http.md``, "One incident"."""
+    """Sends one incident by its id, even if it was merged into another one or is only in the archive."""
 
     log_source = "incidents"
     operation = Operation(
-        "/api/incidents/{id}",
-        "incident",
-        "One incident, and the parts of it that the archive has",
-        (ID,),
-        {
+        path="/api/incidents/{id}",
+        name="incident",
+        summary="One incident, and the parts of it that the archive has",
+        parameters=(ID,),
+        schemas={
             "OneIncident": object_with({"incident": ref("Incident"), "parts": array(ref("ArchivedPart"))}, STALE),
             "ArchivedPart": object_with(
                 {
-                    "part": string_enum(PARTS),
-                    "from_ms": MS,
-                    "to_ms": MS,
+                    "part": with_description(string_enum(PARTS), "the name of the part"),
+                    "from_ms": timestamp("the start of its events"),
+                    "to_ms": timestamp("the end of its events"),
                     "page": with_description(STRING, "the address of its page, relative to the live page"),
                 }
             ),
         },
-        refusals=("404",),
+        refusals=(404,),
     )
 
     def get(self, request: Request) -> bytes:
@@ -172,16 +189,16 @@ def _describe_parts(entry: Entry) -> list[dict[str, Any]]:
 
 
 class ReportEndpoint(ApiEndpoint):
-    """See ``docs/reference/http.md``, "The report of an incident"."""
+    """Sends the report of an incident. That of an open one starts with a warning while the daemon is stale."""
 
     log_source = "incidents"
     operation = Operation(
-        "/api/incidents/{id}/report",
-        "incidentReport",
-        "The report of an incident, in Markdown",
-        (ID,),
+        path="/api/incidents/{id}/report",
+        name="incidentReport",
+        summary="The report of an incident, in Markdown",
+        parameters=(ID,),
         content={"text/markdown": {"schema": STRING}},
-        refusals=("404",),
+        refusals=(404,),
     )
 
     def get(self, request: Request) -> bytes:
@@ -196,15 +213,15 @@ class ReportEndpoint(ApiEndpoint):
 
 
 class ReachabilityEndpoint(SlicedEndpoint):
-    """See ``docs/reference/http.md``, "Reachability"."""
+    """Sends which nodes report which others as unreachable, now or at an earlier time."""
 
     log_source = "incidents"
     operation = Operation(
-        "/api/reachability",
-        "reachability",
-        "Which nodes can't reach which others",
-        (AT,),
-        {"Reachability": schema_of(declared.Reachability, summary_of(declared.Reachability))},
+        path="/api/reachability",
+        name="reachability",
+        summary="Which nodes can't reach which others",
+        parameters=(AT,),
+        schemas={"Reachability": schema_of(declared.Reachability, summary_of(declared.Reachability))},
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
@@ -214,13 +231,13 @@ class ReachabilityEndpoint(SlicedEndpoint):
 
 
 class CopiesEndpoint(SlicedEndpoint):
-    """See ``docs/reference/http.md``, "Copies of shards"."""
+    """Sends the current replicas of each shard, which the API calls copies."""
 
     log_source = "incidents"
     operation = Operation(
-        "/api/copies",
-        "copies",
-        "Which nodes have a replica of each shard",
+        path="/api/copies",
+        name="copies",
+        summary="Which nodes have a replica of each shard",
         schemas={"Copies": schema_of(declared.Copies, summary_of(declared.Copies))},
     )
 
@@ -232,13 +249,13 @@ class CopiesEndpoint(SlicedEndpoint):
 
 
 class InsightEndpoint(SlicedEndpoint):
-    """See ``docs/reference/http.md``, "Insight". The answer has the findings as of the time of the request."""
+    """Sends the findings, and the state of the rules that detect them."""
 
     log_source = "insight"
     operation = Operation(
-        "/api/insight",
-        "insight",
-        "Problems in the cluster, open and recently closed",
+        path="/api/insight",
+        name="insight",
+        summary="Problems in the cluster, open and recently closed",
         schemas={
             "Insight": object_with(
                 {
@@ -247,11 +264,7 @@ class InsightEndpoint(SlicedEndpoint):
                         array(FORMATS[Format.RULE]), "rules that have not received any input yet"
                     ),
                     "thresholds": with_description(
-                        {
-                            "type": "object",
-                            "additionalProperties": {"type": "object", "additionalProperties": integer()},
-                        },
-                        "the values in use, by enabled rule and by name",
+                        map_of(map_of(integer())), "the values in use, by enabled rule and by name"
                     ),
                 },
                 STALE | TRUNCATED,
@@ -260,6 +273,7 @@ class InsightEndpoint(SlicedEndpoint):
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
+        # All is read before the first slice, so the answer describes one moment.
         insight = self.parts.insight
         findings = insight.findings()
         thresholds = {rule.name: dict(rule.threshold_values) for rule in insight.rules}

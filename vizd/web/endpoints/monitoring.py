@@ -6,18 +6,18 @@ from vizd.messages.websocket import FileInfo
 from vizd.schema.daemon_stats import CLIENT_SCHEMA, PUBLISHER_FIELDS, STATS, fields_schema
 from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation
-from vizd.schema.schema import STRING, Schema, array, object_with, string_enum
+from vizd.schema.schema import STRING, Schema, array, object_with, string_enum, with_description
 from vizd.web.request_headers import parse_weights
 from vizd.web.responses import ApiEndpoint
 from vizd.web.site import send_body, send_json
 
 __all__ = ["HealthEndpoint", "MetricsEndpoint", "ReadyEndpoint", "StatsEndpoint"]
 
-_REASONS = {"reasons": array(STRING)}
+_REASONS = {"reasons": with_description(array(STRING), "what is wrong; missing if nothing is")}
 
 
 class _Probe(ApiEndpoint):
-    """For health checks, which have no token and may use any host name."""
+    """An endpoint for health checks, which have no token and may use any host name."""
 
     log_source = "status_endpoints"
     checks_host_and_origin = False
@@ -26,17 +26,17 @@ class _Probe(ApiEndpoint):
 
 
 class HealthEndpoint(_Probe):
-    """See ``docs/reference/http.md``, "Health and readiness"."""
+    """The liveness probe. A degraded daemon still answers with 200, so that it is not restarted."""
 
     operation = Operation(
-        "/health",
-        "health",
-        "Whether the daemon works",
+        path="/health",
+        name="health",
+        summary="Whether the daemon works",
         schemas={
             "Health": object_with({"status": string_enum(("ok", "degraded", "unhealthy")), "version": STRING}, _REASONS)
         },
         requires_token=False,
-        failure="The tick is more than 5 s late.",
+        fails_when="The tick is more than 5 s late.",
     )
 
     def get(self, request: Request) -> bytes:
@@ -45,15 +45,15 @@ class HealthEndpoint(_Probe):
 
 
 class ReadyEndpoint(_Probe):
-    """See ``docs/reference/http.md``, "Health and readiness"."""
+    """The readiness probe: whether a load balancer should send nodes and clients to this daemon."""
 
     operation = Operation(
-        "/ready",
-        "ready",
-        "Whether the daemon accepts connections",
+        path="/ready",
+        name="ready",
+        summary="Whether the daemon accepts connections",
         schemas={"Ready": object_with({"status": string_enum(("ready", "not ready"))}, _REASONS)},
         requires_token=False,
-        failure="See `reasons`.",
+        fails_when="A port is not open, events cannot be stored, or the daemon is shutting down.",
     )
 
     def get(self, request: Request) -> bytes:
@@ -63,20 +63,20 @@ class ReadyEndpoint(_Probe):
 
 def _stats_schema() -> Schema:
     schema = fields_schema(STATS)
-    # It is optional: only the statistics of an opened file have it.
+    # Only the statistics of an opened file have this field, so it is not among the required ones.
     schema["properties"]["file"] = schema_of(FileInfo, summary_of(FileInfo))
     return schema
 
 
 class StatsEndpoint(ApiEndpoint):
-    """See ``docs/reference/http.md``, "Statistics"."""
+    """Sends the counters that ``vizd.schema.daemon_stats`` lists."""
 
     log_source = "status_endpoints"
     is_compressed = False
     operation = Operation(
-        "/api/stats",
-        "stats",
-        "Counters of the daemon, its clients and its publishers",
+        path="/api/stats",
+        name="stats",
+        summary="Counters of the daemon, its clients and its publishers",
         schemas={
             "Stats": _stats_schema(),
             "StatsClient": CLIENT_SCHEMA,
@@ -92,13 +92,13 @@ class StatsEndpoint(ApiEndpoint):
 
 
 class MetricsEndpoint(ApiEndpoint):
-    """See ``docs/reference/metrics.md``."""
+    """Sends the metrics of ``docs/reference/metrics.md``, as Prometheus text or as OpenMetrics."""
 
     log_source = "metrics"
     operation = Operation(
-        "/metrics",
-        "metrics",
-        "Metrics for Prometheus",
+        path="/metrics",
+        name="metrics",
+        summary="Metrics for Prometheus",
         content={"text/plain": {"schema": STRING}, "application/openmetrics-text": {"schema": STRING}},
     )
 
@@ -111,7 +111,7 @@ def _prefers_openmetrics(request: Request) -> bool:
     """Return whether the client names OpenMetrics, with at least the weight of Prometheus text."""
     weights = parse_weights(request.requestHeaders.getRawHeaders(b"Accept", []))
     openmetrics_weight = weights.get(b"application/openmetrics-text", 0.0)
-    # The most specific entry decides.
+    # The weight of Prometheus text is that of the most specific entry that matches it.
     text_weights = (weights[name] for name in (b"text/plain", b"text/*", b"*/*") if name in weights)
     text_weight = next(text_weights, 0.0)
     return openmetrics_weight > 0 and openmetrics_weight >= text_weight

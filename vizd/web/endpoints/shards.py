@@ -1,6 +1,7 @@
 """``GET /api/shards``: the table of shards, with the measurements of their replicas.
 
-No fold keeps these measurements. They are read from the log, for the minute before the requested time.
+The daemon keeps no measurements by replica. They are read from the log for each answer, from the minute before the
+requested time. That is expensive, so only one span is read at a time, and requests share the result.
 """
 
 from bisect import bisect_left
@@ -14,7 +15,7 @@ from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import PageLimits, WindowContents
 from vizd.schema.messages import schema_of
 from vizd.schema.openapi import Operation
-from vizd.schema.schema import COUNT, MS, NUMBER, U32, Schema, array, nullable, object_with, with_description
+from vizd.schema.schema import COUNT, NUMBER, U32, Schema, array, nullable, object_with, timestamp, with_description
 from vizd.verdicts.shard_table import ShardStorage, ShardTable
 from vizd.verdicts.status import ShardStatus
 from vizd.web.admission import Refused
@@ -28,11 +29,11 @@ __all__ = ["ShardsEndpoint"]
 SPAN_MS = 60_000
 """The time that the measurements of an answer cover."""
 MAX_EVENTS = 200_000
-"""Read for one answer, in about 0.3 s of CPU time. If the span has more, it starts later."""
+"""How many events one answer reads, in about 0.3 s of CPU time. If the span has more, it starts later."""
 SHARED_MS = 3_000
 """Requests for the present get the same measurements for this time, so the load does not grow with the viewers."""
 MAX_PENDING = 8
-"""Requests for earlier times, of all clients together. Further ones are answered with 503."""
+"""How many requests for earlier times may wait, of all clients together. Further ones are answered with 503."""
 _PAGE_LIMITS = PageLimits(memory_bytes=128 * 1024)
 _ROWS_PER_SLICE = 50
 _SHARDS = replace(SHARDS, description="only these shards")
@@ -40,33 +41,46 @@ _SHARDS = replace(SHARDS, description="only these shards")
 
 def _schema() -> Schema:
     measured = {
-        "fsync_p99_ms": with_description(nullable(COUNT), "null: no fsync in the span"),
+        "fsync_p99_ms": with_description(nullable(COUNT), "p99 of the fsyncs, in milliseconds; null: none in the span"),
         "stalls": with_description(nullable(COUNT), "`L0Stall` events; null: nothing is known about the storage"),
         "heat": with_description(nullable(NUMBER), "the highest `SlotHeat`; null: none in the span"),
     }
     pressure = with_description(nullable(NUMBER), "the highest write pressure; null: none in the span")
     replicas = array(object_with({"node": U32, **measured, "pressure": pressure}))
-    shard = object_with({**schema_of(ShardStatus)["properties"], "elections": COUNT, **measured, "replicas": replicas})
-    return object_with({"from_ms": MS, "to_ms": MS, "elections_from_ms": MS, "shards": array(shard)}, STALE)
+    shard = {
+        **schema_of(ShardStatus)["properties"],
+        "elections": with_description(COUNT, "elections since `elections_from_ms`, without the shard's first one"),
+        **measured,
+        # This replaces the plain list of nodes in the status.
+        "replicas": replicas,
+    }
+    answer = {
+        "from_ms": timestamp("the start of the span that the measurements cover"),
+        "to_ms": timestamp("the end of that span"),
+        "elections_from_ms": timestamp("since when elections are counted"),
+        "shards": array(object_with(shard)),
+    }
+    return object_with(answer, STALE)
 
 
 class ShardsEndpoint(PacedEndpoint):
-    """See ``docs/reference/http.md``, "Table of shards". One span is read at a time."""
+    """Sends a row for each shard, now or at an earlier time."""
 
     log_source = "shards"
     operation = Operation(
-        "/api/shards",
-        "shards",
-        "Each shard with its elections and the measurements of its replicas",
-        (AT, _SHARDS),
-        {"Shards": _schema()},
-        refusals=("410", "503"),
+        path="/api/shards",
+        name="shards",
+        summary="Each shard with its elections and the measurements of its replicas",
+        parameters=(AT, _SHARDS),
+        schemas={"Shards": _schema()},
+        refusals=(410, 503),
     )
 
     def __init__(self, parts: DaemonParts) -> None:
         super().__init__(parts)
         self._lock = DeferredLock()
         self._pending_count = 0
+        # The last measurements that were read for the present, and for an earlier time.
         self._present_storage: ShardStorage | None = None
         self._past_storage: ShardStorage | None = None
 
@@ -84,11 +98,12 @@ class ShardsEndpoint(PacedEndpoint):
         if not is_present and self._pending_count >= MAX_PENDING:
             raise Refused(503, "busy", f"{MAX_PENDING} requests for past tables are waiting: try again", BUSY_RETRY_S)
         if self.start_response(request):
-            self.run_response(request, self._write_answer(request, oldest_ms, at_ms, is_present, shards))
+            answering = self._write_answer(request, shards, oldest_ms=oldest_ms, at_ms=at_ms, is_present=is_present)
+            self.run_response(request, answering)
         return NOT_DONE_YET
 
     async def _write_answer(
-        self, request: Request, oldest_ms: int, at_ms: int, is_present: bool, shards: Collection[int]
+        self, request: Request, shards: Collection[int], *, oldest_ms: int, at_ms: int, is_present: bool
     ) -> None:
         from_ms = max(oldest_ms, at_ms - SPAN_MS)
         if is_present:
@@ -102,6 +117,7 @@ class ShardsEndpoint(PacedEndpoint):
     async def _measure_present(self, from_ms: int, to_ms: int) -> ShardStorage:
         """Return the measurements of a span, or the last ones if they are at most ``SHARED_MS`` old."""
         async with self._lock:
+            # The difference is negative if the clock was set back.
             if self._present_storage is None or abs(to_ms - self._present_storage.to_ms) > SHARED_MS:
                 self._present_storage = await self._read(from_ms, to_ms, Urgency.ANSWER)
             return self._present_storage
@@ -133,8 +149,8 @@ class ShardsEndpoint(PacedEndpoint):
 
     def _slices(self, storage: ShardStorage, oldest_ms: int, at_ms: int, shards: Collection[int]) -> Iterator[bytes]:
         table = ShardTable(self.parts.statuses, oldest_ms, at_ms)
-        times = storage.from_ms, storage.to_ms, table.elections_from_ms
-        yield b'{"from_ms":%d,"to_ms":%d,"elections_from_ms":%d,"shards":[' % times
+        times_ms = storage.from_ms, storage.to_ms, table.elections_from_ms
+        yield b'{"from_ms":%d,"to_ms":%d,"elections_from_ms":%d,"shards":[' % times_ms
         yield from json_items(table.rows(storage, shards), _ROWS_PER_SLICE)
         yield b"]}"
 
@@ -145,8 +161,9 @@ def _limit_start_ms(log: ILog, from_ms: int, to_ms: int) -> int:
     def events_before(at_ms: int) -> int:
         return log.position_before_ms(at_ms).total_events
 
-    skipped_events = events_before(to_ms) - MAX_EVENTS
-    skipped_ms = bisect_left(range(from_ms, to_ms), skipped_events, key=events_before)
+    # Search the milliseconds of the span for the first that has at least this many events before it.
+    min_events_before = events_before(to_ms) - MAX_EVENTS
+    skipped_ms = bisect_left(range(from_ms, to_ms), min_events_before, key=events_before)
     return from_ms + skipped_ms
 
 

@@ -8,7 +8,7 @@ from twisted.web.server import NOT_DONE_YET, Request
 from vizd.eventlog.window import Position
 from vizd.schema.messages import schema_of
 from vizd.schema.openapi import Operation
-from vizd.schema.schema import BOOLEAN, COUNT, MS, POSITION, U32, array, object_with, ref, with_description
+from vizd.schema.schema import BOOLEAN, COUNT, POSITION, U32, array, object_with, ref, timestamp, with_description
 from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
@@ -30,25 +30,25 @@ from vizd.web.scheduling import Urgency
 __all__ = ["ClusterEndpoint", "StateEndpoint"]
 
 MAX_PENDING_STATES = 8
-"""Requests for past states, of all clients together. Further ones are answered with 503."""
-SLICES_PER_ITERATION = 8
-"""Slices of a view, of up to 512 entries each, that are written in one reactor iteration: about 0.5 ms."""
+"""How many requests for past states may wait, of all clients together. Further ones are answered with 503."""
+_VIEW_SLICES_PER_TURN = 8
+"""How many results of ``View.slices`` make one slice of the answer. They take about 0.5 ms."""
 _STATUSES_PER_SLICE = 200
 _END_OF_TIME_MS = 2**64
 
-_AFTER = number("after", "a `change`: return only later changes, and ignore the range")
+_AFTER = number("after", "the `change` of an earlier answer: return only later changes, and ignore the range")
 
 
 class ClusterEndpoint(SlicedEndpoint):
-    """See ``docs/reference/http.md``, "Nodes and leaders"."""
+    """Sends the statuses of nodes and shards, which contain their verdicts: those of one time, or their changes."""
 
     log_source = "cluster"
     operation = Operation(
-        "/api/cluster",
-        "cluster",
-        "The status of each node and the leader of each shard, now or over time",
-        (FROM, TO, _AFTER),
-        {
+        path="/api/cluster",
+        name="cluster",
+        summary="The status of each node and the leader of each shard, now or over time",
+        parameters=(FROM, TO, _AFTER),
+        schemas={
             "Cluster": object_with(
                 {
                     "change": with_description(COUNT, "the number of the newest change, for `after`"),
@@ -94,30 +94,30 @@ def _status_items(statuses: Iterable[SubjectStatus]) -> Iterator[bytes]:
 
 
 class StateEndpoint(PacedEndpoint):
-    """See ``docs/reference/http.md``, "State at a time"."""
+    """Sends the state at one time: the newest event of each key, and the statuses of nodes and shards."""
 
     log_source = "state"
     operation = Operation(
-        "/api/state",
-        "state",
-        "The newest event of each key, now or at an earlier time",
-        (AT, *FILTER),
-        {
+        path="/api/state",
+        name="state",
+        summary="The newest event of each key, now or at an earlier time",
+        parameters=(AT, *FILTER),
+        schemas={
             "State": object_with(
                 {
-                    "at": MS,
+                    "at": timestamp("the time of the state"),
                     "position": POSITION,
-                    "events": array(ref("Event")),
+                    "events": with_description(array(ref("Event")), "first transitions, then phases, then gauges"),
                     "nodes": with_description(array(ref("NodeStatus")), "the status of each node"),
-                    "shards": with_description(array(ref("ShardStatus")), "the leader of each shard"),
+                    "shards": with_description(array(ref("ShardStatus")), "the status of each shard"),
                     "unknown": with_description(array(U32), "nodes that had no open stream at that time"),
-                    "truncated": BOOLEAN,
+                    "truncated": with_description(BOOLEAN, "true: there were more keys than the daemon keeps"),
                 },
                 STALE,
                 description="the newest event of each key",
             ),
         },
-        refusals=("410", "503"),
+        refusals=(410, 503),
     )
 
     def get(self, request: Request) -> int:
@@ -141,7 +141,10 @@ class StateEndpoint(PacedEndpoint):
         return NOT_DONE_YET
 
     def _position_at(self, at_ms: int) -> Position:
-        """Return the position after the last window that had ended at ``at_ms``."""
+        """Return the position after the last window that had ended at ``at_ms``.
+
+        :raises Refused: 410: this time is before the log.
+        """
         log = self.parts.log
         oldest_ms = log.oldest_start_ms
         if oldest_ms is None:
@@ -157,7 +160,7 @@ class StateEndpoint(PacedEndpoint):
 
     def _expired_error(self) -> Refused:
         log = self.parts.log
-        # A window may start shortly before the previous one has ended.
+        # The oldest window can start shortly before the deleted one before it has ended. Name a time that would work.
         oldest_ms = max(log.oldest_start_ms or 0, log.oldest.end_ms or 0)
         return Refused(410, "gone", f"at: the log no longer contains this time: the oldest is {oldest_ms}")
 
@@ -196,28 +199,29 @@ def _event_items(view: View, event_filter: Filter) -> Iterator[bytes]:
     """Yield the events of ``view`` that pass the filter, as the items of a JSON array."""
     view_slices = view.slices()
     separator = b""
-    while next_slices := list(islice(view_slices, SLICES_PER_ITERATION)):
+    while next_slices := list(islice(view_slices, _VIEW_SLICES_PER_TURN)):
         fragments: list[bytes] = []
         for entries in next_slices:
+            # This runs for each event. A facet is what a filter tests, and ``matches`` has the result for each facet.
             are_matching = map(event_filter.matches.__getitem__, entries.facets)
             fragments += compress(entries.fragments, are_matching)
         if fragments:
             yield separator + b",".join(fragments)
             separator = b","
         else:
-            # The search has taken its time, so the reactor continues with other work.
+            # The search took time although it found nothing. An empty slice ends the turn.
             yield b""
 
 
 def _node_statuses(statuses: Iterable[SubjectStatus], nodes: Collection[int]) -> Iterator[NodeStatus]:
-    """Yield the statuses of these nodes; of all nodes if there are none."""
+    """Yield the statuses of these nodes; of all nodes if ``nodes`` is empty."""
     for status in statuses:
         if isinstance(status, NodeStatus) and (not nodes or status.node in nodes):
             yield status
 
 
 def _shard_statuses(statuses: Iterable[SubjectStatus], shards: Collection[int]) -> Iterator[ShardStatus]:
-    """Yield the statuses of these shards; of all shards if there are none."""
+    """Yield the statuses of these shards; of all shards if ``shards`` is empty."""
     for status in statuses:
         if isinstance(status, ShardStatus) and (not shards or status.shard in shards):
             yield status

@@ -34,12 +34,13 @@ MEDIA_TYPES = {
     ".png": "image/png",
     ".svg": "image/svg+xml",
 }
-"""By suffix; other files are not part of the page."""
+"""The media type for each suffix. Files with other suffixes are not served."""
 
 _POLICY = (
     b"default-src 'none'; script-src %s; style-src 'self'; connect-src 'self';"
     b" img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 )
+"""The Content-Security-Policy of the page: it loads only from the daemon. ``%s`` stands for the sources of scripts."""
 _INLINE_SCRIPT = re.compile(rb"<script>(.*?)</script>", re.DOTALL)
 
 
@@ -55,7 +56,7 @@ class PageFile:
     """A file as it is sent.
 
     :ivar policy: the Content-Security-Policy.
-    :ivar compressed: with gzip.
+    :ivar compressed: the variant with gzip.
     """
 
     media_type: bytes
@@ -104,7 +105,7 @@ def _is_cached(request: Request, etag: bytes) -> bool:
 def page_files(admission: Admission, folder: Path | None = None) -> dict[str, FileEndpoint]:
     """Return the files of the page by URL path: ``/`` is ``index.html``, all others are under ``/static/``.
 
-    :param folder: contains only files of a page; by default, the built-in page is used.
+    :param folder: the page to serve instead of the built-in one.
     """
     files = _read_folder(folder) if folder else built_in_page()
     return {path: FileEndpoint(admission, file) for path, file in files.items()}
@@ -112,7 +113,10 @@ def page_files(admission: Admission, folder: Path | None = None) -> dict[str, Fi
 
 @cache
 def built_in_page() -> Mapping[str, PageFile]:
-    """Return its files by URL path. Compressing takes long, so all roots of a process share them."""
+    """Return the files of the built-in page by URL path.
+
+    They are cached, because compressing is slow, and each opened file of the archive serves them again.
+    """
     return _read_folder(STATIC_FOLDER)
 
 
@@ -128,6 +132,7 @@ def _read_folder(folder: Path) -> dict[str, PageFile]:
 
 def _read_file(file: Path) -> PageFile:
     content = file.read_bytes()
+    # Without a time in its header, the same content always gives the same bytes, as the ETag promises.
     compressed = gzip.compress(content, compresslevel=9, mtime=0)
     # A strong ETag identifies the bytes that are sent, so each encoding has its own.
     digest = hashlib.sha256(content).hexdigest()[:32].encode()

@@ -1,7 +1,7 @@
 """Wakes the clients with a budget while the log does not grow.
 
-Each new window wakes all clients. But a silent cluster has only one window a second, and events that wait for a budget
-would be sent too late.
+A budget limits the bandwidth of a client, so events wait until it allows the next batch. They are sent when the client
+is woken, which each new window does. But a silent cluster has only one window a second, and that would be too late.
 """
 
 from collections.abc import Callable
@@ -16,7 +16,8 @@ from vizd.stream.budget.conflated_stream import ConflatedStreams
 __all__ = ["BudgetWaker"]
 
 CHECK_EVERY_S = 0.1
-"""Two windows of the default length, so a log that grows with each window causes no further wakes."""
+"""A shorter time would send waiting events sooner, but wake all clients more often. This one is longer than a window
+of the default length, so a busy log has grown at each check."""
 
 
 class BudgetWaker(Service):
@@ -28,6 +29,10 @@ class BudgetWaker(Service):
     name = "budget waker"
 
     def __init__(self, log: ILog, streams: ConflatedStreams, wake: Callable[[], None], reactor: IReactorTime) -> None:
+        """
+        :param streams: the streams of the clients with a budget. This service sets their ``on_created``.
+        :param wake: wakes all clients.
+        """
         self._log = log
         self._streams = streams
         self._wake = wake
@@ -41,7 +46,7 @@ class BudgetWaker(Service):
         self._start_loop()
 
     def _start_loop(self) -> None:
-        if self.running and len(self._streams) and not self._check_loop.running:
+        if self.running and len(self._streams) > 0 and not self._check_loop.running:
             self._check_loop.start(CHECK_EVERY_S, now=False)
 
     def stopService(self) -> None:
@@ -50,7 +55,7 @@ class BudgetWaker(Service):
             self._check_loop.stop()
 
     def _wake_waiting_clients(self) -> None:
-        if not len(self._streams):
+        if len(self._streams) == 0:
             self._check_loop.stop()
             return
         head_seq = self._log.head.seq

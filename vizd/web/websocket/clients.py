@@ -26,11 +26,13 @@ __all__ = ["Clients", "ConnectedClient"]
 _logger = Logger("vizd.clients")
 
 DRAIN_TIMEOUT_S = 5.0
-"""For all clients together to receive the remaining events and answer the close. Then the connections are cut."""
+"""At shutdown, clients have this long to receive the last events and answer the close. Then they are cut off."""
 RETRY_AFTER_S = 5
 """The ``Retry-After`` for a client that is refused."""
 SLICE_S = 0.025
-"""Groups, and then single clients, are served for this time before the tick and the answers have their turn."""
+"""A slice serves groups for this time, and then single clients for as long. Then the reactor does other work."""
+LIVENESS_EVERY_S = 1.0
+"""How often each client is checked for a ping or a timeout. Both are up to this much late."""
 
 
 class ConnectedClient(Protocol):
@@ -90,7 +92,7 @@ class Clients(Service):
     ) -> None:
         """
         :param monotonic: a monotonic clock, in seconds.
-        :param count_updates: see ``ClusterUpdates.change_count``.
+        :param count_updates: returns a number that grows with each new finding, incident or summary.
         :param reactor_limit: returns how many clients the reactor can serve at present.
         """
         self.cpu_s = 0.0
@@ -105,10 +107,13 @@ class Clients(Service):
         self._update_count = 0
         self._disconnected_traffic = Traffic()
 
-        # Ordered sets of clients.
+        # These four are ordered sets.
         self._clients: dict[ConnectedClient, None] = {}
+        # Each window wakes these: they are in no group, and wait for no read.
         self._woken_individually: dict[ConnectedClient, None] = {}
+        # Only a new finding, incident or summary wakes these.
         self._woken_by_updates: dict[ConnectedClient, None] = {}
+        # These were woken, and wait for their place in a slice.
         self._due: OrderedDict[ConnectedClient, None] = OrderedDict()
 
         self._scheduled_wake: IDelayedCall | None = None
@@ -117,6 +122,7 @@ class Clients(Service):
         self._liveness_loop = LoopingCall(self._check_liveness)
         self._liveness_loop.clock = reactor
         log.listen(self._on_append)
+        # A log that stalls appends nothing, but clients may receive its windows as provisional batches.
         as_stalling(log).listen_stalled(self.schedule_wake)
 
     def __len__(self) -> int:
@@ -242,18 +248,19 @@ class Clients(Service):
             now_s = self._monotonic()
         if groups.has_due_group:
             return
-        # An ``interval_ms`` may hold events back.
+        # A group with an ``interval_ms`` may hold events back. They are due even if no further window arrives.
         due_ms = groups.due_in_ms(now_s * 1000)
         if due_ms is not None:
             self._scheduled_group_wake = self._reactor.callLater(due_ms / 1000, self._wake_groups)
 
     def _serve_single_clients(self) -> None:
+        # The time starts after the first client, because that one reads the new windows for all others.
         until_s = math.inf
         while self._due and self._monotonic() < until_s:
             client, _ = self._due.popitem(last=False)
             self._call_each([client], lambda due_client: due_client.wake())
-            # The first client does not count, because it reads the new windows for all others.
-            until_s = min(until_s, self._monotonic() + SLICE_S)
+            if until_s == math.inf:
+                until_s = self._monotonic() + SLICE_S
 
     def _cancel_group_wake(self) -> None:
         if self._scheduled_group_wake is not None and self._scheduled_group_wake.active():
@@ -264,7 +271,7 @@ class Clients(Service):
 
     def _start_liveness_loop(self) -> None:
         if self.running and self._clients and not self._liveness_loop.running:
-            self._liveness_loop.start(1.0, now=False)
+            self._liveness_loop.start(LIVENESS_EVERY_S, now=False)
 
     def _check_liveness(self) -> None:
         if not self._clients:
@@ -275,6 +282,7 @@ class Clients(Service):
 
     def _call_each(self, clients: Iterable[ConnectedClient], function: Callable[[ConnectedClient], None]) -> None:
         """Call ``function`` for each client. An error closes the connection of that client only."""
+        # A copy, because the call can add the client to one of the sets, or remove it.
         for client in list(clients):
             try:
                 function(client)

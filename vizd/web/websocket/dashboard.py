@@ -1,129 +1,47 @@
 """One WebSocket client: sends the frames of its session to its socket, and disconnects it if it does not respond.
 
-While the socket is full, no frames are created, and nothing is read from the client. This module knows the reactor and
-the time, but of the socket only ``Socket``.
+The ``Session`` decides what the client receives, but has no clock and no socket. ``Dashboard`` pulls its frames until
+there are no more or the socket is full. Then it waits for one of these:
 
-A client with nothing of its own to receive joins a group, which sends to its socket directly. Otherwise ``Clients``
-wakes it for each window, and it pulls its frames from the session.
+- The socket drains. Until then no frames are created, and nothing is read from the client.
+- A timer, if the session knows when its next frame is due.
+- A read, if the session needs a page of the log or a state.
+- The next window. If other clients receive the same frames, it joins their group, which sends to its socket directly.
+  Otherwise ``Clients`` wakes it.
 """
 
-from collections.abc import Callable
-from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from twisted.internet.defer import CancelledError, Deferred
-from twisted.internet.interfaces import IDelayedCall, IReactorTime
+from twisted.internet.interfaces import IDelayedCall
 from twisted.logger import Logger
 from twisted.python.failure import Failure
 
 from vizd import __version__
-from vizd.eventlog.interfaces import ILog
-from vizd.messages.websocket import Connected, FileInfo
-from vizd.stream.budget.conflated_stream import ConflatedStreams
-from vizd.stream.budget.cursor import BudgetCursor
-from vizd.stream.filter import Filter
-from vizd.stream.frames import Frame, FrameCache
+from vizd.messages.websocket import Connected
+from vizd.stream.frames import Frame
 from vizd.stream.groups import MAX_BYTES_PER_ITERATION
-from vizd.stream.history import ReadSlots
-from vizd.stream.interfaces import ICursor, IEncoder
-from vizd.stream.live import MAX_LAG_MS, LiveCursor
 from vizd.stream.position import is_after_head
 from vizd.stream.session import Session
-from vizd.stream.snapshot import StateRequest
 from vizd.stream.traffic import Traffic
-from vizd.stream.updates import ClusterUpdates
-from vizd.web.past_states import PastStates
-from vizd.web.scheduling import ReadScheduler, Urgency
+from vizd.web.scheduling import Urgency
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S
-from vizd.web.websocket.clients import Clients
+from vizd.web.websocket.liveness import Liveness
+from vizd.web.websocket.options import ConnectionOptions
 from vizd.web.websocket.reads import ClientReads
+from vizd.web.websocket.services import DaemonServices
 
-__all__ = ["ConnectionOptions", "DaemonServices", "Dashboard", "Socket"]
+__all__ = ["Dashboard", "Socket"]
 
 _logger = Logger("vizd.dashboard")
 
-PING_AFTER_S = 20.0
-"""A third of ``INACTIVITY_TIMEOUT_S``, so a client that sends nothing by itself has several chances to answer."""
 START_RETRY_S = 0.02
-"""How often a client whose position is ahead of the log checks it again: more often than a window arrives."""
+"""How often a client that waits for the log checks it. Its stream starts up to this much later than it could."""
 
 # Close codes.
 GOING_AWAY = 1001
 INTERNAL_ERROR = 1011
 TOO_SLOW = 4008
-
-
-@dataclass(frozen=True, slots=True)
-class DaemonServices:
-    """What all connections need from the daemon.
-
-    :ivar monotonic: a monotonic clock, in seconds.
-    :ivar wall_ms: the wall clock, in milliseconds since the Unix epoch.
-    :ivar file: ``None`` unless the log is that of a file.
-    """
-
-    log: ILog
-    frames: FrameCache
-    conflated_streams: ConflatedStreams
-    read_slots: ReadSlots
-    read_scheduler: ReadScheduler
-    past_states: PastStates
-    updates: ClusterUpdates
-    clients: Clients
-    reactor: IReactorTime
-    monotonic: Callable[[], float]
-    wall_ms: Callable[[], int]
-    coalesce_ms: int
-    file: FileInfo | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class ConnectionOptions:
-    """What a client requests when it connects.
-
-    :ivar position: continue after this position.
-    :ivar max_lag_ms: see ``LagLimit``.
-    :ivar state: how much of the state to send, without a position and after a gap.
-    :ivar max_kbps: the budget; ``None``: no budget.
-    :ivar findings: also send findings.
-    :ivar incidents: also send incidents and the summary.
-    :ivar paused: start as after a ``pause`` message.
-    :ivar interval_ms: see ``HeadReader``.
-    """
-
-    encoder: IEncoder
-    filter: Filter
-    position: str | None = None
-    max_lag_ms: int = MAX_LAG_MS
-    state: StateRequest = StateRequest.NEWEST
-    max_kbps: int | None = None
-    findings: bool = False
-    incidents: bool = False
-    paused: bool = False
-    interval_ms: int = 0
-
-    def create_cursor(self, services: DaemonServices) -> ICursor:
-        """Return the cursor of the live stream."""
-        if self.max_kbps is not None:
-            return BudgetCursor(
-                log=services.log,
-                streams=services.conflated_streams,
-                encoder=self.encoder,
-                event_filter=self.filter,
-                kbps=self.max_kbps,
-                state_request=self.state,
-                interval_ms=self.interval_ms,
-            )
-        return LiveCursor(
-            log=services.log,
-            view=services.past_states.current_view,
-            frames=services.frames,
-            encoder=self.encoder,
-            event_filter=self.filter,
-            max_lag_ms=self.max_lag_ms,
-            state_request=self.state,
-            interval_ms=self.interval_ms,
-        )
 
 
 class Socket(Protocol):
@@ -148,6 +66,11 @@ class Socket(Protocol):
         """Close the connection immediately."""
 
 
+class _Message(NamedTuple):
+    payload: bytes
+    is_binary: bool
+
+
 class Dashboard:
     """One connected client. It is the ``ConnectedClient`` of ``Clients``, and the ``GroupClient`` of its group."""
 
@@ -158,7 +81,7 @@ class Dashboard:
         self._services = services
         self._socket = socket
         self._peer = peer
-        self._position = options.position
+        self._requested_position = options.position
         self._starts_paused = options.paused
         self._session = Session(
             log=services.log,
@@ -178,22 +101,17 @@ class Dashboard:
             on_read=self._continue_alone,
             on_failed=self._on_read_failed,
         )
+        self._liveness = Liveness(services.monotonic())
         self._is_full = False
-        self._scheduled_call: IDelayedCall | None = None
+        # Before the start, the next check of the log; after it, the next call of ``_send_frames``.
+        self._timer: IDelayedCall | None = None
 
-        # The start. Early messages are few, because reading stops while the client waits for the log.
+        # The start: the client may have to wait for the log, and then for its turn.
         self._has_started = False
-        self._is_waiting_for_log = False
         self._start_deadline_s = 0.0
         self._start_turn: Deferred[None] | None = None
-        self._early_messages: list[tuple[bytes, bool]] = []
-
-        # Liveness.
-        now_s = services.monotonic()
-        self._last_received_s = now_s
-        self._last_progress_s = now_s
-        self._last_ping_s = now_s
-        self._acknowledged_bytes: int | None = None
+        # These are few, because reading stops while the client waits for the log.
+        self._early_messages: list[_Message] = []
 
         # The end: the rest of the stream is sent, then a close frame, and then the connection ends.
         self._is_finishing = False
@@ -205,30 +123,34 @@ class Dashboard:
     def start(self) -> None:
         """Send ``connected`` and start the live stream.
 
-        If the client's position is ahead of this log, because another daemon has issued it, first wait until the log
-        reaches it, for at most ``peer_lag_s``.
+        A client that comes from another daemon can have a position that this log has not reached yet. It first waits
+        for the log, for at most the log's ``peer_lag_s``.
         """
         self._services.clients.add_client(self)
         self._start_deadline_s = self._services.monotonic() + self._services.log.peer_lag_s
-        self._start_when_log_is_ready()
+        if self._must_wait_for_log():
+            self._socket.set_reading(is_reading=False)
+            self._timer = self._services.reactor.callLater(START_RETRY_S, self._retry_start)
+        else:
+            self._start_session()
 
-    def _start_when_log_is_ready(self) -> None:
-        self._scheduled_call = None
-        services = self._services
-        is_ahead = self._position is not None and is_after_head(services.log, self._position)
-        if is_ahead and services.monotonic() < self._start_deadline_s:
-            if not self._is_waiting_for_log:
-                self._is_waiting_for_log = True
-                self._socket.set_reading(is_reading=False)
-            self._scheduled_call = services.reactor.callLater(START_RETRY_S, self._start_when_log_is_ready)
+    def _must_wait_for_log(self) -> bool:
+        position = self._requested_position
+        is_ahead = position is not None and is_after_head(self._services.log, position)
+        return is_ahead and self._services.monotonic() < self._start_deadline_s
+
+    def _retry_start(self) -> None:
+        if self._must_wait_for_log():
+            self._timer = self._services.reactor.callLater(START_RETRY_S, self._retry_start)
             return
+        self._timer = None
         self._start_session()
-        if self._is_waiting_for_log and not self._is_full:
+        if not self._is_full:
             self._socket.set_reading(is_reading=True)
         early_messages = self._early_messages
         self._early_messages = []
-        for payload, is_binary in early_messages:
-            self.on_message(payload, is_binary)
+        for message in early_messages:
+            self.on_message(message.payload, message.is_binary)
 
     def _start_session(self) -> None:
         services = self._services
@@ -241,7 +163,8 @@ class Dashboard:
             coalesce_ms=services.coalesce_ms,
             file=services.file,
         )
-        self._session.start_stream(greeting, self._position, services.monotonic() * 1000, is_paused=self._starts_paused)
+        monotonic_ms = services.monotonic() * 1000
+        self._session.start_stream(greeting, self._requested_position, monotonic_ms, is_paused=self._starts_paused)
         if services.read_scheduler.is_overloaded():
             self._wait_for_start_turn()
         else:
@@ -250,7 +173,7 @@ class Dashboard:
     def _wait_for_start_turn(self) -> None:
         """Send only ``connected`` for now. If a thousand clients started their states at once, none would finish."""
         greeting = self._session.pull(self._services.monotonic() * 1000)
-        assert greeting is not None  # noqa: S101
+        assert greeting is not None  # noqa: S101 -- ``start_stream`` has just queued it
         self._socket.send(greeting)
         self._services.clients.stop_waking(self)
         self._start_turn = self._services.read_scheduler.schedule_read(Urgency.START)
@@ -272,7 +195,7 @@ class Dashboard:
         """Process a message of the client."""
         self.record_activity()
         if not self._has_started:
-            self._early_messages.append((payload, is_binary))
+            self._early_messages.append(_Message(payload, is_binary))
         elif not self._is_closing:
             self.leave_group()
             self._session.receive(payload, is_binary, self._services.wall_ms())
@@ -280,35 +203,31 @@ class Dashboard:
 
     def record_activity(self) -> None:
         """Record that the client is alive."""
-        self._last_received_s = self._services.monotonic()
+        self._liveness.record_received(self._services.monotonic())
 
     def on_socket_full(self) -> None:
-        """The socket is full."""
+        """Stop sending, and stop reading, because each message of the client could add a reply."""
         if not self._is_full:
             self.leave_group()
             self._is_full = True
-            self._last_progress_s = self._services.monotonic()
+            self._liveness.record_progress(self._services.monotonic())
             self._socket.set_reading(is_reading=False)
 
     def on_socket_drained(self) -> None:
-        """The socket accepts data again."""
+        """Send and read again."""
         if self._is_full:
             self._is_full = False
-            self._last_progress_s = self._services.monotonic()
+            self._liveness.record_progress(self._services.monotonic())
             self._socket.set_reading(is_reading=True)
             self._send_frames()
 
     def on_close_sent(self) -> None:
-        """A close frame was sent. Nothing may follow it."""
-        self._is_closing = True
-        self._cancel_scheduled_call()
-        self._cancel_start_turn()
-        self._reads.cancel()
-        self.leave_group()
+        """Stop sending, because nothing may follow a close frame."""
+        self._stop_sending()
 
     def on_disconnected(self, code: int, reason: str) -> None:
-        """The connection has ended."""
-        self.on_close_sent()
+        """Release the client and its session, and log the close code."""
+        self._stop_sending()
         self._services.clients.remove_client(self, code)
         self._session.close()
         _logger.info(
@@ -324,7 +243,7 @@ class Dashboard:
     # From the session to the socket.
 
     def _send_frames(self) -> None:
-        """Send the available frames until the socket is full, then schedule the next call."""
+        """Send the available frames until the socket is full, or this client has had its share of the iteration."""
         if self._is_closing or not self._has_started:
             return
         # A client that still waits for its turn gets here if it has sent a message, or the daemon is shutting down.
@@ -336,7 +255,7 @@ class Dashboard:
             try:
                 frame = session.pull(monotonic_ms)
             except Exception as error:
-                # The cursor may have moved, so the client would miss events without a gap.
+                # The session may have skipped events. If the stream went on, the client would never learn of that.
                 self.on_send_failed(error)
                 return
             if frame is None:
@@ -344,40 +263,41 @@ class Dashboard:
             sent_bytes += len(frame.payload)
             self._socket.send(frame)
         if not self._is_full:
-            self._schedule_next_call(session.due_in_ms(monotonic_ms))
+            self._wait_for_frames(session.due_in_ms(monotonic_ms))
 
-    def _schedule_next_call(self, due_ms: float | None) -> None:
+    def _wait_for_frames(self, due_in_ms: float | None) -> None:
         """Arrange what continues the stream: a timer, a read, a group, or else the next wake by ``Clients``.
 
-        :param due_ms: when the session has its next frame; ``None``: not by waiting alone.
+        :param due_in_ms: the time until the session has its next frame; ``None``: time alone brings none.
         """
-        self._cancel_scheduled_call()
+        self._cancel_timer()
         clients = self._services.clients
-        is_reading = self._reads.start()
-        if due_ms is not None:
-            self._scheduled_call = self._services.reactor.callLater(due_ms / 1000, self._run_scheduled_call)
-        elif is_reading:
+        has_pending_read = self._reads.start()
+        if due_in_ms is not None:
+            self._timer = self._services.reactor.callLater(due_in_ms / 1000, self._on_timer)
+        elif has_pending_read:
             # Waking a thousand blocked clients would leave no time for their reads.
             if self._session.is_blocked:
                 clients.stop_waking(self, until_update=self._session.has_updates)
         elif self._is_finishing:
+            # The rest of the stream has been sent.
             self._close(GOING_AWAY, "the daemon is shutting down")
         else:
             has_joined = self._session.join_group(clients.client_groups, self._socket.send, self)
             if has_joined:
                 clients.stop_waking(self, until_update=self._session.has_updates)
 
-    def _run_scheduled_call(self) -> None:
-        self._scheduled_call = None
+    def _on_timer(self) -> None:
+        self._timer = None
         self._send_frames()
 
-    def _cancel_scheduled_call(self) -> None:
-        if self._scheduled_call is not None:
-            self._scheduled_call.cancel()
-            self._scheduled_call = None
+    def _cancel_timer(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
 
     def _continue_alone(self) -> None:
-        """Continue after a wait, in which the client was not woken. It may also have joined a group meanwhile."""
+        """Send again after a read or the start turn. The client must be out of its group to pull frames."""
         self.leave_group()
         self._send_frames()
 
@@ -385,17 +305,17 @@ class Dashboard:
         _logger.failure("cannot read the log for {peer}", failure, peer=self._peer)
         self._close(INTERNAL_ERROR, "the daemon cannot read the log")
 
-    # Called by its group.
+    # Called by its group. ``GroupClient`` describes these methods.
 
     def on_group_dissolved(self) -> None:
         self.leave_group()
-        self._schedule_next_call(0)
+        self._wait_for_frames(due_in_ms=0)
 
     def on_send_failed(self, error: Exception) -> None:
         _logger.failure("cannot send to {peer}, closing the connection", Failure(error), peer=self._peer)
         self.abort()
 
-    # Called by ``Clients``.
+    # Called by ``Clients``. ``ConnectedClient`` describes these methods.
 
     @property
     def encoding(self) -> str:
@@ -418,28 +338,20 @@ class Dashboard:
         self._services.clients.resume_waking(self)
 
     def check_liveness(self, now_s: float) -> None:
+        liveness = self._liveness
         # Nothing is read while the socket is full, so a pong could not arrive.
         if self._is_full:
-            self._check_progress(now_s)
-            return
-        silent_s = now_s - max(self._last_received_s, self._last_progress_s)
-        if silent_s > INACTIVITY_TIMEOUT_S:
+            liveness.record_acknowledged(self._socket.acknowledged_bytes(), now_s)
+            if liveness.is_stuck(now_s):
+                self._close(TOO_SLOW, f"read nothing for {INACTIVITY_TIMEOUT_S:g} s")
+        elif liveness.is_silent(now_s):
             self._close(TOO_SLOW, f"sent nothing for {INACTIVITY_TIMEOUT_S:g} s, not even a pong")
-        elif now_s - self._last_ping_s >= PING_AFTER_S and not self._is_closing:
-            self._last_ping_s = now_s
+        elif liveness.is_ping_due(now_s) and not self._is_closing:
+            liveness.record_ping(now_s)
             self._socket.ping()
 
-    def _check_progress(self, now_s: float) -> None:
-        """Disconnect the client if it has taken nothing from its full socket for too long."""
-        acknowledged = self._socket.acknowledged_bytes()
-        if acknowledged != self._acknowledged_bytes:
-            self._acknowledged_bytes = acknowledged
-            self._last_progress_s = now_s
-        if now_s - self._last_progress_s > INACTIVITY_TIMEOUT_S:
-            self._close(TOO_SLOW, f"read nothing for {INACTIVITY_TIMEOUT_S:g} s")
-
     def drain_and_close(self) -> Deferred[None]:
-        # It has received nothing, so it can resume with its position.
+        # A client that still waits for the log has received nothing, so it can resume elsewhere with its position.
         if not self._has_started:
             self._close(GOING_AWAY, "the daemon is shutting down")
             return self._disconnected
@@ -450,12 +362,22 @@ class Dashboard:
         return self._disconnected
 
     def abort(self) -> None:
-        self.on_close_sent()
+        self._stop_sending()
         self._socket.abort()
+
+    # The end.
+
+    def _stop_sending(self) -> None:
+        """Cancel all that could send a frame."""
+        self._is_closing = True
+        self._cancel_timer()
+        self._cancel_start_turn()
+        self._reads.cancel()
+        self.leave_group()
 
     def _close(self, code: int, reason: str) -> None:
         if not self._is_closing:
-            self.on_close_sent()
+            self._stop_sending()
             # Otherwise the answer to the close frame would not be read.
             self._socket.set_reading(is_reading=True)
             self._socket.close(code, reason)

@@ -23,8 +23,10 @@ _REQUIRED_ATTRIBUTES = ("socket", "dataBuffer", "_tempDataBuffer")
 def frame_writer(transport: Any, add_framing: Callable[[Frame], bytes]) -> Callable[[Frame], None]:
     """Return a function that sends a frame after all that was written to ``transport`` before.
 
-    :param add_framing: sets and returns ``Frame.websocket_bytes``.
+    :param add_framing: returns the bytes of a frame with its WebSocket header, and keeps them in
+        ``Frame.websocket_bytes`` for the next client.
     """
+    # Not ``isinstance``: a subclass may write in another way.
     is_plain_tcp = type(transport) is Server and not transport.TLS
     if is_plain_tcp and all(hasattr(transport, name) for name in _REQUIRED_ATTRIBUTES):
         return _DirectWriter(transport, add_framing).write
@@ -32,9 +34,11 @@ def frame_writer(transport: Any, add_framing: Callable[[Frame], bytes]) -> Calla
 
 
 class _DirectWriter:
-    """Reads as few objects as possible for each frame: with many clients, they are not in the processor's cache.
+    """Sends frames to the socket of a transport, unless other data waits in the transport's buffers.
 
-    The buffers of the transport are examined only after it has called ``startWriting``, as it does for all new data.
+    With many clients, the transport is not in the processor's cache, so even a look at its buffers is slow. But the
+    transport calls its own ``startWriting`` whenever it buffers data. This class replaces that method to learn of it,
+    and looks at the buffers only after such a call.
     """
 
     __slots__ = ("_add_framing", "_may_have_buffered", "_socket", "_transport")

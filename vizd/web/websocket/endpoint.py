@@ -18,10 +18,10 @@ from vizd.stream.live import MAX_LAG_MS
 from vizd.stream.snapshot import StateRequest
 from vizd.web.admission import Refused
 from vizd.web.parts import DaemonParts
-from vizd.web.query import FILTER, Query, flag, number
+from vizd.web.query import FILTER, Query, flag, invalid_value, number
 from vizd.web.request_headers import header, headers, list_header
 from vizd.web.responses import ApiEndpoint
-from vizd.web.websocket.dashboard import ConnectionOptions
+from vizd.web.websocket.options import ConnectionOptions
 from vizd.web.websocket.protocol import Upgrader
 
 __all__ = ["EventsEndpoint", "subprotocol_tokens"]
@@ -37,7 +37,7 @@ def _parse_state(text: str | None) -> StateRequest:
     try:
         return StateRequest(text)
     except ValueError:
-        raise ValueError(f"state: {text[:40]!r} is wrong: use true, all, once or false") from None
+        raise invalid_value("state", text, "true, all, once or false") from None
 
 
 _JSON = flag("json", "JSON in text frames, not MessagePack in binary frames")
@@ -47,19 +47,20 @@ _POSITION: Parameter[str | None] = Parameter(
 _STATE = Parameter(
     "state",
     string_enum(("true", "all", "once", "false")) | {"default": "true"},
-    "up to 5,000 events, without limit, after a gap only its changes, or none",
+    "how much of the state to send: `true`: its newest events; `all`: all of them; `once`: as `true`, but after a gap"
+    " only what has changed; `false`: none",
     _parse_state,
 )
 _MAX_KBPS = number(
     "max_kbps",
-    "a budget, in kilobits of 1000 a second",
+    "a budget: the client's limit on its bandwidth, in kbit/s",
     expected=f"kilobits a second, a number from {MIN_KBPS} to {MAX_KBPS}",
     minimum=MIN_KBPS,
     maximum=MAX_KBPS,
 )
 _MAX_LAG = number(
     "max_lag_ms",
-    "the maximum lag of the client; 0: no limit but the length of the log",
+    "the lag at which the client skips to new events, with a gap; 0: no limit but the length of the log",
     expected="a number of milliseconds",
 )
 _INTERVAL = number(
@@ -74,15 +75,15 @@ _INCIDENTS = flag("incidents", "also send incidents and the summary")
 
 
 class EventsEndpoint(ApiEndpoint):
-    """See ``docs/reference/websocket.md``."""
+    """Opens the WebSocket with the live stream. ``docs/reference/websocket.md`` describes its messages."""
 
     log_source = "websocket"
     is_compressed = False
     operation = Operation(
-        "/ws/events",
-        "events",
-        "The live stream",
-        (_JSON, *FILTER, _POSITION, _STATE, _MAX_KBPS, _MAX_LAG, _INTERVAL, _PAUSED, _FINDINGS, _INCIDENTS),
+        path="/ws/events",
+        name="events",
+        summary="The live stream",
+        parameters=(_JSON, *FILTER, _POSITION, _STATE, _MAX_KBPS, _MAX_LAG, _INTERVAL, _PAUSED, _FINDINGS, _INCIDENTS),
     )
 
     def __init__(self, parts: DaemonParts) -> None:
@@ -90,6 +91,7 @@ class EventsEndpoint(ApiEndpoint):
         self._upgrader = Upgrader(parts.sessions, parts.admission.refusals)
 
     def authorization_values(self, request: Request) -> list[str]:
+        """Return the tokens in the headers or, if there are none, those among the subprotocols."""
         return super().authorization_values(request) or subprotocol_tokens(request)
 
     def get(self, request: Request) -> int:
@@ -110,6 +112,7 @@ def subprotocol_tokens(request: Request) -> list[str]:
 
 def _read_options(query: Query) -> ConnectionOptions:
     max_lag_ms = query[_MAX_LAG]
+    # 0 has a meaning of its own: no limit.
     if max_lag_ms is None:
         max_lag_ms = MAX_LAG_MS
     encoder: IEncoder = JSON if query[_JSON] else MESSAGEPACK
@@ -129,7 +132,10 @@ def _read_options(query: Query) -> ConnectionOptions:
 
 def _websocket_url(request: Request, client: Client) -> str:
     """Return the URL under which the client reaches the WebSocket. A proxy may have terminated its TLS."""
-    is_tls = request.isSecure() if client.scheme is None else client.scheme == "https"
+    if client.scheme is None:
+        is_tls = request.isSecure()
+    else:
+        is_tls = client.scheme == "https"
     scheme = "wss" if is_tls else "ws"
     return f"{scheme}://{header(request, 'host')}/ws/events"
 

@@ -23,8 +23,10 @@ from vizd.access.rate_limits import RateLimits
 from vizd.stream.frames import Frame
 from vizd.web.http_channel import HttpConnection
 from vizd.web.tcp_progress import acknowledged_bytes, socket_of
-from vizd.web.websocket.dashboard import ConnectionOptions, DaemonServices, Dashboard
+from vizd.web.websocket.dashboard import Dashboard
 from vizd.web.websocket.direct_write import frame_writer
+from vizd.web.websocket.options import ConnectionOptions
+from vizd.web.websocket.services import DaemonServices
 
 __all__ = ["MAX_CLIENT_MESSAGE_BYTES", "Upgrader"]
 
@@ -34,18 +36,22 @@ SUBPROTOCOL = "norikv.viz.v1"
 MAX_CLIENT_MESSAGE_BYTES = 64 * 1024
 """A longer message closes the connection with 1009."""
 MAX_UNSENT_BYTES = 128 * 1024
-"""In the kernel's send buffer of one client. With more, minutes of a slow stream would not count as lag."""
+"""How much may wait in the kernel for one client. This data does not count as lag, although for a slow client a large
+buffer holds minutes of its stream."""
 HANDSHAKE_TIMEOUT_S = 5
-"""For the opening handshake, and for the answer to a close frame."""
+"""The time for the opening handshake, and for the answer to a close frame."""
 FRAMES_PER_S = 100.0
+"""The lasting rate of frames from one client, including pings, pongs and fragments; the page sends far fewer. There is
+a limit because reading a frame costs about as much as sending a window."""
 MAX_FRAME_BURST = 1_000
-"""For one client, including pings, pongs and fragments of messages. A user of the page sends far fewer. A client that
-exceeds the limit is closed with 1008, because each frame costs about as much as a window that is sent."""
+"""How many frames a client may send at once."""
 MAX_FRAGMENTS = 512
-"""In one message: 64 KiB in fragments of 128 bytes. Empty fragments would never reach the limit in bytes."""
+"""The number of frames in one message. The limit in bytes alone would allow any number of empty ones."""
 
+# Close codes.
 ABNORMAL_CLOSURE = 1006
 POLICY_VIOLATION = 1008
+
 _FIRST_CONTROL_OPCODE = 8
 """Close, ping and pong are control frames. They can come between the fragments of a message (RFC 6455, 5.5)."""
 
@@ -56,6 +62,7 @@ class _ProtocolSocket:
 
     def __init__(self, protocol: "_Protocol") -> None:
         self._protocol = protocol
+        # The transport has more methods than ``ITransport`` declares.
         self._transport = cast(Any, protocol.transport)
         self._is_reading = True
         self._is_full = False
@@ -63,6 +70,7 @@ class _ProtocolSocket:
         self._transport.unregisterProducer()
         self._transport.registerProducer(self, True)
         _limit_unsent_bytes(self._transport)
+        # An attribute and not a method, which saves a call for each frame.
         self.send = frame_writer(self._transport, _add_framing)
 
     def ping(self) -> None:
@@ -82,7 +90,7 @@ class _ProtocolSocket:
         return acknowledged_bytes(handle)
 
     def close(self, code: int, reason: str) -> None:
-        """See ``dashboard.Socket``. Autobahn's ``sendClose`` does not allow the codes 1001 and 1011."""
+        # Autobahn's ``sendClose`` does not allow the codes 1001 and 1011.
         self._protocol.sendCloseFrame(code=code, reasonUtf8=reason.encode(), isReply=False)
 
     def abort(self) -> None:
@@ -98,13 +106,13 @@ class _ProtocolSocket:
     def resumeProducing(self) -> None:
         """The buffer of the transport is empty.
 
-        Messages of the client are read before more is sent. The reactor polls sockets between two iterations, so a
-        socket that is filled again in the iteration in which it was drained would never be read.
+        The dashboard is told only after the reactor has polled the sockets. It would fill the socket again at once,
+        which stops the reading, and the messages of the client would never be read.
         """
         self._is_full = False
         self.set_reading(is_reading=True)
         call_later = self._protocol.factory.reactor.callLater
-        # Twice, so that the sockets are polled in between.
+        # The first call runs before the next poll, and schedules the second, which runs after it.
         call_later(0, call_later, 0, self._report_drained)
 
     def _report_drained(self) -> None:
@@ -117,7 +125,7 @@ class _ProtocolSocket:
 
 
 def _add_framing(frame: Frame) -> bytes:
-    """Create the bytes of a frame, once for all clients and without Autobahn's statistics."""
+    """Return a frame with its WebSocket header, and keep these bytes in it for the other clients."""
     message = PreparedMessage(frame.payload, frame.is_binary, applyMask=False, doNotCompress=True)
     data: bytes = message.payloadHybi
     frame.websocket_bytes = data
@@ -130,6 +138,7 @@ def _limit_unsent_bytes(transport: Any) -> None:
     if hasattr(socket, "TCP_NOTSENT_LOWAT"):
         handle.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, MAX_UNSENT_BYTES)
     else:
+        # This also counts data that is sent and not yet acknowledged, so it is only the second choice.
         handle.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, MAX_UNSENT_BYTES)
 
 
@@ -174,12 +183,11 @@ class _Protocol(WebSocketServerProtocol):
             self.dropConnection(abort=True)
 
     def dataReceived(self, data: bytes) -> None:
-        """Pass the data to Autobahn, which parses all frames in it."""
         if not self.is_ignoring_data:
             super().dataReceived(data)
 
     def processData(self) -> bool:
-        """Parse the next frame. Autobahn calls this in a loop."""
+        """Parse the next frame. Autobahn repeats this while it returns true, so a limit also ends that loop."""
         return not self.is_ignoring_data and super().processData()
 
     def onFrameBegin(self) -> None:
@@ -204,6 +212,7 @@ class _Protocol(WebSocketServerProtocol):
         """Send a close frame and read nothing more, not even the answer. Autobahn's timeout ends the connection."""
         self.is_ignoring_data = True
         self._refusals["frames"] += 1
+        # Drop what Autobahn has received and not parsed yet.
         self.data = b""
         if self.state == self.STATE_OPEN:
             self.sendCloseFrame(code=POLICY_VIOLATION, reasonUtf8=reason.encode(), isReply=False)
@@ -228,7 +237,7 @@ class _Protocol(WebSocketServerProtocol):
             self.dashboard.record_activity()
 
     def sendCloseFrame(self, *arguments: Any, **named: Any) -> None:
-        """Called for each close frame, by the peer, Autobahn or the daemon. Nothing may be sent after it."""
+        """Send a close frame, and tell the dashboard. Autobahn also calls this, such as to answer the client's."""
         super().sendCloseFrame(*arguments, **named)
         if self.dashboard is not None:
             self.dashboard.on_close_sent()

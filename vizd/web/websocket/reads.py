@@ -1,4 +1,7 @@
-"""Does the I/O for the cursors of one session: pages of the log, past states, and steps of a scan.
+"""Does the I/O for the session of one WebSocket client.
+
+A session has a cursor for its live stream, and perhaps one for a history. A cursor does no I/O. It only requests what
+it needs next: a page of the log, a past state, or a turn for the next step of a scan through the state.
 
 Each cursor has its own read, so the live stream does not wait for a slow state of a history. A read ends with its
 cursor: nothing is read for a client that has disconnected, or for a history that was cancelled.
@@ -34,7 +37,7 @@ class ClientReads:
         on_failed: Callable[[Failure], None],
     ) -> None:
         """
-        :param on_read: called when the session has received data.
+        :param on_read: called when the session may have new frames.
         :param on_failed: called when a read has failed.
         """
         self._session = session
@@ -46,7 +49,7 @@ class ClientReads:
         self._reads: dict[Cursor, Deferred[None]] = {}
 
     def start(self) -> bool:
-        """Start the reads that are needed, and return whether any read is in progress."""
+        """Start the reads that are needed, cancel those of ended cursors, and return whether any is in progress."""
         cursors = self._session.cursors
         self._cancel_all_but(cursors)
         for cursor in cursors:
@@ -69,7 +72,8 @@ class ClientReads:
         """Read what ``cursor`` needs when the scheduler allows it."""
         try:
             await self._read_scheduler.schedule_read(_urgency_of(cursor))
-            # Other clients may have read for it meanwhile. Then it sends that, and uses its turn for what follows.
+            # Another client may have read the same data meanwhile. The session then sends it now, so that this turn
+            # can serve the cursor's next request.
             if not cursor.next_request():
                 self._on_read()
             request = cursor.next_request()
@@ -77,6 +81,7 @@ class ClientReads:
                 result = await self._load(request)
                 self._session.complete_request(request, result)
         finally:
+            # A cancelled read has been removed already.
             self._reads.pop(cursor, None)
         self._on_read()
 
@@ -89,9 +94,10 @@ class ClientReads:
                 try:
                     return await self._past_states.view_at(request.position)
                 except LookupError:
+                    # The log no longer has this state. The session goes on without it.
                     return None
             case ScanStep():
-                # It has only waited for its turn.
+                # A scan needs no data, only the turn.
                 return None
 
     def _on_error(self, failure: Failure) -> None:
@@ -100,6 +106,7 @@ class ClientReads:
 
 
 def _urgency_of(cursor: Cursor) -> Urgency:
+    """Return ``STATE`` for a live stream that is sending the state, because it cannot go on before that is done."""
     is_live_stream = not isinstance(cursor, HistoryCursor)
     if is_live_stream and isinstance(cursor.next_request(), ScanStep):
         return Urgency.STATE

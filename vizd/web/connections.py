@@ -1,0 +1,71 @@
+"""Limits the number of HTTP connections, so that idle ones cannot lock other clients out.
+
+At the limit, a new connection displaces the one that has waited longest for its client: for a TLS handshake, a request
+or the rest of one. A connection that is being answered is never closed. So clients that send nothing displace each
+other, and a client that sends its request immediately gets an answer.
+
+WebSockets are not counted here: ``--max-clients`` limits them.
+"""
+
+from collections import Counter
+from collections.abc import Callable
+from typing import Protocol
+
+__all__ = ["Connections", "TrackedConnection"]
+
+
+class TrackedConnection(Protocol):
+    """An HTTP connection, as this module needs it."""
+
+    def close_immediately(self) -> None:
+        """Close the connection without an answer."""
+
+
+class Connections:
+    """The open HTTP connections. Each one either waits for its client, or is being answered."""
+
+    def __init__(self, max_connections: Callable[[], int], refusals: Counter[str]) -> None:
+        """
+        :param max_connections: returns the current limit.
+        :param refusals: by reason; counts the connections that are closed or refused at the limit.
+        """
+        self._max_connections = max_connections
+        self._refusals = refusals
+        # An ordered set: the one that has waited longest is first.
+        self._waiting: dict[TrackedConnection, None] = {}
+        self._answering: set[TrackedConnection] = set()
+
+    def __len__(self) -> int:
+        return len(self._waiting) + len(self._answering)
+
+    def add_connection(self, connection: TrackedConnection) -> bool:
+        """Add a new connection, which waits for its client, and return whether there was room for it.
+
+        There is none if the limit is reached and all connections are being answered.
+        """
+        if len(self) >= self._max_connections():
+            self._refusals["connections"] += 1
+            if not self._waiting:
+                return False
+            oldest = next(iter(self._waiting))
+            del self._waiting[oldest]
+            oldest.close_immediately()
+        self._waiting[connection] = None
+        return True
+
+    def mark_answering(self, connection: TrackedConnection) -> None:
+        """Mark the connection as being answered, unless it has been removed."""
+        if connection in self._waiting:
+            del self._waiting[connection]
+            self._answering.add(connection)
+
+    def mark_waiting(self, connection: TrackedConnection) -> None:
+        """Mark the connection as waiting for its client, unless it has been removed."""
+        if connection in self._answering:
+            self._answering.remove(connection)
+            self._waiting[connection] = None
+
+    def remove_connection(self, connection: TrackedConnection) -> None:
+        """Remove a connection that was closed or became a WebSocket."""
+        self._waiting.pop(connection, None)
+        self._answering.discard(connection)
