@@ -2,7 +2,7 @@
 import { clamp } from "./data/lists.js";
 import { WINDOWS_S } from "./time.js";
 
-/** Listen for the whole document. */
+/** Let the keys in `ACTIONS` control `page`. */
 export function listenToKeys(/** @type {Page} */ page) {
   document.body.addEventListener("keydown", (event) => {
     if (page.isWall || document.querySelector("dialog[open]")) return;
@@ -15,6 +15,7 @@ export function listenToKeys(/** @type {Page} */ page) {
     // The space bar presses the button that has the focus.
     if (key === " " && target.closest("button, summary")) return;
     const action = ACTIONS[key];
+    // An element such as the raster of nodes may have used the key itself.
     if (!action || event.defaultPrevented) return;
     event.preventDefault();
     action(page, event);
@@ -27,7 +28,7 @@ const BRACKETS = { BracketLeft: "[", BracketRight: "]" };
 
 /** The name of a key in `ACTIONS`, in any keyboard layout; undefined for a shortcut of the browser. */
 export function keyOf({ key, code, ctrlKey, altKey, metaKey }) {
-  // Many layouts need Option, or AltGr, which Windows reports as Ctrl and Alt, for these symbols.
+  // In many layouts, these symbols need Option or AltGr. Windows reports AltGr as Ctrl and Alt.
   if (altKey && !metaKey && ["[", "]", "/", "?"].includes(key)) return key;
   if (metaKey || ctrlKey || altKey) return undefined;
   if (LATIN_LETTER.test(key)) return key.toLowerCase();
@@ -51,7 +52,7 @@ const ACTIONS = {
   " ": (page) => page.togglePlay(),
   ArrowLeft: goBack,
   ArrowRight: goForward,
-  Home: (page) => page.goTo(Math.max(page.oldestAt ?? 0, page.bufferRange()[0])),
+  Home: goToOldest,
   End: (page) => page.goLive(),
   Escape: closeMenuOrPanel,
   p: (page) => page.toIncident(-1),
@@ -66,6 +67,11 @@ const ACTIONS = {
   "[": (page) => changeWindow(page, -1),
   "]": (page) => changeWindow(page, 1),
 };
+
+function goToOldest(page) {
+  const [timelineStart] = page.bufferRange();
+  page.goTo(Math.max(page.oldestAt ?? 0, timelineStart));
+}
 
 function goBack(page, { shiftKey }) {
   if (shiftKey) page.toStep(-1);
@@ -82,6 +88,7 @@ function closeMenuOrPanel(page) {
   if (!wasMenuOpen) page.close();
 }
 
+/** Select the next longer window if `by` is 1, the next shorter one if it is -1. */
 function changeWindow(page, by) {
   const index = WINDOWS_S.indexOf(page.time.seconds) + by;
   page.setWindow(WINDOWS_S[clamp(index, 0, WINDOWS_S.length - 1)]);

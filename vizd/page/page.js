@@ -1,77 +1,39 @@
 /**
- * The page: its data, the shown time, and the selection. Its parts read this state, and call the page when the user
- * does something.
+ * The page: it connects its parts, and changes the state when the user does something.
+ *
+ * `net/` fills the store of `data/` from the daemon. `scene.js` draws the parts from it: the header and the time line
+ * in `frame/`, the plots in `nodes/`, the `shards/`, and beside them the `story/`, which tells what has happened.
  */
-import { endOf, lasts, neighbour, worstOf } from "./data/incidents.js";
+import { endOf, lasts, neighbour } from "./data/incidents.js";
 import { sortedBy } from "./data/lists.js";
-import { NodeLabels } from "./data/node-labels.js";
-import { Store } from "./data/store.js";
 import { LIVE_PAGE, followLink, openArchived } from "./frame/archive.js";
-import { answered } from "./net/api.js";
 import { Fetches } from "./net/fetches.js";
 import { LiveStream } from "./net/live-stream.js";
+import { PageState } from "./page-state.js";
 import { Scene } from "./scene.js";
 import { Events } from "./story/events.js";
-import { HOUR_MS, MINUTE_MS, formatClock, zone } from "./text/numbers.js";
-import { Time, WINDOWS_S } from "./time.js";
+import { zone } from "./text/numbers.js";
+import { WINDOWS_S } from "./time.js";
 import { readUrl, writeUrl } from "./url.js";
 
-/** The buffer is trimmed in pieces, so it may exceed whole hours by this share before the time line grows. */
-const PART_OF_HOUR = 0.1;
-/** The time line of a younger log has the first of these lengths that holds it. So its scale rarely changes. */
-const SHORT_LINES_MS = [1, 2, 5, 15, 30].map((minutes) => minutes * MINUTE_MS);
-const PHONE_WIDTH = 720;
-/** Assumed until the first frame has measured the plots. */
-const USUAL_PLOT_WIDTH = 800;
-/** Requests to the daemon wait until the user has stopped moving. */
+/** Requests to the daemon wait until the user has not moved in time for this long. */
 const SETTLES_MS = 120;
-/** Browsers limit the rate of URL changes, so only the last change of a drag is written. */
+/** Browsers limit the rate of URL changes, so the URL is written only after this time without a change. */
 const REMEMBERS_MS = 200;
-/** During playback, an answer about an earlier time stays valid for this long. */
-const PAST_HOLDS_MS = 1_500;
-/** If a proxy blocks the stream, requests show whether the daemon is available. There are several each second. */
-const ANSWERED_WITHIN_MS = 4_000;
 
-export class Page {
-  time = new Time();
-  store = new Store();
-  nodeLabels = new NodeLabels();
-  /** @type {Selected} */
-  selection = {};
-  /** @type {Sizes} the sizes of the plots, from the first frame on */
-  sizes;
-  /** @type {Model["nodes"]} the nodes at the time that is pointed at */
-  readouts;
-  /** @type {number} the beginning of the daemon's buffer */
-  oldestAt;
-  /** @type {string} the measure that the user has chosen for the plots */
-  measure;
-  /** @type {Stats} */
-  stats;
-  /** Why the daemon is not healthy. */
-  degraded = [];
-  /** Whether the statuses of the whole buffer have arrived. */
-  hasHistory = false;
-  /** Whether the daemon asks for a token. */
-  isRefused = false;
-  /** Whether the page is shown on a wall (`?wall`). */
-  isWall = false;
-  /** The answer of `/api/incidents` about the time `past.at`, and the reachability then. */
-  past;
-  /** @type {WritePressure} the stalls of an earlier window */
-  pastWritePressure;
-  /** The node and the step of an incident that the pointer is at. */
-  pointedNode;
-  pointedStep;
+export class Page extends PageState {
+  /** The query that was last written to the URL, or waits to be written. */
   #url;
   #rememberTimer;
   #settleTimer;
+  /** The id of the incident in the URL, until it has been shown. */
   #linkedIncident;
-  /** Whether the URL has selected a window or a time. Otherwise the window is that which holds a whole file. */
+  /** Whether the URL has selected a window or a time. */
   #hasWindow;
   #wasLive = true;
 
   constructor() {
+    super();
     this.fetches = new Fetches(this);
     this.liveStream = new LiveStream(this);
     this.events = new Events(this);
@@ -91,135 +53,9 @@ export class Page {
     this.scene?.invalidate();
   }
 
-  /** Draw soon, because data has arrived. */
+  /** Draw soon, together with other changes, because data has arrived. */
   changed() {
     this.scene.changed();
-  }
-
-  // State that the parts read.
-
-  /** Whether nothing has been received from the daemon for a while. */
-  get isDisconnected() {
-    const isAnswering = this.isBlocked && performance.now() - answered.at < ANSWERED_WITHIN_MS;
-    return (this.connection?.isStale ?? false) && !isAnswering;
-  }
-
-  /** Since when the daemon has stored no new events; undefined while it stores them. */
-  get daemonStaleSince() {
-    return this.store.incidents.summary?.stale?.since_ms;
-  }
-
-  /** Whether the newest data of the page is old, because it receives none or the daemon stores none. */
-  get isStale() {
-    return this.isDisconnected || this.daemonStaleSince !== undefined;
-  }
-
-  /** Whether a proxy does not pass WebSockets. The page requests new data then. */
-  get isBlocked() {
-    return this.connection?.isBlocked ?? false;
-  }
-
-  get connection() {
-    return this.liveStream.connection;
-  }
-
-  get isPhone() {
-    return innerWidth < PHONE_WIDTH;
-  }
-
-  get plotWidth() {
-    return this.sizes?.width ?? USUAL_PLOT_WIDTH;
-  }
-
-  /** Whether a node is open in the story. */
-  isOpen(node) {
-    return this.selection.node === node || this.selection.secondNode === node;
-  }
-
-  /** When the page last received data, by the daemon's clock. */
-  get receivedAt() {
-    if (this.time.file) return this.time.now;
-    let receivedAt = this.connection?.receivedAt ?? 0;
-    if (this.isBlocked) receivedAt = Math.max(receivedAt, answered.at);
-    return this.time.now - (performance.now() - receivedAt);
-  }
-
-  /** The label at the right end of an axis. */
-  get endLabel() {
-    return this.time.file ? formatClock(this.time.now) : "now";
-  }
-
-  /** Stalls and limits at the shown time, as far as they are known. */
-  get writePressure() {
-    if (this.time.isLive) return this.store.writePressure;
-    return this.pastWritePressure ?? this.store.writePressure;
-  }
-
-  /** Whether the daemon has not received any event yet. */
-  get isEmpty() {
-    return !this.time.file && this.nodeLabels.nodes.length === 0 && this.stats?.total_events_received === 0;
-  }
-
-  /** When the buffer begins, if the page shows a time before it. */
-  get before() {
-    const isBeforeBuffer = !this.time.isLive && this.time.instant < this.oldestAt;
-    return isBeforeBuffer ? this.oldestAt : undefined;
-  }
-
-  /** What the daemon has answered about the shown time in the past; undefined: nothing yet. */
-  get pastThen() {
-    const isValid = this.past && Math.abs(this.past.at - this.time.instant) < PAST_HOLDS_MS;
-    return isValid ? this.past : undefined;
-  }
-
-  /** The daemon's summary at the shown time; undefined: it has not arrived yet. */
-  get summary() {
-    return this.time.isLive ? this.store.incidents.summary : this.pastThen?.summary;
-  }
-
-  /** Whether answers about the shown time have not arrived yet, so that what is drawn is incomplete. */
-  get isLoading() {
-    return this.summary === undefined || (!this.time.isLive && !this.hasHistory);
-  }
-
-  /** The incidents at the shown time, as they were then. */
-  get incidentsThen() {
-    if (this.time.isLive) return [...this.store.incidents.byId.values()];
-    return this.pastThen?.incidents ?? [];
-  }
-
-  /** The reachability between nodes at the shown time. */
-  get reachability() {
-    return this.time.isLive ? this.store.reachability : this.pastThen?.reachability;
-  }
-
-  /** The incident that the page shows: the selected one, or the worst one at the shown time. In its newest version. */
-  get incident() {
-    const { incidents } = this.store;
-    if (this.selection.incident !== undefined) return incidents.get(this.selection.incident);
-    const { incidentsThen, summary } = this;
-    let found = worstOf(incidentsThen, summary?.title);
-    // The summary names a problem before its incident continues.
-    if (summary?.severity) found ??= incidentsThen.find((incident) => incident.open);
-    if (!found) return undefined;
-    return incidents.get(found.id) ?? found;
-  }
-
-  /** The time up to which the page has data. */
-  knownUntil() {
-    if (this.daemonStaleSince !== undefined) return this.daemonStaleSince;
-    return this.isDisconnected ? this.receivedAt : this.time.now;
-  }
-
-  /** [from, to) of the time line: whole minutes or hours that hold the buffer; or the time of a file. */
-  bufferRange() {
-    const { now, file } = this.time;
-    if (file) return [Math.min(file.from_ms, now - 1_000), now];
-    const storedMs = now - (this.oldestAt ?? now - HOUR_MS);
-    const hours = Math.max(1, Math.ceil(storedMs / HOUR_MS - PART_OF_HOUR));
-    const lengthMs = SHORT_LINES_MS.find((lineMs) => storedMs + 1_000 <= lineMs) ?? hours * HOUR_MS;
-    const to = Math.ceil(now / 1_000) * 1_000;
-    return [to - lengthMs, to];
   }
 
   /**
@@ -231,6 +67,7 @@ export class Page {
     this.time.file = file;
     if (file) this.oldestAt = file.from_ms;
     if (!isNew || this.#hasWindow) return;
+    // Unless the URL says otherwise, the plots start with the whole file.
     const seconds = WINDOWS_S.find((windowS) => windowS * 1_000 >= file.to_ms - file.from_ms);
     this.setWindow(seconds ?? WINDOWS_S.at(-1));
   }
@@ -239,7 +76,7 @@ export class Page {
 
   /**
    * Open a node in the story, or close it.
-   * @param {boolean} isSecond beside the one that is open
+   * @param {boolean} isSecond show it beside the node that is open, and not in its place
    */
   openNode(node, isSecond = false) {
     const { node: first, secondNode: second } = this.selection;
@@ -282,7 +119,7 @@ export class Page {
    */
   #open(panel) {
     this.selection = { incident: this.selection.incident, ...panel };
-    this.fetches.details();
+    this.fetches.storages.fetch();
     this.remember();
     this.invalidate();
   }
@@ -307,8 +144,8 @@ export class Page {
     this.#moved();
   }
 
-  /** Once the incidents are known, show the one that the URL names, in the window of the page that the link is from. */
-  restoreWindow() {
+  /** Show the incident that the URL names. Called whenever the incidents have arrived; only the first call acts. */
+  showLinkedIncident() {
     const id = this.#linkedIncident;
     if (!id) return;
     this.#linkedIncident = undefined;
@@ -320,6 +157,7 @@ export class Page {
     if (showsLog && !isWhole && !linked?.open) followLink(id, linked !== undefined);
     if (!linked) return;
     if (!this.time.isLive) {
+      // The link has a time, too. Keep it, and put the window where `openIncident` put it for the link's author.
       this.time.showStart(linked.from_ms);
       this.settle();
     } else if (isWhole && !lasts(linked)) {
@@ -327,7 +165,7 @@ export class Page {
     }
   }
 
-  /** The next or previous incident; after the newest one, the present. */
+  /** Go to the next incident if `sign` is 1, to the previous one if it is -1. After the newest one, go live. */
   toIncident(sign) {
     const { time } = this;
     const found = this.incidentBeside(sign);
@@ -342,7 +180,7 @@ export class Page {
     return neighbour(all, incident?.from_ms ?? this.time.at, sign, incident?.id);
   }
 
-  /** The next or previous step of the shown incident. */
+  /** As `toIncident`, for the steps of the shown incident. Beyond its steps, go to the neighbouring incident. */
   toStep(sign) {
     const at = this.time.at;
     const steps = (this.incident?.steps ?? []).filter((step) => (step.at_ms - at) * sign > 0);
@@ -367,12 +205,14 @@ export class Page {
     this.invalidate();
   }
 
+  /** Point at a time; undefined: at none. */
   hover(at) {
     if (this.time.hover === at) return;
     this.time.hover = at;
     this.invalidate();
   }
 
+  /** Show an earlier time, and stop playback there. */
   goTo(at) {
     if (!Number.isFinite(at)) return;
     this.time.isPlaying = false;
@@ -398,6 +238,7 @@ export class Page {
 
   togglePlay() {
     const { time } = this;
+    // A file is live at its end, so playback starts again from its beginning.
     if (time.isLive && time.file) {
       this.goTo(time.file.from_ms);
       time.play();
@@ -412,7 +253,7 @@ export class Page {
 
   setWindow(seconds) {
     this.time.setWindow(seconds);
-    this.fetches.window();
+    this.fetches.plots.fetchWindow();
     this.remember();
     this.invalidate();
   }
@@ -429,12 +270,6 @@ export class Page {
     this.invalidate();
   }
 
-  /** Whether something is open in the story's place. */
-  get hasPanel() {
-    const { node, shard, span, hasEvents, hasIncidents } = this.selection;
-    return hasEvents || hasIncidents || node !== undefined || shard !== undefined || span !== undefined;
-  }
-
   /** Esc: close what is open, then go back to the present. */
   close() {
     if (this.hasPanel) this.#open({});
@@ -442,7 +277,9 @@ export class Page {
     this.remember();
   }
 
-  /** Save the current view in the URL. */
+  // The URL.
+
+  /** Save the current view in the URL: after `REMEMBERS_MS`, or at once if `isNow`. */
   remember(isNow = false) {
     const search = writeUrl({
       ...this.selection,
@@ -462,6 +299,7 @@ export class Page {
     else this.#rememberTimer = setTimeout(write, REMEMBERS_MS);
   }
 
+  /** Show the view of the URL. A wall ignores its time and selection, so that it stays live. */
   #restore() {
     const { at, seconds, measure, types, text, isUtc, isWall, ...selection } = readUrl(location.search);
     this.isWall = isWall ?? false;
@@ -476,7 +314,9 @@ export class Page {
     this.invalidate();
   }
 
-  /** The shown time has changed. */
+  // The shown time.
+
+  /** Tell the stream, the list of events and the URL that the shown time has changed, and request its data soon. */
   #moved() {
     const { isLive } = this.time;
     if (this.#wasLive !== isLive) {
@@ -495,15 +335,16 @@ export class Page {
 
   /** Request the data for the shown time. */
   settle() {
-    this.fetches.window();
-    this.fetches.past();
-    this.fetches.details();
+    this.fetches.plots.fetchWindow();
+    this.fetches.fetchPast();
+    this.fetches.storages.fetch();
     this.invalidate();
   }
 
   /** Advance the time during playback. */
   advance(ms) {
     const hasAdvanced = this.time.advance(ms);
-    if (hasAdvanced && this.time.isLive) this.#moved();
+    const hasReachedPresent = hasAdvanced && this.time.isLive;
+    if (hasReachedPresent) this.#moved();
   }
 }

@@ -18,6 +18,7 @@ import { readTheme, watchTheme } from "./ui/theme.js";
 
 /** New data is drawn at this interval; user actions are drawn immediately. */
 const DATA_EVERY_MS = 200;
+/** How often it is checked whether the passing time needs a frame. */
 const TICK_MS = 100;
 /** The longest step of playback, so that a tab that was hidden continues where it was. */
 const MAX_STEP_MS = 1_000;
@@ -64,15 +65,17 @@ export class Scene {
   /** Draw new data soon, together with other data that arrives until then. */
   changed() {
     this.invalidateIn(DATA_EVERY_MS);
+    // A hidden tab gets no frames, but its title must change.
     if (document.hidden) this.tab.draw();
   }
 
-  /** Draw no sooner than `ms` after the last time. */
+  /** Draw everything, but no sooner than `ms` after the last frame. */
   invalidateIn(ms) {
     this.#isCurrent = false;
     this.#drawIn(ms);
   }
 
+  /** Request a frame `ms` after the last one, unless one is on its way. */
   #drawIn(ms) {
     if (this.#frame !== undefined || this.#timer !== undefined) return;
     const waitMs = Math.max(0, this.#drawnAt + ms - performance.now());
@@ -85,8 +88,8 @@ export class Scene {
   /** Time passes: draw when a plot has moved by a pixel, or the clock by a second. */
   #tick() {
     const { time, plotWidth } = this.page;
-    const perPixel = time.widthMs / plotWidth;
-    const pixel = time.isLive ? Math.floor(time.now / perPixel) : undefined;
+    const msPerPixel = time.widthMs / plotWidth;
+    const pixel = time.isLive ? Math.floor(time.now / msPerPixel) : undefined;
     const second = Math.floor(time.now / 1_000);
     if (second !== this.#second || time.isPlaying) this.invalidateIn(TICK_MS);
     else if (pixel !== this.#pixel) this.#drawIn(TICK_MS);
@@ -109,13 +112,13 @@ export class Scene {
     else if (!page.isWall && !page.isEmpty) this.nodes.draw(model);
   }
 
-  /** Return the cluster at the shown time, and note the values at the time that is pointed at. */
+  /** Return the cluster at the shown time. Also update the labels of the nodes, and their values at the pointer. */
   #updateModel() {
     const { page } = this;
     const { time, store, nodeLabels, writePressure, oldestAt } = page;
     time.oldest = oldestAt;
     const areRenamed = nodeLabels.update(store.clusterHistory.names);
-    if (areRenamed) page.events.named();
+    if (areRenamed) page.events.nodesChanged();
     const at = time.isLive ? page.knownUntil() : time.at;
     const model = modelAt(store, nodeLabels, writePressure, at, oldestAt, {
       incidents: page.incidentsThen,
@@ -134,7 +137,8 @@ export class Scene {
       this.wall.draw(model);
       return;
     }
-    // Sizes are read first and last: between changes, each reading would make the browser compute the layout again.
+    // Reading a size after a change makes the browser compute the layout again. So sizes are read here, before the
+    // changes, and by the story, which is drawn last.
     page.sizes = measure(page.isPhone, model.nodes, model.shards.length);
     this.header.draw();
     this.empty.draw(page.isEmpty, page.stats);
@@ -149,15 +153,17 @@ export class Scene {
     this.story.draw(model);
   }
 
-  /** One attribute has the state of the page; styles and tests read it. */
+  /** Write the state of the page into attributes, which styles and tests read, and show the page or the wall. */
   #drawMode() {
     const { time, isStale, isEmpty, isWall } = this.page;
     setAttribute(document.documentElement, "data-mode", modeOf(this.page));
     if (isStale !== document.documentElement.hasAttribute("data-stale")) {
       document.documentElement.toggleAttribute("data-stale", isStale);
+      // A stale page has other colours.
       readTheme();
     }
     setAttributes(byId("page"), { "data-past": !time.isLive, "data-empty": isEmpty });
+    // This note is for a browser that has not loaded the script.
     setHidden(byId("missing"), true);
     setHidden(byId("page"), isWall);
     setHidden(byId("wall"), !isWall);

@@ -7,13 +7,14 @@
 
 /** The windows of the plots, in seconds. */
 export const WINDOWS_S = [20, 60, 300, 900, 3_600];
-const USUAL_WINDOW_S = 300;
+export const USUAL_WINDOW_S = 300;
 /** Going to a time outside the window moves the window, so that the time is at this share of its width. */
 const PAST_SHARE = 0.8;
-/** Share of the window before an incident. */
+/** When an incident is shown, this share of the window is before its start. */
 const BEFORE_SHARE = 0.2;
-/** A larger clock error is corrected at once, a smaller one gradually. */
+/** A larger error of the clock is corrected at once. */
 const SET_BEYOND_MS = 250;
+/** Of a smaller one, each measurement corrects this share, so that the delays of the network do not shake the plots. */
 const CORRECTED_SHARE = 1 / 8;
 /** Playback becomes live this near to the present. */
 const LIVE_WITHIN_MS = 500;
@@ -23,6 +24,7 @@ export class Time {
   #offset;
   /** In the past: the end of the window. */
   #end;
+  /** The length of the window. */
   seconds = USUAL_WINDOW_S;
   /** The shown time in the past; undefined: the page is live. */
   instant = undefined;
@@ -41,6 +43,7 @@ export class Time {
     else this.#offset += (offset - this.#offset) * CORRECTED_SHARE;
   }
 
+  /** Whether `now` is the daemon's time. Until the daemon has told it, it is the browser's. */
   get isKnown() {
     return this.#offset !== undefined || this.file !== undefined;
   }
@@ -61,7 +64,7 @@ export class Time {
   }
 
   /** The parameter `at` of a request about the shown time; undefined: now. */
-  get asked() {
+  get atParameter() {
     return this.isLive ? undefined : Math.round(this.instant);
   }
 
@@ -69,11 +72,11 @@ export class Time {
     return this.seconds * 1_000;
   }
 
-  /** [from, to) of the plots, in whole pixels, so that they move by whole pixels. */
+  /** [from, to) of plots that are `pixels` wide, in ms. The end is rounded up, so that they move by whole pixels. */
   range(pixels) {
-    const perPixel = this.widthMs / Math.max(1, pixels);
+    const msPerPixel = this.widthMs / Math.max(1, pixels);
     const to = this.isLive ? this.now : this.#windowEnd();
-    const end = Math.ceil(to / perPixel) * perPixel;
+    const end = Math.ceil(to / msPerPixel) * msPerPixel;
     // A young daemon shows the time that it has, but at least the shortest window.
     const earliest = Math.min(this.oldest ?? -Infinity, end - WINDOWS_S[0] * 1_000);
     return [Math.max(end - this.widthMs, earliest), end];
@@ -98,14 +101,14 @@ export class Time {
     this.#end = undefined;
   }
 
-  /** Show [from, to] in the smallest window that holds it, with a fifth of the window before it. */
+  /** Show [from, to] in the smallest window that holds it, with `BEFORE_SHARE` of the window before it. */
   frame(from, to) {
     const fits = (seconds) => seconds * 1_000 * (1 - BEFORE_SHARE) >= to - from;
     this.seconds = WINDOWS_S.find(fits) ?? WINDOWS_S.at(-1);
     this.showStart(from);
   }
 
-  /** In the past, move the window so that a fifth of it is before `from`. */
+  /** In the past, move the window so that `BEFORE_SHARE` of it is before `from`. */
   showStart(from) {
     this.#end = Math.min(this.now, from + this.widthMs * (1 - BEFORE_SHARE));
   }
@@ -114,6 +117,7 @@ export class Time {
     if (!this.isLive) this.isPlaying = true;
   }
 
+  /** Stop at the shown time, whether it is live or playing. */
   hold() {
     if (this.isLive) this.goTo(this.now);
     this.isPlaying = false;
@@ -127,6 +131,7 @@ export class Time {
     return true;
   }
 
+  /** The end of the window in the past. The window is first moved if the shown time is outside it. */
   #windowEnd() {
     const { instant, widthMs } = this;
     if (this.#end === undefined || instant > this.#end || instant < this.#end - widthMs) {

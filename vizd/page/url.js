@@ -1,10 +1,10 @@
-/** What the page shows as a query, so that a link shows the same to others. Pure. */
+/** Converts the view of the page to the query of its URL and back, so that a link shows the same to others. Pure. */
 import { DEFAULT_TYPES } from "./data/event-filter.js";
 import { MEASURES } from "./data/measures.js";
-import { WINDOWS_S } from "./time.js";
+import { USUAL_WINDOW_S, WINDOWS_S } from "./time.js";
 
-const USUAL_WINDOW = "5";
-const MAX_ID = 128;
+/** The daemon makes no longer id of an incident. */
+const MAX_ID_LENGTH = 128;
 
 /** Parse the `search` of a location. Missing and invalid values are undefined. */
 export function readUrl(search) {
@@ -30,16 +30,17 @@ export function readUrl(search) {
 
 const flag = (isSet) => (isSet ? true : undefined);
 
-/** A number of up to 15 digits is exact. */
+/** A whole number of up to 15 digits. JavaScript could round a longer one. */
 function readNumber(text) {
   return /^\d{1,15}$/.test(text ?? "") ? Number(text) : undefined;
 }
 
 function readId(text) {
-  const isValid = /^[\w.-]+$/.test(text ?? "") && text.length <= MAX_ID;
+  const isValid = /^[\w.-]+$/.test(text ?? "") && text.length <= MAX_ID_LENGTH;
   return isValid ? text : undefined;
 }
 
+/** `[from, to]` from a text such as `1765000000000-1765000060000`. */
 function readSpan(text) {
   const match = /^(\d{1,15})-(\d{1,15})$/.exec(text ?? "");
   if (!match) return undefined;
@@ -56,7 +57,7 @@ export function writeUrl(view) {
     if (value !== undefined) query.set(name, String(value));
   };
   if (at !== undefined) set("at", Math.round(at));
-  if (windowText(seconds) !== USUAL_WINDOW) set("window", windowText(seconds));
+  if (seconds !== USUAL_WINDOW_S) set("window", windowText(seconds));
   set("measure", measure);
   set("incident", incident);
   set("node", node);

@@ -13,11 +13,11 @@ import { asked, compaction, elected, granted, lsm, moved, stall, steppedDown, sw
 // The time stands still in this process.
 Object.defineProperty(performance, "now", { value: () => 1_234 });
 
-const spoken = (node) => `node ${node}`;
+const nameOf = (node) => `node ${node}`;
 
 test("events have a short description", () => {
   const words = (event) => {
-    const { type, subject, text, value } = describe(event, spoken);
+    const { type, subject, text, value } = describe(event, nameOf);
     return [type, subject, text, value].filter(Boolean).join(" | ");
   };
   assert.equal(words(asked(7, 19, 5)), "Raft | Shard 7 | node 5 asks for votes | term 19");
@@ -37,7 +37,7 @@ test("events have a short description", () => {
 test("every kind of event has a text", () => {
   const values = new URL("../../events/values.json", import.meta.url);
   for (const event of JSON.parse(readFileSync(values, "utf-8"))) {
-    const { subject, text, value } = describe(event, spoken);
+    const { subject, text, value } = describe(event, nameOf);
     assert.ok(subject && text, JSON.stringify(event));
     assert.doesNotMatch(`${subject} ${text} ${value}`, /undefined|null|NaN|\[object/, JSON.stringify(event));
   }
@@ -45,12 +45,12 @@ test("every kind of event has a text", () => {
 
 test("an unknown kind is shown by its name", () => {
   const newer = { ts: 0, node: 1, event: { type: "Lsm", data: { node: 1, kind: { kind: "Reticulated" } } } };
-  assert.equal(describe(newer, spoken).text, "Reticulated");
-  assert.equal(describe({ ts: 0, node: 1, event: { type: "Spline", data: {} } }, spoken).type, "Spline");
+  assert.equal(describe(newer, nameOf).text, "Reticulated");
+  assert.equal(describe({ ts: 0, node: 1, event: { type: "Spline", data: {} } }, nameOf).type, "Spline");
 });
 
 test("repeated events of one key are one row with a count and the newest time", () => {
-  const list = new EventList(spoken);
+  const list = new EventList(nameOf);
   for (let at = 0; at < 1_204; at++) list.add(stall(3, 15), at);
   list.add(swim(2, "Suspect"), 600);
   assert.deepEqual(
@@ -63,14 +63,14 @@ test("repeated events of one key are one row with a count and the newest time", 
 });
 
 test("an event that is repeated much later has its own row", () => {
-  const list = new EventList(spoken);
+  const list = new EventList(nameOf);
   list.add(stall(3), 0);
   list.add(stall(3), 60_000);
   assert.equal(list.shown(Infinity, 9).length, 2);
 });
 
 test("votes for one candidate are one row with the names of the voters", () => {
-  const list = new EventList(spoken);
+  const list = new EventList(nameOf);
   list.add(granted(2, 31, 1, 2), 0);
   list.add(granted(2, 31, 3, 2), 1);
   assert.deepEqual(
@@ -80,7 +80,7 @@ test("votes for one candidate are one row with the names of the voters", () => {
 });
 
 test("the list is bounded, and shows the events up to a time", () => {
-  const list = new EventList(spoken);
+  const list = new EventList(nameOf);
   for (let at = 0; at < 1_000; at++) list.add(elected(at, 1, 1), at);
   assert.ok(list.rows.length <= 300);
   assert.equal(list.shown(900, 1)[0].at, 900);
@@ -199,7 +199,7 @@ test("the answer and the stream give each event and gap once, in any order and w
   const answer = { batches: [{ window_start: 10_000, window_end: 10_050, events: [ahead] }], gaps: [gap] };
   const messages = [gap, { data: { window_start: 10_000, window_end: 10_150, events: [ahead, behind] } }];
   for (const before of [0, 1, 2]) {
-    const list = new EventList(spoken);
+    const list = new EventList(nameOf);
     for (const message of messages.slice(0, before)) list.receive(message);
     list.replace(answer, true);
     for (const message of messages.slice(before)) list.receive(message);

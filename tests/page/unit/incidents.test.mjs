@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { ClusterHistory } from "../../../vizd/page/data/cluster-history.js";
 import {
   Incidents,
-  cutLine,
+  partitionLine,
   endOf,
   filtered,
   isFine,
@@ -251,14 +251,14 @@ test("the sides of a partition have names, and a line if they stand together", (
     ],
   );
   assert.equal(
-    cutLine(
+    partitionLine(
       sides,
       [1, 2, 3].map((id) => ({ id })),
     ),
     2,
   );
   assert.equal(
-    cutLine(
+    partitionLine(
       sides,
       [1, 3, 2].map((id) => ({ id })),
     ),

@@ -1,18 +1,21 @@
 /**
  * The verdict about each node and shard, the leader of each shard, and shard moves, at any time in the buffer.
  *
- * The daemon decides all but the moves: `addStatus` takes the statuses of `/api/cluster`, in their order. Moves are
- * folded from Shard events. This module reads no clock; `at` is the daemon's time in ms.
+ * The daemon decides all but the moves: `addStatus` takes the statuses of `/api/cluster`, in their order. `fold`
+ * derives the moves from Shard events. This module reads no clock; `at` is the daemon's time in ms.
  */
+import { Changes } from "./changes.js";
 import { stakeOf } from "./stake.js";
 
-/** Changes of the whole cluster that are kept for the list of changes. */
+/** The limit for `changes`, and about that for the `gaps` that have ended. Beyond it, the oldest are dropped. */
 const MAX_CHANGES = 10_000;
+/** The state of a node that is no longer a member, or of a shard that the log no longer has. */
 export const FORGOTTEN = "forgotten";
 /** Nodes that are no members any more are kept for earlier times, up to this number. */
 const MAX_FORMER = 100;
 /** A phase that is this much older than the newest one was restated by a node that had no part in the later phases. */
 const RESTATED_MS = 10_000;
+/** The kinds of Shard events, in the order of a move. Its phases count them from 1. */
 const PHASES = ["Plan", "SnapshotStart", "SnapshotDone", "Cutover"];
 
 export class ClusterHistory {
@@ -28,7 +31,9 @@ export class ClusterHistory {
   gaps = [];
   /** Increases with each change. */
   version = 0;
+  /** The cache of `shardIds`. */
   #ids;
+  /** The nodes that are no members any more, the oldest first. */
   #former = new Set();
   /** By node, since when its stream is closed. */
   #closedAt = new Map();
@@ -67,8 +72,8 @@ export class ClusterHistory {
   }
 
   /**
-   * `{at, value: {leader, term, why, before, candidates, since}}`; `leader` is null if there is none, undefined if
-   * unknown.
+   * `{at, value: {leader, term, why, before, candidates, since}}`. `leader` is null if there is none, and undefined if
+   * it is not known. `before` is the last leader, and `why` the daemon's reason for the change.
    */
   leadership(shard, at) {
     return this.shards.get(shard)?.leaders.at(at);
@@ -85,7 +90,7 @@ export class ClusterHistory {
     return this.#ids;
   }
 
-  /** The phase of the shard's move, 1 to 4; undefined if the shard is not moving. */
+  /** The phase of the shard's move, 1 to 3; undefined if it is not moving. The fourth, the cutover, ends the move. */
   moving(shard, at) {
     const phase = this.shards.get(shard)?.moves.at(at);
     return phase && phase.value < PHASES.length ? phase.value : undefined;
@@ -165,12 +170,14 @@ export class ClusterHistory {
     const newest = leaders.last;
     const leader = leaderOf(status);
     const now = { leader, term, why: reason, before: status.last_leader ?? undefined, candidates, since };
+    // Only details have changed, such as the number of candidates. They need no entry of their own.
     if (newest && newest.leader === leader && newest.why === reason) {
       Object.assign(newest, now);
       return;
     }
     const at = leaders.push(changedAt, now);
     if (newest === undefined || newest.leader === leader) return;
+    // From no leader to an unknown one is no news.
     if (state === "unknown" && newest.leader === null) return;
     this.#note({ at, type: "Raft", shard, leader, before: now.before, lost: newest.leader, why: reason });
   }
@@ -195,9 +202,11 @@ export class ClusterHistory {
     if (!phase || moves.last === phase) return;
     const wasSeenMoving = moves.last !== undefined;
     const movedAt = moves.push(at, phase);
+    // A first event that is a cutover can be the state of a move of long ago.
     if (wasSeenMoving || kind !== "Cutover") this.#note({ at: movedAt, type: "Shard", shard: id, kind });
   }
 
+  /** The history of a shard; a new one if it has none. `movedTs` is the newest timestamp of its Shard events. */
   #shard(id) {
     if (!this.shards.has(id)) {
       this.#ids = undefined;
@@ -211,56 +220,4 @@ export class ClusterHistory {
 function leaderOf({ state, leader }) {
   if (state === "led") return leader;
   return state === "none" ? null : undefined;
-}
-
-/** The limit for one subject. A shard in an election storm of an hour stays below it. */
-const MAX_ENTRIES = 600;
-const NONE = [];
-
-/** The history of one value: entries in order of time, each valid until the next one. */
-class Changes {
-  times = NONE;
-  values = NONE;
-
-  get last() {
-    return this.values.at(-1);
-  }
-
-  /** Record `value` from `at` (ms) on. A time before the newest one counts as the newest. */
-  push(at, value) {
-    // Most values rarely change, and `push` would reserve room for 16 more.
-    this.times = this.times.concat(Math.max(at, this.times.at(-1) ?? -Infinity));
-    this.values = this.values.concat([value]);
-    if (this.times.length > MAX_ENTRIES) {
-      this.times.splice(0, MAX_ENTRIES / 4);
-      this.values.splice(0, MAX_ENTRIES / 4);
-    }
-    return this.times.at(-1);
-  }
-
-  /** The index of the entry that is valid at `at`; -1 before the first entry. */
-  indexAt(at) {
-    let low = 0;
-    let high = this.times.length;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (this.times[middle] <= at) low = middle + 1;
-      else high = middle;
-    }
-    return low - 1;
-  }
-
-  /** The entry `{at, value}` that is valid at `at`, or undefined. */
-  at(at) {
-    const index = this.indexAt(at);
-    return index < 0 ? undefined : { at: this.times[index], value: this.values[index] };
-  }
-
-  /** Call `visit(from, to, value)` for every span that overlaps [from, to). An open span ends at `to`. */
-  between(from, to, visit) {
-    const { times, values } = this;
-    for (let index = Math.max(0, this.indexAt(from)); index < times.length && times[index] < to; index++) {
-      visit(Math.max(from, times[index]), Math.min(to, times[index + 1] ?? to), values[index]);
-    }
-  }
 }

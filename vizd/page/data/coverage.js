@@ -1,14 +1,15 @@
 /** The daemon's coverage of each node: whether its stream is open, and where data is missing. */
 
 export class Coverage {
+  /** By node, its item of `/api/coverage`. */
   nodes = new Map();
 
-  /** Take an answer of `/api/coverage`. */
+  /** Replace all by an answer of `/api/coverage`. */
   take(answer) {
     this.nodes = new Map(answer.nodes.map((coverage) => [coverage.node, coverage]));
   }
 
-  /** The spans of [from, to) in which a node's stream was closed; one that is still closed goes on to `to`. */
+  /** `[start, end]` of each part of [from, to) in which a node's stream was closed. One that still is ends at `to`. */
   holes(node, from, to) {
     const { connected, disconnected = [] } = this.nodes.get(node) ?? {};
     const holes = [];
@@ -20,7 +21,7 @@ export class Coverage {
     return holes;
   }
 
-  /** The losses of a node, as `{from_ms, to_ms, events}`. */
+  /** The times in which events of a node were lost, as `{from_ms, to_ms, events}`. */
   losses(node) {
     return this.nodes.get(node)?.lost ?? [];
   }

@@ -1,6 +1,6 @@
 /** The filter of the list of events: groups of types, and a text that names nodes and shards. Pure. */
 
-/** The groups that the user switches on and off. The list begins with the first one. */
+/** The groups that the user switches on and off. At first, only the first one is on. */
 export const EVENT_GROUPS = [
   { label: "Cluster", types: ["raft", "swim", "shard"] },
   { label: "Storage", types: ["lsm", "compaction", "wal", "cache", "heat"] },
@@ -8,7 +8,7 @@ export const EVENT_GROUPS = [
 ];
 export const DEFAULT_TYPES = EVENT_GROUPS[0].types;
 
-/** Whether any event can pass a filter. */
+/** Whether any event can pass a filter: it has a type, and no word that names neither a node nor a shard. */
 export const canMatch = ({ types, unknown }) => types.length > 0 && !unknown.length;
 
 export const isKnownType = (type) => EVENT_GROUPS.some(({ types }) => types.includes(type));
@@ -34,6 +34,7 @@ export function parseFilter(text, nodes) {
 
 /** `node 3` and `shard 7` count as one word. */
 const WORD = /\b(?:node|shard) \d+\b|[^\s,]+/gi;
+/** `s7`, `shard7`, `shard-7` or `shard 7`. */
 const SHARD = /^s(?:hard)?[- ]?(\d{1,9})$/;
 
 /** The node with this name or label, or else with this number. `n3` is short for `node 3`. */

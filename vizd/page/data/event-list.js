@@ -9,11 +9,16 @@ import { placedEvents } from "./store.js";
 const MAX_ROWS = 300;
 /** A repeat that comes later than this after the last one is a row of its own. */
 const REPEAT_WITHIN_MS = 10_000;
-/** The newest messages of the stream are added again to an answer. These are those of at least 10 s. */
+/** This many messages of the stream are kept, which is at least 10 s of them. An answer may be older than they are. */
 const MAX_RECENT = 200;
+/** More voters are counted, not named. */
+const MAX_NAMED_VOTERS = 3;
 
-/** Rows of events, newest first: repeats of one key are one row with a count. */
 export class EventList {
+  /** The rows, the newest first. Each is the result of `describe` with `at` and `count`, or has `isGap`. */
+  rows;
+  /** By the key of `describe`, the newest row. */
+  byKey;
   #recent;
   /** The batches of the last answer, and the end of its newest batch or gap. */
   #answered;
@@ -38,6 +43,7 @@ export class EventList {
     const recent = isLive ? this.#recent : [];
     this.clear();
     for (const gap of gaps) {
+      // That the log starts somewhere is not worth a row.
       if (gap.reason !== "trimmed") this.#addGap(gap);
     }
     for (const { event, at } of placedEvents(batches)) this.add(event, at);
@@ -48,6 +54,7 @@ export class EventList {
 
   /** Add a batch or a gap of the stream, except what the last answer had. */
   receive(message) {
+    // Under a budget, a batch says how many events it has `sent`, `of` how many.
     const { data, of, sent } = message;
     const end = data?.window_end ?? message.to_ms;
     if (end && end <= this.#answeredTo) return;
@@ -108,7 +115,7 @@ export class EventList {
     for (const row of this.rows) {
       if (row.isGap) continue;
       Object.assign(row, describe(row.event, this.nameOf));
-      if (row.from) row.text = grantedBy(row.from, row.event, this.nameOf);
+      if (row.voters) row.text = grantedBy(row.voters, row.event, this.nameOf);
     }
   }
 
@@ -130,16 +137,17 @@ function gapText(count) {
   return count === 1 ? "1 event was left out." : `${formatCount(count)} events were left out.`;
 }
 
-/** Votes granted to one candidate are one row that names the voters. */
+/** The fields that make one row of all votes for a candidate; none for other events. `before` is the row so far. */
 function grants(event, before, nameOf) {
   const { data } = event.event;
   if (data.kind?.kind !== "VoteGranted") return {};
-  const voters = [...new Set([...(before?.from ?? []), data.kind.from])];
-  return { from: voters, text: grantedBy(voters, event, nameOf), count: 1 };
+  const voters = [...new Set([...(before?.voters ?? []), data.kind.from])];
+  return { voters, text: grantedBy(voters, event, nameOf), count: 1 };
 }
 
 function grantedBy(voters, event, nameOf) {
-  const names = voters.length > 3 ? `${voters.length} nodes` : voters.map((node) => nameOf(node)).join(", ");
+  let names = `${voters.length} nodes`;
+  if (voters.length <= MAX_NAMED_VOTERS) names = voters.map((node) => nameOf(node)).join(", ");
   const verb = voters.length > 1 ? "grant" : "grants";
   return `${names} ${verb} ${nameOf(event.node)}`;
 }

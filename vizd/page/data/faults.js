@@ -1,4 +1,8 @@
-/** The faults of nodes in the incidents that last, and the shards that have no replica to spare. Pure. */
+/**
+ * The faults of nodes, and the shards that have no replica to spare. Pure.
+ *
+ * A fault is a step of an incident that is about the node and is not over. It gives the node's row a word and a start.
+ */
 import { lasts } from "./incidents.js";
 import { sortedBy } from "./lists.js";
 
@@ -15,12 +19,12 @@ const WORDS = {
 };
 
 /**
- * By node, `{since, word, text}` of its earliest step that is not over. So a row has the clock of the story. `word` is
- * undefined if the node is away, or if it is not clear which of its faults lasts.
+ * By node, `{since, word, text}` of its earliest fault. So its row shows the same duration as the incident. `word` is
+ * undefined if `WORDS` has none for the rule, or if it is not clear which rule the fault is from.
  */
 export function faultsOf(incidents) {
   const faults = incidents.filter(lasts).flatMap((incident) => [...faultsIn(incident)]);
-  // Of several faults of a node, the last one stays in the map.
+  // The newest first, because of several faults of a node, the last one stays in the map.
   return new Map(sortedBy(faults, ([, fault]) => -fault.since));
 }
 
@@ -54,7 +58,8 @@ function wordOf({ findings = [], cause }, node) {
 const NOTICED_MS = 7_000;
 
 /**
- * When the absence of a node began: at its step, unless that is about an earlier fault, such as a restart loop.
+ * When the absence of a node began. Its fault knows that better than its verdict, which follows up to `NOTICED_MS`
+ * later. But an even earlier fault is about something else, such as a restart loop.
  * @param {number} awayAt when its verdict stopped being `up`
  */
 export const absentSince = (fault, awayAt) => (fault?.since >= awayAt - NOTICED_MS ? fault.since : awayAt);

@@ -1,16 +1,23 @@
-/** The incidents and the summary. All their sentences come from the daemon. Pure. */
+/**
+ * The incidents and the summary, and functions that answer questions about them. Pure.
+ *
+ * They arrive both over the stream and in answers of `/api/incidents`, and either can be the newer one. `Incidents`
+ * merges the two, so that the page never goes back to an older version.
+ */
 import { HOUR_MS } from "../text/numbers.js";
 import { sortedBy } from "./lists.js";
 
-/** As many as the daemon keeps, with some that are still open. */
+/** This bounds the memory of a page that stays open for long. Beyond it, the one that was added first is dropped. */
 const MAX_INCIDENTS = 1_000;
+/** The worst first. */
 const SEVERITIES = ["critical", "warning", "info"];
 
 export class Incidents {
   byId = new Map();
   summary = undefined;
-  /** Those that only the archive has, from `archivedFrom` on; that is Infinity if they must be requested again. */
+  /** Those that only the archive has. */
   archived = [];
+  /** The time from which `archived` is complete; Infinity: it must be requested again. */
   archivedFrom = Infinity;
   /** Whether the daemon has answered which incidents its log has. */
   isLoaded = false;
@@ -18,7 +25,7 @@ export class Incidents {
   #updatesByRequest = new Set();
   /** The `at_ms` of the summary if it is from an answer. The stream can be a second behind the answers. */
   #answeredAt;
-  /** While the stream is behind: its incidents by id. It does not send them again unless they change. */
+  /** While the stream is behind an answer: its incidents by id. They are kept, because it will not repeat them. */
   #behind;
 
   clear() {
@@ -44,6 +51,7 @@ export class Incidents {
     const known = this.byId;
     this.byId = new Map();
     for (const incident of incidents) {
+      // It was merged into another one.
       if (incident.part_of) continue;
       if (trustsStream && incident.open && known.has(incident.id)) this.byId.set(incident.id, known.get(incident.id));
       else this.byId.set(incident.id, incident);
@@ -69,6 +77,7 @@ export class Incidents {
       this.#behind ??= new Map();
       return;
     }
+    // The stream has caught up. What it has sent meanwhile must not open an incident again that the answer has ended.
     for (const [id, incident] of this.#behind ?? []) {
       if (this.get(id)?.open) this.update(incident);
     }
@@ -109,7 +118,7 @@ export class Incidents {
   }
 }
 
-/** Those that have the severity, are about the node, last on the day, and have each word of the text in a sentence. */
+/** The incidents that match all given parts of a filter. Each word of its `text` must occur in their sentences. */
 export function filtered(incidents, { severity, node, text, day = undefined }) {
   const words = text.toLowerCase().match(/\S+/g) ?? [];
   return incidents.filter((incident) => {
@@ -142,7 +151,7 @@ export function worstOf(incidents, title) {
 /** Whether a summary says that the cluster is healthy: all nodes are up, and all open shards take writes. */
 export function isFine({ severity, nodes, shards }) {
   if (severity || !nodes.up || nodes.up !== nodes.total) return false;
-  // Shards that are not open count only beside others that take writes.
+  // NoriKV opens a shard at its first use, so unopened ones are no problem. But at least one must take writes.
   if (!shards.with_writes) return shards.total === 0;
   return shards.with_writes + (shards.unopened ?? 0) === shards.total;
 }
@@ -157,7 +166,7 @@ export function endOf(incident) {
   return Math.max(incident.from_ms, ...incident.steps.map((step) => step.at_ms));
 }
 
-/** The next incident after `at`, or the previous one before it, other than `id`; undefined: there is none. */
+/** The first incident after `at` if `sign` is 1, the last one before it if it is -1. That with `id` is skipped. */
 export function neighbour(incidents, at, sign, id) {
   const others = incidents.filter((incident) => incident.id !== id && (incident.from_ms - at) * sign > 0);
   return sortedBy(others, (incident) => incident.from_ms * sign)[0];
@@ -177,7 +186,7 @@ export function sidesOf({ incident, incidentsThen }) {
 }
 
 /** The number of rows above the line between two sides, if the rows of each side are adjacent; else undefined. */
-export function cutLine(sides, rows) {
+export function partitionLine(sides, rows) {
   if (!sides.size) return undefined;
   const names = rows.map((row) => sides.get(row.id));
   const borders = [...names.keys()].filter((index) => index > 0 && names[index] !== names[index - 1]);

@@ -1,7 +1,7 @@
 /** The measures that the plot of a node can show, their scales, and which one is shown. Pure. */
 import { formatMs, formatPercent, formatRate } from "../text/numbers.js";
 
-/** From 1 ms to 10 ** `decades` ms. */
+/** A scale from 1 ms to 10 ** `decades` ms, with ticks at 1 ms and at `middle` ms. */
 const logarithmic = (decades, middle) => ({
   shareOf: (ms) => Math.log10(Math.max(1, ms)) / decades,
   ticks: [1, middle].map((ms) => [ms, tickText(ms)]),
@@ -15,7 +15,7 @@ function fsyncScale(_highest, limitMs) {
   return logarithmic(3, middleMs);
 }
 
-/** From 0 to `most`. */
+/** A scale from 0 to `most`, whose upper tick has `text`. */
 const linear = (most, text) => ({
   shareOf: (value) => value / most,
   ticks: [
@@ -24,7 +24,7 @@ const linear = (most, text) => ({
   ],
 });
 
-/** A number per second. `others` are the fields that its plot and its row also show, each with its words. */
+/** A measure that is a number per second. */
 const rate = (title, others) => ({
   title,
   format: formatRate,
@@ -33,7 +33,7 @@ const rate = (title, others) => ({
   others,
 });
 
-/** The successful writes or reads. A redirect is usual, so it is no failure. */
+/** The measure of the successful writes or reads. The answer "not leader" is usual, so it is no failure. */
 const operation = (field) =>
   rate(field, [
     { field: `${field}Failed`, words: "fail", isFailure: true },
@@ -42,9 +42,14 @@ const operation = (field) =>
   ]);
 
 /**
- * By the field in `series.js`. `scale(highest, limit)` returns the share of the height for a value, and the ticks. A
- * curve continues over `joinMs` without a value. Only nodes that publish themselves report those that are
- * `isOfStorage`.
+ * The measures, by their field in `series.js`. Each has:
+ *
+ * - `title`, and perhaps a `meaning` that explains it.
+ * - `format(value)`: returns a value as text.
+ * - `scale(highest, limit)`: returns `shareOf(value)`, the share of the plot's height, and `ticks` as `[value, text]`.
+ * - `joinMs`: its curve continues over this time without a value.
+ * - `isOfStorage`: watched nodes do not report it.
+ * - `others`: the fields of unsuccessful requests that are shown with it.
  */
 export const MEASURES = {
   p99: {
@@ -78,7 +83,7 @@ export function rateFields(field) {
 
 export const RATE_FIELDS = Object.keys(MEASURES).flatMap(rateFields);
 
-/** The next of 10, 20, 50, 100 and so on. */
+/** The first of 10, 20, 50, 100, 200 and so on that is not below `value`. */
 function roundUp(value) {
   const power = 10 ** Math.max(1, Math.floor(Math.log10(value || 1)));
   return power * [1, 2, 5, 10].find((factor) => factor * power >= (value || 0));
@@ -97,7 +102,7 @@ const BY_CAUSE = {
 /**
  * The field of the measure to show: the one that the user has chosen, that of the incident, or the first with data.
  * @param {string[]} offered those with data
- * @param {boolean} isWatched all nodes are
+ * @param {boolean} isWatched whether a node is watched; it decides only if no measure has data
  */
 export function shownMeasure(offered, chosen, incident, isWatched) {
   const wanted = [chosen, BY_CAUSE[incident?.cause], "p99", "writes", "requests", ...offered];

@@ -7,7 +7,7 @@ import { absentSince, faultsOf } from "./faults.js";
 import { lasts } from "./incidents.js";
 import { Memo, countBy, sortedBy } from "./lists.js";
 
-/** How each verdict about a node is shown. Measurements have the severities 1 and 2. */
+/** How each verdict about a node is shown. The severities 1 and 2 are for nodes that are up; see `severityOf`. */
 const VERDICTS = {
   up: { word: "up", glyph: "alive", severity: 0, sendsData: true },
   left: { word: "left", glyph: "left", severity: 0 },
@@ -17,18 +17,22 @@ const VERDICTS = {
   dead: { word: "dead", glyph: "dead", colour: "amber", severity: 6 },
 };
 
-/** `{word, glyph, colour, severity, sendsData}` of a verdict. */
+/** For how long the last reading of these measures counts as current. The others have the default of `lastValue`. */
+const PRESSURE_HOLDS_MS = 30_000;
+const LATENCY_HOLDS_MS = 5_000;
+
+/** `{word, glyph, colour, severity, sendsData}` of a verdict. Without a known verdict, that of a node without data. */
 export const lookOf = (verdict) => VERDICTS[verdict] ?? VERDICTS["not-reporting"];
 
 /**
- * Return the nodes and shards at the time `at`.
+ * Return the `nodes` and `shards` at the time `at`. `byNode` also has former members, and `name(id)` returns a label.
  * @param {Store} store
  * @param {NodeLabels} nodeLabels
  * @param {WritePressure} writePressure current or earlier
  * @param {number} at ms
  * @param {number} oldest the start of the stored history
- * @param {{incidents?: any[], judgedAt?: number, isLive?: boolean}} options the incidents as they were at that time,
- *   and the instant whose verdicts they and the summary count
+ * @param {{incidents?: any[], judgedAt?: number, isLive?: boolean}} options `incidents` are as they were at that time.
+ *   The verdicts are those of `judgedAt`, the time of the summary, so that the two agree.
  */
 export function modelAt(store, nodeLabels, writePressure, at, oldest = -Infinity, options = {}) {
   const { incidents = [], judgedAt = at, isLive } = options;
@@ -61,11 +65,11 @@ export function nodesAt(store, nodeLabels, writePressure, at, oldest, judgedAt =
   });
 }
 
-const newest = new Memo();
+const shardsMemo = new Memo();
 
 /** The shards, and how many each node `leads`. They are the same objects until something changes. */
 function shardsAt(history, judgedAt, at, problems) {
-  return newest.get([history, history.version, judgedAt, at, [...problems].join()], () => {
+  return shardsMemo.get([history, history.version, judgedAt, at, [...problems].join()], () => {
     const shards = history.shardIds().flatMap((id) => shardAt(history, id, judgedAt, at, problems.get(id)) ?? []);
     return { shards, leads: countBy(shards, (shard) => shard.leader) };
   });
@@ -84,6 +88,7 @@ function problemsOf(incidents) {
   return titles;
 }
 
+/** A shard of the model; undefined if nothing was known about it then. */
 function shardAt(clusterHistory, id, judgedAt, at, problem) {
   const leadership = clusterHistory.leadership(id, judgedAt)?.value;
   const phase = clusterHistory.moving(id, at);
@@ -96,13 +101,13 @@ function shardAt(clusterHistory, id, judgedAt, at, problem) {
   return { id, writes, isAtRisk, reason, detail, replicas, leader, term, since, changedAt, candidates, phase, problem };
 }
 
-/** @param status the entry of `ClusterHistory.verdict`; undefined: nothing is known */
+/** A node of the model. `status` is the result of `ClusterHistory.verdict`. A measure without a value is NaN. */
 function nodeAt(store, writePressure, label, at, leads, status) {
   const { id } = label;
   const { series, fsyncLimitMs } = store;
   const look = lookOf(status?.value);
   const last = (field, backMs) => (look.sendsData ? series.lastValue(id, field, at, backMs) : NaN);
-  const pressure = last("pressure", 30_000);
+  const pressure = last("pressure", PRESSURE_HOLDS_MS);
   const p99 = last("p99");
   const stall = look.sendsData ? writePressure.stall(id, at) : undefined;
   const limit = writePressure.limit(id);
@@ -120,7 +125,7 @@ function nodeAt(store, writePressure, label, at, leads, status) {
     fault: undefined,
     pressure,
     p99,
-    latency: last("latency", 5_000),
+    latency: last("latency", LATENCY_HOLDS_MS),
     ...Object.fromEntries(RATE_FIELDS.map((field) => [field, last(field)])),
   };
 }

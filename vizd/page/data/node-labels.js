@@ -2,7 +2,9 @@
 import { atBeginning, compareNatural, nodeColour, visible } from "../text/names.js";
 
 export class NodeLabels {
+  /** The names from which `nodes` was made. */
   #key = "";
+  /** In their order on the page. `label` is the short name for sentences, and `title` the same at their beginning. */
   nodes = [];
   byId = new Map();
 
@@ -24,7 +26,6 @@ export class NodeLabels {
         label,
         title: atBeginning(label),
         colour: colour?.index,
-        notch: colour?.notch,
         isWatched: watched ?? false,
       };
     });
@@ -36,7 +37,7 @@ export class NodeLabels {
    * The name of a node in sentences.
    * @param {number} publisher its name is used if the node is not known
    */
-  spoken(id, publisher) {
+  nameOf(id, publisher) {
     return (this.byId.get(id) ?? this.byId.get(publisher))?.label ?? `node ${id}`;
   }
 }

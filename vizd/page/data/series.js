@@ -6,6 +6,7 @@
 
 /** The 360 steps of the longest window, plus space for later steps. */
 const STEPS = 512;
+/** By the page's name of a field, the name of its array in an answer. */
 const STORAGE_FIELDS = { fsyncs: "fsyncs", p50: "fsync_p50", p99: "fsync_p99", max: "fsync_max", pressure: "pressure" };
 const REQUEST_FIELDS = {
   requests: "requests",
@@ -22,6 +23,7 @@ const REQUEST_FIELDS = {
   readsUnanswered: "reads_unanswered",
 };
 const FIELDS = { ...STORAGE_FIELDS, ...REQUEST_FIELDS };
+/** The types of events, as the `counts` of an answer name them. */
 export const TYPES = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat", "requests", "watch"];
 
 export class Series {
@@ -29,12 +31,15 @@ export class Series {
     this.clear(1000);
   }
 
+  /** Drop all data, and continue with steps of this length. */
   clear(stepMs) {
+    /** Increases with each change. */
     this.version = (this.version ?? 0) + 1;
     this.stepMs = stepMs;
     /** The oldest stored step, and the one after the newest. A step is a time divided by `stepMs`. */
     this.first = 0;
     this.end = 0;
+    /** By node and field, a column with a value for each step. */
     this.nodes = new Map();
     this.counts = Object.fromEntries(TYPES.map((type) => [type, emptyColumn()]));
     /** The fields that have had a value. */
@@ -53,6 +58,7 @@ export class Series {
 
   /** Merge an answer. It replaces all data if its step length differs, or if it does not touch the stored range. */
   take(answer) {
+    // All arrays have the same length.
     const count = answer.counts.wal.length;
     if (answer.from === null || count === 0) return;
     const from = answer.from / answer.step_ms;
@@ -111,6 +117,7 @@ export class Series {
 
   /** The mean of a rate in the whole steps of [from, to), summed over the nodes; NaN if there is no such step. */
   totalRate(field, from, to) {
+    // Steps without data have the count NaN, and must not lower the mean.
     const steps = this.steps(Math.ceil(from / this.stepMs), to - this.stepMs).filter((step) => this.count(step) >= 0);
     let total = 0;
     for (const node of this.nodes.keys()) {
@@ -150,6 +157,7 @@ export class Series {
 
 const emptyColumn = () => new Float32Array(STEPS).fill(NaN);
 
+/** Store `values` from the step `from` on; only the last ones if there are too many. */
 function write(column, from, values) {
   for (let index = Math.max(0, values.length - STEPS); index < values.length; index++) {
     column[(from + index) % STEPS] = values[index] ?? NaN;

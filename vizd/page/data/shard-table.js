@@ -2,10 +2,10 @@
 import { countBy, sortedBy, sum } from "./lists.js";
 import { STAKE_WORDS, stakeOf } from "./stake.js";
 
-/** NoriKV opens a shard at its first request, so these are no problem. */
+/** These reasons are no problem: NoriKV opens a shard only at its first request, or its nodes have left on purpose. */
 const UNUSED = ["not-open", "partly-open", "left"];
 
-/** 0 for the worst. */
+/** The place of a shard in the order by writes; 0 is the worst. */
 function rankOf({ writes, isAtRisk, reason, problem, stalls }) {
   if (isAtRisk) return 1;
   if (UNUSED.includes(reason)) return 6;
@@ -15,6 +15,7 @@ function rankOf({ writes, isAtRisk, reason, problem, stalls }) {
   return stalls ? 4 : 5;
 }
 
+/** A key that puts the highest value of `field` first, and unknown values last. */
 const highestFirst = (field) => (row) => -(row[field] ?? -1);
 
 /** By column, the key that its rows are sorted by, the lowest first. */
@@ -35,7 +36,7 @@ const BAR_NAMES = { no: "No writes", risk: "At risk", unknown: "Not known" };
 /** The name of a bar that is not that of one node. */
 export const barName = ({ key, nodes }) => BAR_NAMES[key] ?? `${nodes} more nodes`;
 
-/** The length of a bar of `count` shards. One shard stays visible. */
+/** The styles for a bar of `count` shards. It has at least 3 pixels, so that one shard of many stays visible. */
 export function barStyles(count, total) {
   const percent = Math.min(1, count / total) * 100;
   const minWidth = count ? 3 : 0;
@@ -71,6 +72,7 @@ export function tableRows(model, measured, { column, isReversed, bar, text }) {
   return sortedBy(rows, (row) => sign * KEYS[column](row, model));
 }
 
+/** A shard of the model with its measurements. */
 function rowOf(shard, { elections, fsync, stalls, heat, stalled }) {
   const { id, writes, isAtRisk, reason, problem, leader, replicas, phase, detail } = shard;
   return {
@@ -102,7 +104,7 @@ export function barsOf({ shards, nodes }, most) {
   const nodeBars = nodes.map((node) => ({ key: node.id, count: counts.get(node.id) ?? 0, node }));
   if (nodeBars.length <= most) return [...stakeBars, ...nodeBars];
 
-  // No count outweighs a higher severity.
+  // By severity, then by count: no count is higher than the number of shards.
   const heaviestFirst = sortedBy(nodeBars, ({ node, count }) => -(node.look.severity * shards.length + count));
   const rest = heaviestFirst.slice(most - 1);
   const kept = new Set(heaviestFirst.slice(0, most - 1));

@@ -1,12 +1,12 @@
 /**
- * What is at stake: whether users can write. It decides the colour of all parts. Red means that users are affected, or
- * probably are; any other fault is amber. Pure.
+ * The stake of a shard says in one word whether users can write to it. It decides the colours of the whole page: red
+ * means that users are affected, or probably are; any other fault is amber. Pure.
  */
 
 /** The stake of a shard: `yes`, `no`, `risk` if it probably takes no writes, or `unknown` if nothing shows this. */
 export const stakeOf = ({ writes, isAtRisk }) => (isAtRisk ? "risk" : writes);
 
-/** The word for each stake, the worst first. */
+/** The words for each stake but `yes`, the worst first. */
 export const STAKE_WORDS = { no: "no writes", risk: "at risk", unknown: "not known" };
 
 export const isRed = (stake) => stake === "no" || stake === "risk";
@@ -17,11 +17,10 @@ export function countStakes({ shards }) {
   return { yes, no, risk, unknown: total - yes - no - risk };
 }
 
-/**
- * Whether a summary has shards that take no writes, or probably none. Shards whose nodes have all left are no problem.
- */
+/** Whether a summary has shards that take no writes, or probably none, as a problem. */
 export function stopsWrites(summary) {
   const { no, risk } = countStakes(summary);
+  // Shards whose nodes have all left take no writes either, but the summary then has no severity.
   return Boolean(summary.severity) && no + risk > 0;
 }
 

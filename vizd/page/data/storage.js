@@ -1,9 +1,12 @@
-/** The storage of one node: heat of its slots, compactions, caches. The page has it only of the nodes that are open. */
+/**
+ * The storage of one node, from its events: the heat of its slots, its compactions, its caches, and what its engines
+ * have written. A slot is a range of keys in a level, and its heat, 0 to 1, says how often they are used.
+ *
+ * An event without a shard is from the node's own engine, which has the number -1 here.
+ */
 import { sortedBy } from "./lists.js";
 
-/**
- * The limit for heat values of one node, by slot and shard. Further ones are ignored; the hottest stored one is shown.
- */
+/** A node has a heat for each level, slot and shard. Those beyond this number are ignored. */
 const MAX_HEATS = 40_000;
 const COMPACTION_PHASES = { Scheduled: "queued", Start: "running", Progress: "running", Finish: "done" };
 /** A compaction without an event for this long is not shown: its end may have been missed. */
@@ -24,9 +27,11 @@ export class Storage {
     this.isComplete = false;
     /** Heats by level, slot and shard. */
     this.levels = new Map();
+    /** The last compaction of each shard and level. */
     this.compactions = new Map();
+    /** The hit ratios by name. */
     this.caches = new Map();
-    this.heats = 0;
+    this.heatCount = 0;
   }
 
   /** Apply an event. Events of other nodes and types are ignored. */
@@ -64,19 +69,19 @@ export class Storage {
 
   /** The unfinished compactions of a level, the most advanced first: `{phase, pct, since}`. */
   compactionsOf(level, at) {
-    return [...this.compactions.values()]
-      .filter(
-        (compaction) =>
-          compaction.level === level && compaction.phase !== "done" && at - compaction.at < FORGOTTEN_AFTER_MS,
-      )
-      .sort((one, other) => (other.pct ?? -1) - (one.pct ?? -1));
+    const ofLevel = this.#recentCompactions(at).filter((compaction) => compaction.level === level);
+    const unfinished = ofLevel.filter((compaction) => compaction.phase !== "done");
+    return sortedBy(unfinished, (compaction) => -(compaction.pct ?? -1));
   }
 
   /** `{shard, level, since, pct}` of the compactions that run at `at`, the oldest first. */
   runningCompactions(at) {
-    return [...this.compactions.values()]
-      .filter((compaction) => compaction.phase === "running" && at - compaction.at < FORGOTTEN_AFTER_MS)
-      .sort((one, other) => one.since - other.since);
+    const running = this.#recentCompactions(at).filter((compaction) => compaction.phase === "running");
+    return sortedBy(running, (compaction) => compaction.since);
+  }
+
+  #recentCompactions(at) {
+    return [...this.compactions.values()].filter((compaction) => at - compaction.at < FORGOTTEN_AFTER_MS);
   }
 
   #heat({ level, slot, heat }, shard) {
@@ -85,8 +90,8 @@ export class Storage {
     if (!slots.has(slot)) slots.set(slot, new Map());
     const heats = slots.get(slot);
     if (!heats.has(shard)) {
-      if (this.heats >= MAX_HEATS) return;
-      this.heats += 1;
+      if (this.heatCount >= MAX_HEATS) return;
+      this.heatCount += 1;
     }
     heats.set(shard, heat);
   }
@@ -96,6 +101,7 @@ export class Storage {
     if (!phase) return;
     const key = `${shard}/${level}`;
     const before = this.compactions.get(key);
+    // An answer can arrive after newer events of the stream.
     if (before && before.at > at) return;
     const isContinued = before && phase === "running" && before.phase === "running";
     const since = isContinued ? before.since : at;
@@ -115,8 +121,9 @@ const MAX_CACHE_READINGS = 200;
 /**
  * The storage engines of a node, one for each shard, from its events of the last minutes.
  * @param {Batch[]} batches with events of the types `lsm`, `compaction` and `cache`
- * @returns `engines`: `{shard, flushed, written, size}`, in bytes;
- *   `size` is that of the last compaction by level. `caches`: the hit ratios by name, the oldest first.
+ * @returns `engines`: `{shard, flushed, written, sizes}` in bytes, the busiest first. `written` is what compactions
+ *   have written, and `sizes` has the input of the last one by level.
+ *   `caches`: the hit ratios by name, the oldest first.
  */
 export function readEngines(batches, node) {
   const engines = new Map();

@@ -1,5 +1,5 @@
 /**
- * Everything that the page knows of the cluster, folded from the daemon's messages. Pure: no socket, document or clock.
+ * Everything that the page knows of the cluster, built from the daemon's messages. Pure: no socket, document or clock.
  */
 import { ClusterHistory } from "./cluster-history.js";
 import { Coverage } from "./coverage.js";
@@ -8,14 +8,12 @@ import { mean, sum } from "./lists.js";
 import { Series } from "./series.js";
 import { WritePressure } from "./write-pressure.js";
 
-/** Shard events since the page opened, to add them again when the history of the buffer arrives. */
+/** The limit for `recent`. */
 const MAX_RECENT = 5_000;
-/**
- * If an event's timestamp is further than this from its window, the node's clock differs: the window's time is used.
- */
-const TRUSTED_MS = 10_000;
-
-/** The rate of fsyncs is the mean of this time, so that it can be read. */
+/** A timestamp is trusted from this long before its window to this long after it. Otherwise the node's clock is off. */
+const TRUSTED_BEFORE_MS = 10_000;
+const TRUSTED_AFTER_MS = 1_000;
+/** The rate of fsyncs is the mean over this time, so that the number does not change too fast to read. */
 const STORED_MS = 10_000;
 
 export class Store {
@@ -33,12 +31,13 @@ export class Store {
     this.fsyncLimitMs = Infinity;
     /** The current reachability between nodes. */
     this.reachability = undefined;
+    /** The Shard events of the stream. They are added again when an answer replaces the history. */
     this.recent = [];
     /** The newest change of `/api/cluster` that is known; undefined: none is. */
     this.change = undefined;
   }
 
-  /** Take a batch of the live stream, or one of its snapshot. */
+  /** Apply a batch of the live stream. A `snapshot` has the state, so its events can be much older than its window. */
   batch({ data, snapshot }) {
     if (snapshot) {
       for (const event of data.events) this.#fold(event, Math.min(event.ts, data.window_end), true);
@@ -47,7 +46,7 @@ export class Store {
     }
   }
 
-  /** Apply an answer of `/api/cluster` with the statuses that changed after `change`. */
+  /** Apply an answer of `/api/cluster` with the statuses that have changed since `this.change`. */
   applyStatuses({ change, statuses }) {
     for (const status of statuses) this.clusterHistory.addStatus(status);
     this.change = change;
@@ -63,7 +62,7 @@ export class Store {
     this.change = cluster.change;
   }
 
-  /** The stalls in `batches` of storage events. */
+  /** A new `WritePressure` with the stalls in `batches` of storage events, and the current limits. */
   writePressureOf(batches) {
     const writePressure = new WritePressure();
     for (const { event, at } of placedEvents(batches)) writePressure.fold(event, at);
@@ -89,7 +88,7 @@ export class Store {
     this.incidents.clear();
   }
 
-  /** Events a second over the newest whole steps of `series` before `at`; NaN: not known. */
+  /** The events per second, as the mean of some `steps` before the one that contains `at`; NaN: not known. */
   rate(at, steps = 3) {
     const { series } = this;
     const counts = Array.from({ length: steps }, (_, index) => series.count(series.newest(at) - 1 - index));
@@ -97,7 +96,7 @@ export class Store {
   }
 
   /**
-   * `{fsyncs, writes}`: what the cluster stores a second before `at`. A rate is NaN if no node has reported it.
+   * `{fsyncs, writes}`: what the cluster stores per second, at `at`. A rate is NaN if no node has reported it.
    * A watched node reports its requests every few seconds, so its newest report counts.
    */
   storedRates(at) {
@@ -125,9 +124,9 @@ export class Store {
   }
 }
 
-/** The time at which an event is shown: its timestamp, or the end of its window if they are too far apart. */
+/** When an event of the window from `start` to `end` is shown: at its timestamp if that is trusted, at most `end`. */
 export function placed(ts, start, end) {
-  const isPlausible = ts >= start - TRUSTED_MS && ts <= end + 1_000;
+  const isPlausible = ts >= start - TRUSTED_BEFORE_MS && ts <= end + TRUSTED_AFTER_MS;
   return isPlausible ? Math.min(ts, end) : end;
 }
 

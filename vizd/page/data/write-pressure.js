@@ -1,8 +1,11 @@
-/** The limits of write pressure and the stalls of each node, from storage events. */
+/**
+ * The stalls of each node, in which its storage blocks writes, and its limit of write pressure. Both come from Lsm
+ * events. A node repeats `L0Stall` while a stall lasts, so events that follow each other closely are joined to a run.
+ */
 
 /** A stall is over when no L0Stall came for this long: it has no event of its own for its end. */
 const STALL_OVER_MS = 5_000;
-/** Stalls further apart than this are drawn apart. */
+/** An event that comes later than this after the last one starts a new run. */
 const RUN_MS = 2_000;
 /** Runs that are kept for drawing; an hour of stalls of a few nodes. */
 const MAX_RUNS = 2_000;
@@ -10,7 +13,7 @@ const MAX_RUNS = 2_000;
 export class WritePressure {
   /** By node, the limit that it has reported. */
   limits = new Map();
-  /** A run is a series of stalls of one node, each at most `RUN_MS` after the one before. */
+  /** `{node, from, to, files, threshold, shard}`, in the order in which they were added. */
   runs = [];
   /** By node, its newest run. */
   open = new Map();
@@ -55,6 +58,7 @@ export class WritePressure {
   #stall(node, { file_count: files, threshold, shard }, at) {
     const run = this.open.get(node);
     if (run && at < run.from) {
+      // An event that arrives late can only move the start of the newest run.
       if (at >= run.from - RUN_MS) run.from = at;
     } else if (run && at <= run.to + RUN_MS) {
       Object.assign(run, { to: Math.max(run.to, at), files, threshold, shard });

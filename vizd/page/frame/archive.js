@@ -1,22 +1,31 @@
-/** The way from a link to an incident in the archive, and from there back to the live page. */
+/**
+ * Links between the live page and the archive. The daemon serves this same page for each archived incident, at
+ * `/archive/ID/`. A long incident has several files, its parts, at `/archive/ID/PART/`.
+ */
 import { ApiError, get } from "../net/api.js";
 import { formatClock } from "../text/numbers.js";
 import { byId, element } from "../ui/dom.js";
 
-/** The path of this page, if it shows a file of the archive: the id of its incident, and its part if it has several. */
-const [isArchived, INCIDENT_ID, PART] = /\/archive\/([\w.-]+\.\d+)\/(?:([\w-]+)\/)?$/.exec(location.pathname) ?? [];
+/** The match of this page's path if it shows a file of the archive; else null. */
+const ARCHIVED = /\/archive\/(?<id>[\w.-]+\.\d+)\/(?:(?<part>[\w-]+)\/)?$/.exec(location.pathname);
+const INCIDENT_ID = ARCHIVED?.groups.id;
+const PART = ARCHIVED?.groups.part;
 /** The address of the live page, if this page shows a file of the archive. */
 export const LIVE_PAGE = livePageAddress();
 
 function livePageAddress() {
-  if (!isArchived) return null;
+  if (!ARCHIVED) return null;
   return PART ? "../../../" : "../../";
 }
 
 /** Go to an incident that only the archive has. The browser's Back returns to this view. */
 export const openArchived = (id) => followLink(id, false, (address) => location.assign(address));
 
-/** Go to the incident that `id` was merged into, or to its file in the archive. `isInLog`: the page can show it. */
+/**
+ * Go to the incident that `id` was merged into, or to its file in the archive.
+ * @param {boolean} isInLog the page can show the incident itself, so a failure needs no message
+ * @param {(address: string) => void} go by default, the new page replaces this one in the browser's history
+ */
 export async function followLink(id, isInLog, go = (address) => location.replace(address)) {
   try {
     const { incident, parts } = await get(`api/incidents/${id}`);
@@ -24,7 +33,7 @@ export async function followLink(id, isInLog, go = (address) => location.replace
     if (incident.part_of) {
       go(`?incident=${incident.part_of}`);
     } else if (page) {
-      // This fails if the file is damaged.
+      // Ask the file for its statistics first. If it is damaged, this fails, and the user stays here with a message.
       await get(page.replace(/\?.*/, "api/stats"));
       go(page);
     } else if (incident.archived) {
@@ -46,12 +55,13 @@ export async function describeArchive() {
       return;
     }
     const shown = parts.find(({ part }) => part === PART) ?? parts.at(-1);
-    const others = parts.filter((each) => each !== shown);
-    const links = others.map((each) => element("a", `Its ${partName(each)}`, { href: LIVE_PAGE + each.page }));
+    const others = parts.filter((other) => other !== shown);
+    const links = others.map((other) => element("a", `Its ${partName(other)}`, { href: LIVE_PAGE + other.page }));
     const article = shown.part.startsWith("outage") ? "" : "the ";
     const text = `This is ${article}${partName(shown)} of a long incident, from the archive. `;
     say(text, missingEvents(parts), ...links.flatMap((link) => [link, " · "]), live);
   } catch (error) {
+    // After a 401, the caller asks for a token.
     if (!(error instanceof ApiError) || error.status === 401) throw error;
     say(`The archive can’t show this: ${error.message}. `, live);
   }

@@ -1,9 +1,10 @@
-/** The buttons for time: previous and next incident, pause, the window of the plots; and what the keys do. */
+/** The buttons for time: previous and next incident, pause, the window of the plots; and the help dialog. */
 import { formatShortDuration } from "../text/numbers.js";
 import { WINDOWS_S } from "../time.js";
 import { add, byId, definitions, element, onClick, setAttribute, setText } from "../ui/dom.js";
 import { notify } from "./tab.js";
 
+/** The rows of the help. `keys.js` has the actions. */
 const KEYS = {
   "p n": "previous, next incident",
   space: "pause; play from the shown time",
@@ -23,6 +24,7 @@ const KEYS = {
   "⇧ click": "open a second node beside it",
   drag: "on a plot: compare this time with the time before it",
 };
+/** The rows that differ if the page shows a file. */
 const KEYS_OF_FILE = {
   "Home End": "the beginning, the end of the file",
   Esc: "close what is open, then back to the end",
@@ -96,7 +98,7 @@ function permissionText(permission) {
   return PERMISSIONS[permission] ?? NO_NOTIFICATIONS;
 }
 
-/** Asks the browser for permission to notify of new incidents. */
+/** Return a button that asks the browser for permission to notify of new incidents. */
 function notifyButton() {
   const button = element("button.button");
   const draw = () => {

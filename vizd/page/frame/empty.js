@@ -4,7 +4,10 @@ import { formatCount } from "../text/numbers.js";
 import { add, byId, copyText, definitions, element, rebuild, setText } from "../ui/dom.js";
 import { manualLink } from "../ui/manual.js";
 
+/** For how long a button says that it has copied. */
 const COPIED_MS = 1_500;
+/** Shown until the daemon has named its port. */
+const DEFAULT_GRPC_PORT = 9091;
 
 export class Empty {
   node = byId("empty");
@@ -47,6 +50,7 @@ export class Empty {
   }
 
   #drawStats(stats, address, isLocal) {
+    // Requests for unknown paths say nothing about nodes that cannot connect.
     const refused = sum(Object.values({ ...stats.refusals, not_found: 0 }));
     const port = isLocal ? `${address}, for this machine only` : address;
     const rows = [
@@ -61,7 +65,7 @@ export class Empty {
 
 /** From `/api/stats`: the address for nodes, and whether it accepts only local connections. */
 function grpcAddress(grpc) {
-  const port = grpc?.port ?? 9091;
+  const port = grpc?.port ?? DEFAULT_GRPC_PORT;
   const external = grpc?.interfaces?.find((host) => !isLoopback(host));
   if (external === undefined) return { address: `127.0.0.1:${port}`, isLocal: true };
   const isEveryInterface = external === "0.0.0.0" || external === "::";

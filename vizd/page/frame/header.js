@@ -11,14 +11,14 @@ const NO_DATA = "nodata";
 const BLOCKED =
   "No WebSocket (ws/events) reaches the daemon: check the proxy in front of it. New data arrives every 2 s.";
 const INFERRED = "this file has no verdicts: these are inferred from its events";
-/** About the width of a character of the headline, and of what is beside it. A longer headline gets smaller type. */
+/** The rough width of a character of the headline, and of all that is beside it. If it would not fit, it is smaller. */
 const CHARACTER_PX = 13;
 const BESIDE_PX = 330;
 const SEPARATOR = "\u00a0\u00a0·\u00a0 ";
 
 /**
  * @typedef {object} Headline
- * @property {string} symbol
+ * @property {string} symbol the name of a symbol of index.html
  * @property {string} at the time to which it refers, if that is not the present
  * @property {string} first its first sentence
  * @property {string} rest its further sentences
@@ -28,6 +28,7 @@ const SEPARATOR = "\u00a0\u00a0·\u00a0 ";
  */
 
 export class Header {
+  /** The subject of the headline that a screen reader was last told. */
   #announced;
 
   constructor(/** @type {Page} */ page) {
@@ -37,6 +38,7 @@ export class Header {
       else page.goLive();
     });
     onClick(byId("zone"), () => page.setUtc(!zone.isUtc));
+    // The only button of the second line names the last incident.
     onClick(byId("second"), (event) => {
       if (!event.target.closest("button")) return;
       const last = lastEnded(page.store.incidents);
@@ -82,7 +84,7 @@ export class Header {
     const { page } = this;
     const { time, summary } = page;
     if (page.isRefused) return withoutData("This daemon asks for a token.");
-    if (page.before !== undefined) return withoutData(`Nothing is stored before ${formatClock(page.before)}.`);
+    if (page.isBeforeBuffer) return withoutData(`Nothing is stored before ${formatClock(page.oldestAt)}.`);
     if (page.isDisconnected && time.file) return withoutData("This file is no longer served.", "Open it again.");
     if (page.isDisconnected && time.isLive) return disconnectedHeadline(page);
     if (!summary && time.isLive) return withoutData("Connecting to the daemon.");
@@ -160,7 +162,10 @@ function spanText({ from_ms, to_ms }, isShort) {
 
 const withoutStop = (sentence) => sentence.replace(/\.$/, "");
 
-/** @returns {Headline} */
+/**
+ * A headline that claims nothing about the cluster.
+ * @returns {Headline}
+ */
 function withoutData(first, rest = "", second = []) {
   return { symbol: NO_DATA, at: "", first, rest, isNoticed: false, second, outage: "" };
 }
@@ -173,7 +178,10 @@ function disconnectedHeadline(/** @type {Page} */ { time, summary, receivedAt })
   return withoutData(first, rest, [["", `At ${formatClock(receivedAt)}`], ...countsText(summary)]);
 }
 
-/** @returns {Headline} */
+/**
+ * The headline for a current summary.
+ * @returns {Headline}
+ */
 function summaryHeadline(/** @type {Page} */ page, silences) {
   const { time, summary, incidentsThen } = page;
   const { severity, title, rest, also } = summary;
@@ -188,7 +196,7 @@ function summaryHeadline(/** @type {Page} */ page, silences) {
   second.push(...silences);
   if (outage) second.push(["text", withoutStop(outage)]);
   if (also) {
-    // During a problem, it says for how long that has lasted. Otherwise it names the last incident, which a click opens.
+    // During a problem, it says how long that has lasted. Otherwise it names the last incident, which a click opens.
     const style = severity ? "" : "button";
     second.push([style, withoutStop(also)]);
   }
@@ -213,7 +221,7 @@ function symbolOf(summary, incident) {
   if (stopsWrites(summary)) return countStakes(summary).no ? "noleader" : "risk";
   if (incident?.sides.length) return "cut";
   const symbol = SYMBOLS[incident?.cause] ?? "limit";
-  // The diamond is for users who are affected.
+  // `noleader`, the diamond, means that users are affected. No writes are stopped here, so only a loss counts.
   return symbol === "noleader" && !lossText(incident) ? "limit" : symbol;
 }
 

@@ -2,8 +2,11 @@
 import { token } from "../net/api.js";
 import { byId, element } from "../ui/dom.js";
 
-/** Shows the prompt; `given` is called once there is a token to try. Does nothing while it is shown. */
-export function askForToken(given) {
+/** The characters of URL-safe base64, of which tokens are made. */
+const VALID_TOKEN = /^[A-Za-z0-9_-]+=*$/;
+
+/** Show the prompt, unless it is shown already. `onEntered` is called when there is a new token to try. */
+export function askForToken(onEntered) {
   const dialog = /** @type {HTMLDialogElement} */ (byId("token"));
   if (dialog.open) return;
   const field = element("input", undefined, { type: "password", "aria-label": "Token", autocomplete: "off" });
@@ -19,15 +22,16 @@ export function askForToken(given) {
   form.addEventListener("submit", (event) => {
     event.preventDefault();
     const text = field.value.trim();
-    if (!/^[A-Za-z0-9_-]+=*$/.test(text)) {
+    if (!VALID_TOKEN.test(text)) {
       wrong.textContent = "A token is made of letters, digits, - and _.";
       return;
     }
     token.set(text);
     dialog.close();
-    given();
+    onEntered();
   });
   dialog.replaceChildren(form);
+  // Esc must not close it: without a token, the page has nothing to show.
   dialog.addEventListener("cancel", (event) => event.preventDefault());
   dialog.showModal();
   field.focus();

@@ -6,6 +6,7 @@ import { isFine } from "../data/incidents.js";
 import { stopsWrites } from "../data/stake.js";
 import { formatMinute } from "../text/numbers.js";
 
+/** The start of the title, by severity. */
 const MARKS = { critical: "✖ ", warning: "▲ " };
 /** Shapes and colours that can be read at 16 pixels on light and dark tabs. */
 const ICONS = {
@@ -18,6 +19,7 @@ const ICONS = {
 };
 
 export class Tab {
+  /** The name of the current icon, and the short text of the last problem that was seen. */
   #icon;
   #notified;
 
@@ -68,7 +70,7 @@ function iconOf(summary) {
 }
 
 /**
- * Show a notification, and return it; undefined if the browser can't, as Chrome on Android in spite of a permission.
+ * Show a notification, and return it; undefined if the browser can't. Chrome on Android can't, even with a permission.
  */
 export function notify(title, options) {
   try {

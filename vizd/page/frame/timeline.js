@@ -1,6 +1,6 @@
 /**
- * The time line: the whole history buffer with its incidents and the events per second. It is dragged to see an earlier
- * time.
+ * The time line: the whole buffer, with a block for each incident, a curve of the events per second, and a frame around
+ * the window of the plots. The user drags on it to see an earlier time. Lengths are CSS pixels.
  */
 import { endOf, lossText } from "../data/incidents.js";
 import { clamp, sortedBy } from "../data/lists.js";
@@ -18,19 +18,39 @@ import {
   setText,
   showEach,
 } from "../ui/dom.js";
-import { faintly, fill, frame, hatch, prepare, scaleOf, stripes, ticks } from "../ui/draw.js";
+import { NO_DATA_HATCH, faintly, fill, frame, hatch, prepare, scaleOf, stripes, ticks } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
 
 /** The height of the plot, the edges of the curve of events, and the place of the blocks of incidents. */
 const USUAL = { height: 74, rateTop: 44, rateBottom: 72, blockTop: 10, blockHeight: 24 };
 const PHONE = { height: 42, rateTop: 26, rateBottom: 42, blockTop: 0, blockHeight: 24 };
+/** The left margin of the page, without and with room for values beside the plots. */
+const NARROW_MARGIN = 16;
+const WIDE_MARGIN = 20;
+/** A block is painted this much smaller than its button, at the top and at the bottom. */
+const BLOCK_INSET = 2;
+/** The frame around the window: its least width, its top, its line, and the opacity of its filling. */
 const LEAST_WINDOW_PX = 7;
+const WINDOW_TOP = 2;
+const WINDOW_LINE = 1.5;
+const WINDOW_ALPHA = 0.07;
+/** A narrower time before the buffer is not hatched. */
+const LEAST_HATCH_PX = 2;
+/** Ticks leave this room at the start of the axis, and for the label at its end: "now", or the clock time of a file. */
+const AXIS_START_PX = 16;
+const NOW_LABEL_PX = 56;
+const CLOCK_LABEL_PX = 90;
+/** The space between the plot and the text with the rate. */
+const RATE_GAP = 8;
+/** A step may be incomplete until this long after its end. */
+const INCOMPLETE_MS = 2_000;
 /** The curve reaches its top at 10 ** DECADES events a second. */
 const DECADES = 4;
-/** The width of the area that represents the present. */
+/** Dragging this near to the present goes live. */
 const LIVE_PX = 3;
 
 export class Timeline {
+  /** The last rate that was known. It stays while the next one loads. */
   #lastRate = NaN;
 
   constructor(/** @type {Page} */ page) {
@@ -48,12 +68,13 @@ export class Timeline {
     this.shown = { from, to };
     const scale = scaleOf(from, to, width);
     const context = prepare(this.canvas, width, heights.height);
-    const note = page.before ? `Nothing is stored before ${formatClock(page.before)}.` : "";
+    const note = page.isBeforeBuffer ? `Nothing is stored before ${formatClock(page.oldestAt)}.` : "";
     setHidden(byId("timeline-note"), !note);
     setText(byId("timeline-note"), note);
     const emptyWidth = page.isEmpty ? width : scale(page.oldestAt ?? from);
-    if (emptyWidth > 2)
-      hatch(context, 0, heights.rateTop, emptyWidth, heights.rateBottom - heights.rateTop, theme.line, 7);
+    if (emptyWidth > LEAST_HATCH_PX) {
+      hatch(context, 0, heights.rateTop, emptyWidth, heights.rateBottom - heights.rateTop, theme.line, NO_DATA_HATCH);
+    }
     if (!page.isEmpty) {
       this.#drawBlocks(context, scale, width);
       this.#paintRate(context, scale);
@@ -73,10 +94,10 @@ export class Timeline {
     if (isPhone) {
       this.heights = PHONE;
       this.width = this.node.clientWidth;
-      this.left = 16;
+      this.left = NARROW_MARGIN;
       setStyles(this.node, { left: "", width: "" });
     } else {
-      const margin = sizes.hasReadouts ? 20 : 16;
+      const margin = sizes.hasReadouts ? WIDE_MARGIN : NARROW_MARGIN;
       this.heights = USUAL;
       this.width = sizes.width;
       this.left = margin + sizes.x;
@@ -93,13 +114,14 @@ export class Timeline {
     const toY = (rate) => bottom - Math.min(1, Math.log10(Math.max(1, rate)) / DECADES) * (bottom - top);
     context.fillStyle = theme.fill;
     for (let step = overview.first; step < overview.end && step * overview.stepMs < until; step++) {
-      // The newest step is not over: its rate would seem to fall.
-      const isPart = (step + 1) * overview.stepMs > until - 2_000;
-      const wholeStep = isPart ? step - 1 : step;
+      // The rate of an incomplete step would seem to fall, so it gets that of the step before it.
+      const isIncomplete = (step + 1) * overview.stepMs > until - INCOMPLETE_MS;
+      const wholeStep = isIncomplete ? step - 1 : step;
       const rate = (overview.count(wholeStep) / overview.stepMs) * 1_000;
       if (Number.isNaN(rate)) continue;
       const x = Math.max(0, scale(step * overview.stepMs));
       const end = scale(Math.min(until, (step + 1) * overview.stepMs));
+      // Neighbours overlap by half a pixel, so that no seam shows between them.
       context.fillRect(x, toY(rate), end - x + 0.5, bottom - toY(rate));
     }
   }
@@ -108,8 +130,9 @@ export class Timeline {
     const [from, to] = this.page.time.range(this.page.sizes.width);
     const end = Math.min(width, Math.round(scale(to)));
     const x = Math.max(0, Math.min(Math.round(scale(from)), end - LEAST_WINDOW_PX));
-    faintly(context, 0.07, () => fill(context, theme.text, x, 2, end - x, height - 3));
-    frame(context, x, 2, end - x, height - 2.5, theme.text, 1.5);
+    const windowHeight = height - WINDOW_TOP;
+    faintly(context, WINDOW_ALPHA, () => fill(context, theme.text, x, WINDOW_TOP, end - x, windowHeight - 1));
+    frame(context, x, WINDOW_TOP, end - x, windowHeight - 0.5, theme.text, WINDOW_LINE);
   }
 
   #drawBlocks(context, scale, width) {
@@ -121,9 +144,11 @@ export class Timeline {
     // Blocks overlap. Grey ones must not hide the others.
     const isGrey = (block) => colourOf(block.incident, selected) === "base";
     const greyFirst = [...blocks.filter(isGrey), ...blocks.filter((block) => !isGrey(block))];
+    const y = top + BLOCK_INSET;
+    const paintedHeight = height - 2 * BLOCK_INSET;
     for (const { incident, x, end } of greyFirst) {
-      if (wasOnlyAtRisk(incident)) stripes(context, x, top + 2, end - x, height - 4);
-      else fill(context, theme[colourOf(incident, selected)], x, top + 2, end - x, height - 4);
+      if (wasOnlyAtRisk(incident)) stripes(context, x, y, end - x, paintedHeight);
+      else fill(context, theme[colourOf(incident, selected)], x, y, end - x, paintedHeight);
     }
     const createButton = (currentTarget) => {
       const button = element("button", [element("span")]);
@@ -138,17 +163,18 @@ export class Timeline {
 
   /** Open the incident that is nearest to the pointer; with a key, the newest one. */
   #open({ blocks }, { detail, clientX }) {
-    const x = detail ? clientX - this.node.getBoundingClientRect().left : Infinity;
+    const isByPointer = detail > 0;
+    const x = isByPointer ? clientX - this.node.getBoundingClientRect().left : Infinity;
     const nearest = sortedBy(blocks.toReversed(), (block) => Math.max(0, block.x - x, x - block.end))[0];
     this.page.openIncident(nearest.incident);
   }
 
   #drawAxis(scale) {
     const { page, left, width } = this;
-    const endLabelWidth = page.time.file ? 90 : 56;
-    const count = page.isPhone ? 2 : 6;
-    const hasRoom = ({ at }) => scale(at) > 16 && scale(at) < width - endLabelWidth;
-    const shown = ticks(this.shown.from, this.shown.to, count).filter(hasRoom);
+    const endLabelWidth = page.time.file ? CLOCK_LABEL_PX : NOW_LABEL_PX;
+    const tickCount = page.isPhone ? 2 : 6;
+    const hasRoom = ({ at }) => scale(at) > AXIS_START_PX && scale(at) < width - endLabelWidth;
+    const shown = ticks(this.shown.from, this.shown.to, tickCount).filter(hasRoom);
     const labels = shown.map(({ at, text }) => ({ x: left + scale(at), text }));
     setLabels(byId("timeline-axis"), [...labels, { x: left + width, text: page.endLabel, className: "end" }]);
   }
@@ -160,7 +186,7 @@ export class Timeline {
     const hasRoom = sizes.total > sizes.x + this.width;
     const text = hasRoom && !Number.isNaN(this.#lastRate) ? `${formatCount(Math.round(this.#lastRate))} events/s` : "";
     setText(byId("rate"), text);
-    setStyles(byId("rate"), { left: this.left + this.width + 8 });
+    setStyles(byId("rate"), { left: this.left + this.width + RATE_GAP });
   }
 
   #describeSlider() {
@@ -199,8 +225,9 @@ export class Timeline {
 }
 
 const LEAST_BLOCK_PX = 4;
-/** A finger can hit this width. */
+/** The least width of the button over a block, so that a finger can hit it. */
 const LEAST_TARGET_PX = 24;
+/** A button names at most this many incidents. */
 const MAX_NAMED = 4;
 
 /** `{incident, x, end}` of each incident in the plot, from the left. Those that last end at the time `until`. */
@@ -231,7 +258,7 @@ export function targetsOf(blocks, width) {
   return targets;
 }
 
-/** A line for each of the newest incidents. Those that may have lost writes are preferred. */
+/** The text of a button: a line for each of its newest incidents. Those that may have lost writes are preferred. */
 export function targetText({ blocks }) {
   const incidents = blocks.map((block) => block.incident);
   const withoutLoss = incidents.filter((incident) => !lossText(incident));
@@ -244,7 +271,7 @@ export function targetText({ blocks }) {
   return lines.join("\n");
 }
 
-/** The name of its colour in the theme. */
+/** The name of an incident's colour in the theme. `selected` is the id of the one that the user has chosen. */
 function colourOf(incident, selected) {
   if (hasAffected(incident)) return "red";
   if (endOf(incident) === undefined) return "amber";

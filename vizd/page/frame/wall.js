@@ -22,7 +22,7 @@ import {
 /** More nodes leave no room for the headline: only those with a problem are shown then. */
 const MAX_NODES = 6;
 const MAX_NAMED_SHARDS = 5;
-/** A longer second sentence gets smaller type. Its end, which is about writes, would be cut otherwise. */
+/** A second sentence with more characters gets smaller type. Its end, which is about writes, would be cut otherwise. */
 const LONG_REST = 70;
 const NOT_KNOWN = "not known";
 /** More tiles need several rows. Name and status then share a line, which needs wider tiles. */
@@ -75,7 +75,7 @@ export class Wall {
       const look = lookWithFault(node);
       setText(name, node.title);
       if (isStale) {
-        // From afar, nobody would read that a word is old.
+        // From afar, nobody would notice that a status is old. The tile that counts the rest has no word.
         setPieces(status, look.word && NOT_KNOWN);
         setAttributes(tile, { "data-colour": "", "data-down": false });
         return;

@@ -1,4 +1,4 @@
-/** HTTP requests to the daemon, and the token if the daemon requires one. */
+/** HTTP requests to the daemon, with their timeout and the token. `requests.js` helps views to repeat them. */
 
 const TOKEN_KEY = "norikv-viz-token";
 /** A request fails if no data arrives for this time. A long answer on a slow link can take any time. */
@@ -44,8 +44,8 @@ export async function get(path, parameters = {}, signal = undefined) {
   return request(path, (response) => response.json(), { parameters, signal });
 }
 
-/** The parameters for a range of time that includes [from, to]. */
-export const whole = (from, to) => ({ from: Math.floor(from), to: Math.ceil(to) });
+/** The parameters `from` and `to` for a range that includes [from, to]. The daemon accepts only whole numbers. */
+export const rangeParameters = (from, to) => ({ from: Math.floor(from), to: Math.ceil(to) });
 
 /** GET `path` as text. Throws ApiError. */
 export const getText = (path) => request(path, (response) => response.text());
@@ -68,15 +68,15 @@ export function urlOf(path, query) {
   return Object.assign(new URL(path, document.baseURI), { search: String(query), username: "", password: "" });
 }
 
-/** The same response when all of it has arrived. Until then, `arrived` is called with the bytes so far. */
-async function counted(response, arrived) {
+/** Wait for the whole body, and return a copy of the response. Meanwhile, `arrived` is called with the bytes so far. */
+async function receiveAll(response, arrived) {
   let bytes = 0;
   const transform = (chunk, output) => {
     bytes += chunk.byteLength;
     arrived(bytes);
     output.enqueue(chunk);
   };
-  // Firefox logs an error if a response is read from a stream that is then aborted.
+  // The stream buffers everything, and is read only at the end. Firefox logs an error if it is aborted during a read.
   const { readable, writable } = new TransformStream({ transform }, undefined, { highWaterMark: Infinity });
   await response.body.pipeTo(writable);
   return new Response(readable, response);
@@ -91,7 +91,7 @@ async function request(path, read, options = {}) {
   const given = Object.entries(parameters).filter(([, value]) => value !== undefined && value !== "");
   const url = urlOf(path, new URLSearchParams(given));
   const silence = new AbortController();
-  const either = signal ? AbortSignal.any([signal, silence.signal]) : silence.signal;
+  const abortSignal = signal ? AbortSignal.any([signal, silence.signal]) : silence.signal;
   let timer;
   const arrived = (bytes) => {
     clearTimeout(timer);
@@ -99,15 +99,17 @@ async function request(path, read, options = {}) {
     progress?.(bytes);
   };
   const sentToken = token.get();
+  // Not `Authorization`, which a proxy may need for its own password.
   const headers = sentToken ? { "Vizd-Token": sentToken } : {};
   let response;
   let body;
   try {
+    // This starts the timeout.
     arrived(0);
-    response = await fetch(url, { headers, signal: either, cache: "no-store" });
+    response = await fetch(url, { headers, signal: abortSignal, cache: "no-store" });
     answered.at = performance.now();
     answered.serverMs = Date.parse(response.headers.get("Date"));
-    if (response.ok) return await read(await counted(response, arrived));
+    if (response.ok) return await read(await receiveAll(response, arrived));
     body = await response.json().catch(() => ({}));
   } catch (error) {
     if (signal?.aborted) throw error;
@@ -117,7 +119,7 @@ async function request(path, read, options = {}) {
   } finally {
     clearTimeout(timer);
   }
-  // The refusal says nothing about a token that was entered meanwhile. So there is one retry for each entered token.
+  // If the user has entered another token meanwhile, try again with that one.
   if (needsToken(body) && token.get() !== sentToken) return request(path, read, options);
   throw new ApiError(errorStatus(response, body), body.error?.message ?? `HTTP ${response.status}`);
 }
@@ -129,65 +131,4 @@ function errorStatus(response, body) {
   if (needsToken(body)) return 401;
   // A 401 without the daemon's error is from the proxy, and a token would not help.
   return response.status === 401 ? 0 : response.status;
-}
-
-/** A series of requests in which each one cancels the previous one. */
-export class Latest {
-  #controller;
-  /** Whether the newest request waits for its answer. */
-  isWaiting = false;
-  /** Whether it has failed for a reason that can pass. */
-  canRetry = false;
-
-  /** The answer, or undefined if the request was cancelled or has failed. `failed` is called with an ApiError. */
-  async ask(path, parameters, failed = undefined) {
-    this.#controller?.abort();
-    const controller = new AbortController();
-    this.#controller = controller;
-    this.isWaiting = true;
-    this.canRetry = false;
-    try {
-      const answer = await get(path, parameters, controller.signal);
-      return controller === this.#controller ? answer : undefined;
-    } catch (error) {
-      if (controller !== this.#controller || !(error instanceof ApiError)) return undefined;
-      this.canRetry = !error.status || error.status === 429 || error.status >= 500;
-      failed?.(error);
-      return undefined;
-    } finally {
-      if (controller === this.#controller) this.isWaiting = false;
-    }
-  }
-}
-
-/**
- * Tells a view when to request its data again: if its subject or the shown time changes, and periodically while time
- * runs or a request fails.
- */
-export class Refresh {
-  key = "";
-  #at = -Infinity;
-
-  /**
-   * @param {Latest[]} requests of the view. They are not repeated while one waits: a slow answer would never arrive.
-   */
-  constructor(everyMs, ...requests) {
-    this.requests = requests;
-    this.everyMs = everyMs;
-  }
-
-  /** The new `key` if a request is due; else undefined. The answer is outdated when `key` has changed again. */
-  due(subject, time = {}) {
-    const shownTime = time.isPlaying ? "playing" : (time.instant ?? "live");
-    const key = `${subject}/${shownTime}`;
-    const now = performance.now();
-    if (key === this.key) {
-      const repeats = time.isLive || time.isPlaying || this.requests.some((request) => request.canRetry);
-      const isWaiting = this.requests.some((request) => request.isWaiting);
-      if (!repeats || isWaiting || now - this.#at < this.everyMs) return undefined;
-    }
-    this.#at = now;
-    this.key = key;
-    return key;
-  }
 }

@@ -6,35 +6,36 @@
 import { answered, token, urlOf } from "./api.js";
 
 const PING_EVERY_MS = 1_000;
+/** The timer can fire a little early, and the ping must not wait for the next tick then. */
+const TIMER_TOLERANCE_MS = 20;
+/** The stream is stale if a ping has had no answer for this long. */
 const STALE_AFTER_MS = 2_000;
+/** It is also stale if more connections than this have ended in a row, however quickly. */
+const STALE_AFTER_TRIES = 2;
 /** A socket that does not open or answer for this long is closed: the connection may be broken without an error. */
 const CLOSE_AFTER_MS = 10_000;
 /** After this many refusals, the page assumes that a proxy blocks WebSockets. */
 const BLOCKED_AFTER = 2;
+/** The waits before the first, second and further tries. The last one repeats. */
 const RETRY_MS = [300, 1_000, 2_000, 4_000, 8_000];
 
+/** All times of this class are by `performance.now()`. */
 export class Connection {
-  /**
-   * @param {URLSearchParams} query of ws/events, without a position.
-   * @param {{message: Function, status: Function}} on `status()` is called when any of the fields below changes.
-   */
-  constructor(query, on) {
-    this.query = query;
-    this.on = on;
-    this.isOpen = false;
-    this.isStale = false;
-    this.tries = 0;
-    /** When the last connection was closed that had never been open, by `performance.now()`. */
-    this.refusedAt = -Infinity;
-    /** Such connections in a row, after each of which the daemon has answered a request. */
-    this.refusals = 0;
-    this.retryAt = 0;
-    /** When the last message arrived that is known to be current. */
-    this.receivedAt = performance.now();
-    this.position = undefined;
-    this.#timer = setInterval(() => this.#tick(), PING_EVERY_MS / 2);
-  }
-
+  isOpen = false;
+  isStale = false;
+  /** When the next connection is tried; 0: none is planned. */
+  retryAt = 0;
+  /** When the last message arrived that is known to be current. */
+  receivedAt = performance.now();
+  /** @type {number} the time from the last ping to its pong */
+  roundTripMs;
+  #position;
+  /** The connections that have ended since the last current message. */
+  #tries = 0;
+  /** When the last connection was closed that had never been open. */
+  #refusedAt = -Infinity;
+  /** How many such connections there were in a row, although the daemon has answered requests between them. */
+  #refusals = 0;
   #timer;
   #socket;
   #repeats = new Repeats();
@@ -43,6 +44,17 @@ export class Connection {
   #lastPing = 0;
   #openedAt;
 
+  /**
+   * @param {URLSearchParams} query of ws/events, without a position.
+   * @param {{message: Function, status: Function}} on `message(message, receivedAt)` is called for each message, and
+   *   `status()` when the stream ends, becomes stale or current, and while it waits for a retry.
+   */
+  constructor(query, on) {
+    this.query = query;
+    this.on = on;
+    this.#timer = setInterval(() => this.#tick(), PING_EVERY_MS / 2);
+  }
+
   /** Whether messages of the daemon arrive without a long delay. */
   get isCurrent() {
     return this.isOpen && !this.isStale;
@@ -50,12 +62,12 @@ export class Connection {
 
   /** Whether the daemon answers requests, but no WebSocket reaches it. */
   get isBlocked() {
-    return this.refusals >= BLOCKED_AFTER;
+    return this.#refusals >= BLOCKED_AFTER;
   }
 
   /** Whether the daemon has answered a request since it refused a connection. */
   get #hasAnswered() {
-    return this.refusedAt > -Infinity && answered.at > this.refusedAt;
+    return this.#refusedAt > -Infinity && answered.at > this.#refusedAt;
   }
 
   /** Connect now, without waiting for the next retry. */
@@ -65,14 +77,14 @@ export class Connection {
     this.#openedAt = performance.now();
     const url = urlOf("ws/events", this.query);
     url.protocol = url.protocol === "https:" ? "wss:" : "ws:";
-    if (this.position) url.searchParams.set("position", this.position);
+    if (this.#position) url.searchParams.set("position", this.#position);
     const protocols = token.get() ? ["norikv.viz.v1", `bearer.${token.get()}`] : [];
     const socket = new WebSocket(url, protocols);
     this.#socket = socket;
     socket.onopen = () => {
       this.isOpen = true;
-      this.refusals = 0;
-      this.refusedAt = -Infinity;
+      this.#refusals = 0;
+      this.#refusedAt = -Infinity;
       this.#ping();
     };
     socket.onmessage = ({ data }) => this.#receive(JSON.parse(data));
@@ -96,13 +108,13 @@ export class Connection {
 
   #receive(message) {
     const now = performance.now();
-    if (message.position !== undefined) this.position = message.position;
+    if (message.position !== undefined) this.#position = message.position;
     if (message.type === "pong") this.roundTripMs = now - this.#lastPing;
     // Only an answered ping proves that the messages are current: they may come from an old buffer.
     if (message.type === "pong" || !this.#pingedAt) {
       this.receivedAt = now;
       this.#pingedAt = undefined;
-      this.tries = 0;
+      this.#tries = 0;
       this.#setStale(false);
     }
     if (!this.#repeats.has(message)) this.on.message(message, now);
@@ -119,15 +131,14 @@ export class Connection {
     const now = performance.now();
     if (this.retryAt) {
       // If the daemon answers requests, it is available again: do not wait.
-      if (now >= this.retryAt || (this.#hasAnswered && this.refusals < BLOCKED_AFTER)) this.open();
+      if (now >= this.retryAt || (this.#hasAnswered && this.#refusals < BLOCKED_AFTER)) this.open();
       this.on.status();
       return;
     }
     const silentMs = now - (this.#pingedAt ?? now);
     if (silentMs >= STALE_AFTER_MS) this.#setStale(true);
     const isBroken = !this.isOpen || silentMs >= CLOSE_AFTER_MS;
-    // The timer can be a little early.
-    const isPingDue = now - this.#lastPing >= PING_EVERY_MS - 20;
+    const isPingDue = now - this.#lastPing >= PING_EVERY_MS - TIMER_TOLERANCE_MS;
     if (isBroken && now - this.#openedAt >= CLOSE_AFTER_MS) {
       // A browser starts no further handshake while this one waits.
       this.#socket.close();
@@ -139,17 +150,20 @@ export class Connection {
 
   #closed() {
     if (!this.isOpen) {
-      this.refusals = this.#hasAnswered ? this.refusals + 1 : 0;
-      this.refusedAt = performance.now();
+      this.#refusals = this.#hasAnswered ? this.#refusals + 1 : 0;
+      this.#refusedAt = performance.now();
     }
     this.#drop();
+    // As after a ping, messages count as current again only from the next pong on.
     this.#pingedAt ??= performance.now();
-    this.retryAt = performance.now() + RETRY_MS[Math.min(this.tries, RETRY_MS.length - 1)];
-    this.tries += 1;
-    if (performance.now() - this.receivedAt >= STALE_AFTER_MS || this.tries > 2) this.#setStale(true);
+    this.retryAt = performance.now() + RETRY_MS[Math.min(this.#tries, RETRY_MS.length - 1)];
+    this.#tries += 1;
+    const silentMs = performance.now() - this.receivedAt;
+    if (silentMs >= STALE_AFTER_MS || this.#tries > STALE_AFTER_TRIES) this.#setStale(true);
     this.on.status();
   }
 
+  /** Close the socket without a retry. */
   #drop() {
     if (!this.#socket) return;
     const socket = this.#socket;
@@ -173,7 +187,7 @@ export class Connection {
 export class Repeats {
   #shownTo = 0;
 
-  /** Whether everything in this message was shown before. */
+  /** Whether everything in this message was shown before. Call it for each message: it notes the provisional ones. */
   has({ type, provisional, snapshot, data }) {
     if (type !== "batch" || snapshot) return false;
     if (provisional) this.#shownTo = Math.max(this.#shownTo, data.window_end);

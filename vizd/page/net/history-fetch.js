@@ -1,11 +1,12 @@
 /** Fetches the history of nodes, leaders and shard moves in the whole buffer, and passes it to the store. */
 import { ApiError, get } from "./api.js";
 
-/** Events per answer, and the number of answers: enough for an hour of a cluster with problems. */
-const HISTORY_PAGE = 5_000;
-const HISTORY_PAGES = 8;
-/** A further one is needed only if another answer has overtaken it. */
+const EVENTS_PER_PAGE = 5_000;
+/** So many pages of moves are enough for an hour of a cluster with problems. */
+const MAX_PAGES = 8;
+/** Catching up takes one request, and another one each time that the page receives newer statuses meanwhile. */
 const CATCH_UP_TRIES = 5;
+/** The wait after an error, and before a fetch that was requested during another one. */
 const FETCH_AGAIN_MS = 3_000;
 
 export class HistoryFetch {
@@ -19,10 +20,12 @@ export class HistoryFetch {
   /** Fetch the whole history. If this is called while it is being fetched, it is fetched once more after that. */
   async start() {
     const { page } = this;
-    if (this.#isFetching || page.oldestAt === undefined) {
-      this.#mustFetchAgain = this.#isFetching;
+    if (this.#isFetching) {
+      this.#mustFetchAgain = true;
       return;
     }
+    // An empty buffer has no history.
+    if (page.oldestAt === undefined) return;
     this.#isFetching = true;
     this.#mustFetchAgain = false;
     try {
@@ -41,17 +44,18 @@ export class HistoryFetch {
     let cluster = await get("api/cluster", { from: Math.floor(from) });
     if (!page.hasHistory) {
       cluster = await this.#caughtUp(cluster);
-      page.store.replaceHistory(cluster, [], []); // The moves take longer, and the plots do not need them.
+      // Show the statuses already: the moves take longer, and the plots do not need them.
+      page.store.replaceHistory(cluster, [], []);
       page.invalidate();
     }
     const batches = [];
     let next = Math.floor(from);
-    for (let pages = 0; next !== null && pages < HISTORY_PAGES; pages++) {
-      const answer = await get("api/history", { types: "shard", from: next, limit: HISTORY_PAGE });
+    for (let pages = 0; next !== null && pages < MAX_PAGES; pages++) {
+      const answer = await get("api/history", { types: "shard", from: next, limit: EVENTS_PER_PAGE });
       batches.push(...answer.batches);
       next = answer.next_from;
     }
-    // As of the first of them: earlier, there may be no state any more.
+    // The state has the moves that were under way. It is that of the first batch, because an earlier one may be gone.
     const state = batches[0] && (await get("api/state", { at: batches[0].window_end, types: "shard" }));
     page.store.replaceHistory(await this.#caughtUp(cluster), state?.events ?? [], batches);
     page.hasHistory = true;

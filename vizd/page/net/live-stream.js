@@ -1,9 +1,12 @@
-/** The live stream from the daemon: passes its messages to the store. */
+/** The live stream from the daemon: passes its messages to the store, sets the clock, and starts the requests. */
 import { askForToken } from "../frame/prompt.js";
 import { answered } from "./api.js";
 import { Connection } from "./connection.js";
 
+/** The page's budget. Within it, the daemon sends each change of a leader or node, and only the newest measurements. */
 const MAX_KBPS = "150";
+/** These messages need no drawing of their own while nothing is open: the page is drawn once a second anyway. */
+const QUIET_TYPES = ["batch", "position", "pong"];
 
 export class LiveStream {
   #wasDisconnected = false;
@@ -13,14 +16,14 @@ export class LiveStream {
     this.connection = undefined;
   }
 
-  /** Connect; again after a token was given. */
+  /** Connect, and start the requests. This is repeated when the user has entered a token. */
   start() {
     const { page } = this;
     const query = new URLSearchParams({ json: "true", max_kbps: MAX_KBPS, incidents: "true" });
     this.connection?.close();
-    this.connection = new Connection(query, { message: this.#receive.bind(this), status: () => this.#status() });
+    this.connection = new Connection(query, { message: this.#receive.bind(this), status: () => this.#onStatus() });
     this.connection.open();
-    page.fetches.start(() => this.#refused());
+    page.fetches.start(() => this.#onRefused());
     page.events.start();
   }
 
@@ -29,66 +32,82 @@ export class LiveStream {
     const { time, store } = page;
     switch (message.type) {
       case "connected":
-        time.synchronize(message.server_time_ms, receivedMs);
-        page.oldestAt = message.oldest_timestamp_ms ?? undefined;
-        page.setFile(message.file);
-        if (!time.isLive) this.connection.setPaused(true);
-        if (!page.hasHistory) page.fetches.again();
-        if (!time.isLive) page.settle();
+        this.#onConnected(message, receivedMs);
         break;
       case "pong":
+        // The daemon has read its clock about half a round trip ago.
         time.synchronize(message.timestamp_ms + (this.connection.roundTripMs ?? 0) / 2, receivedMs);
         break;
       case "batch":
-        this.#batch(message);
+        this.#onBatch(message);
         break;
       case "gap":
         if (message.reason === "restart") {
           store.forget();
           page.hasHistory = false;
         }
-        page.fetches.again();
+        page.fetches.fetchAll();
         break;
       case "incident":
-        page.fetches.afterStatuses(() => store.incidents.receive(message), false);
+        page.fetches.statuses.showInOrder(() => store.incidents.receive(message));
         break;
-      case "summary": {
-        const { summary } = store.incidents;
-        const isAhead = summary !== undefined && summary.at_ms !== message.at_ms;
-        page.fetches.afterStatuses(() => this.#summary(message), isAhead);
+      case "summary":
+        this.#onSummary(message);
         break;
-      }
     }
-    // The page is drawn at least once a second, and only an open node or shard shows single events.
-    if (page.hasPanel || !["batch", "position", "pong"].includes(message.type)) page.changed();
+    if (page.hasPanel || !QUIET_TYPES.includes(message.type)) page.changed();
   }
 
-  #summary(summary) {
+  #onConnected(message, receivedMs) {
+    const { page } = this;
+    const { time } = page;
+    time.synchronize(message.server_time_ms, receivedMs);
+    page.oldestAt = message.oldest_timestamp_ms ?? undefined;
+    page.setFile(message.file);
+    if (!time.isLive) this.connection.setPaused(true);
+    if (!page.hasHistory) page.fetches.fetchAll();
+    if (!time.isLive) page.settle();
+  }
+
+  #onSummary(summary) {
+    const { fetches, store } = this.page;
+    const shown = store.incidents.summary;
+    const show = () => this.#showSummary(summary);
+    // `at_ms` is the time of the newest status that a summary counts.
+    const needsStatuses = shown !== undefined && shown.at_ms !== summary.at_ms;
+    if (needsStatuses) fetches.statuses.showAfterFetch(show);
+    else fetches.statuses.showInOrder(show);
+  }
+
+  #showSummary(summary) {
     const { fetches, store, scene } = this.page;
     const hasNewStatuses = summary.at_ms !== store.incidents.summary?.at_ms;
     if (summary.severity !== null || summary.stale || hasNewStatuses) fetches.endCalm();
     store.incidents.receive(summary);
+    // A hidden tab gets no frames, but its title must change.
     scene.tab.draw();
   }
 
-  #batch(message) {
+  #onBatch(message) {
     const { page } = this;
-    if (page.oldestAt === undefined && message.data.events.length) page.fetches.startsAt(message.data.window_start);
+    const hasFirstEvents = page.oldestAt === undefined && message.data.events.length > 0;
+    if (hasFirstEvents) page.fetches.setBufferStart(message.data.window_start);
     page.store.batch(message);
+    // A provisional batch means that the daemon cannot store events.
     if (message.provisional) page.fetches.endCalm();
   }
 
-  #status() {
+  #onStatus() {
     const { page } = this;
     const { isDisconnected, time } = page;
     // Without the stream, the daemon's time comes from an HTTP answer.
     if (page.isBlocked && !time.isKnown && answered.serverMs) time.synchronize(answered.serverMs, answered.at);
-    if (this.#wasDisconnected && !isDisconnected) page.fetches.soon();
+    if (this.#wasDisconnected && !isDisconnected) page.fetches.makeAllDue();
     this.#wasDisconnected = isDisconnected;
     page.invalidate();
   }
 
-  #refused() {
+  #onRefused() {
     const { page } = this;
     if (page.isRefused) return;
     page.isRefused = true;

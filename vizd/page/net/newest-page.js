@@ -1,19 +1,28 @@
-/** Finds the newest events before a time with `/api/history`, which returns the oldest ones of a range first. Pure. */
+/**
+ * Finds the newest events before a time. Pure.
+ *
+ * `/api/history` returns the oldest events of a range first, up to a limit. So this module searches for a start from
+ * which the answer is complete and has enough events. A start that is too early gives an incomplete answer, and one
+ * that is too late gives too few events. Once it has one of each, it bisects the time between them.
+ */
 import { sum } from "../data/lists.js";
 
-/** The time range of the first request. The next ones are shorter or longer, depending on the answer. */
+/** The length of the first range. */
 const FIRST_SPAN_MS = 5 * 60_000;
+/** The factors by which a range shrinks after too many events, and grows after too few. */
 const SHORTER = 8;
 const LONGER = 4;
 const ENOUGH_EVENTS = 100;
-/** An answer ends between two windows of the log. This range has only a few of them. */
+/** The bisection stops at this distance, which has only a few windows of the log. The rest is read page by page. */
 const FEW_WINDOWS_MS = 200;
-/** Enough for many events in one moment and few after it. */
+/** Enough for the hardest case: very many events in one moment, and few after it. */
 const MAX_REQUESTS = 16;
+/** Of incomplete answers that follow each other, this many are kept. */
 const MAX_PAGES = 3;
 
 /**
- * `{batches, gaps, total_events}` with the newest events before `to`, without a hole between them.
+ * `{batches, gaps, total_events}` with the newest events before `to`, without a hole between them; undefined if a
+ * request fails.
  *
  * @param {(from: number) => Promise<HistoryPage | undefined>} ask requests the events between `from` and `to`
  * @param {number} oldest ms; the start of the log
@@ -30,12 +39,12 @@ export async function newestPage(ask, oldest, to) {
   for (let count = 0; count < MAX_REQUESTS; count++) {
     const answer = await ask(from);
     if (!answer) return undefined;
-    const isNext = from === next;
-    const before = isNext ? pages : [];
+    const continuesPages = from === next;
+    const before = continuesPages ? pages : [];
     if (answer.next_from === null) {
       newest = joined([...before, answer]);
       newestFrom = from;
-      if (isNext || from <= oldest || newest.total_events >= ENOUGH_EVENTS) return newest;
+      if (continuesPages || from <= oldest || newest.total_events >= ENOUGH_EVENTS) return newest;
     } else {
       pages = [...before, answer].slice(-MAX_PAGES);
       next = answer.next_from;
@@ -52,6 +61,7 @@ export async function newestPage(ask, oldest, to) {
       from = Math.ceil((next + newestFrom) / 2);
     }
   }
+  // The search has not ended in time. Older events are better than none.
   return newest?.total_events ? newest : joined(pages);
 }
 

@@ -4,14 +4,16 @@ import { urlOf } from "./api.js";
 const FILES = ["static/main.min.js", "static/main.min.css"];
 const TIMEOUT_MS = 15_000;
 
-let loaded;
+/** The ETags of `FILES` at the first call, which stand for the version that is running. */
+let loadedVersion;
 
-/** The first call notes the version. The URL has the view, so the new page shows the same. */
+/** Reload if the files have changed since the first call. The URL has the view, so the new page shows the same. */
 export async function reloadIfUpgraded() {
   const tags = await Promise.all(FILES.map(tagOf));
   if (!tags.every(Boolean)) return;
-  loaded ??= tags.join();
-  if (tags.join() !== loaded) location.reload();
+  const servedVersion = tags.join();
+  loadedVersion ??= servedVersion;
+  if (servedVersion !== loadedVersion) location.reload();
 }
 
 /** The ETag of a file, which is a hash of its content; nothing if the daemon does not answer. */

@@ -1,8 +1,8 @@
 /**
- * The plots of the nodes over the window, below a lane of shards without writes. All of them have the same time
- * axis.
+ * The plots of the nodes, on one canvas and one time axis. From the top: a lane that shows how many shards took no
+ * writes, a row for each node and, if there are too many nodes for rows, a raster. Lengths are CSS pixels.
  */
-import { cutLine, endOf, sidesOf } from "../data/incidents.js";
+import { partitionLine, endOf, sidesOf } from "../data/incidents.js";
 import { MEASURES, rateFields, shownMeasure } from "../data/measures.js";
 import { STAKE_WORDS } from "../data/stake.js";
 import { shortWritesPieces } from "../text/counts.js";
@@ -20,6 +20,7 @@ import {
   setText,
 } from "../ui/dom.js";
 import {
+  NO_DATA_HATCH,
   faintly,
   fill,
   hatch,
@@ -42,13 +43,28 @@ import { StepMarks } from "./step-marks.js";
 /** The height of the lane of shards without writes, and that of the columns in it. */
 const LANE = 28;
 const LANE_PLOT = 22;
-/** One shard of many stays visible. */
+/** The least height of a part of a column, so that one shard of many stays visible. */
 const LEAST_STAKE = 5;
+/** The width of a column of the lane. */
 const LANE_COLUMN = 3;
 /** The row height of nodes with a problem, if there is a raster. */
 const PROBLEM_ROW = 44;
+/** The space between these rows and the raster. */
 const RASTER_GAP = 7;
+/** A phone scrolls, so it has room for more rows before it needs the raster. */
+const MAX_PHONE_ROWS = 3 * MAX_ROWS;
+/** The least width of the background of an incident. */
+const LEAST_BACKGROUND = 2;
+/** The opacity of the veil over what came after the shown time. */
+const VEIL_ALPHA = 0.55;
+/** The widths of the line at the shown time, and of those at a time that is pointed at. */
+const SHOWN_LINE = 2;
+const POINTED_LINE = 1;
+/** A label of the axis, such as `12:07:11`, and one of its characters. */
 const LABEL_WIDTH = 64;
+const CHARACTER_WIDTH = 8;
+/** Round times this near to an end of the axis get no label. */
+const AXIS_MARGIN = 24;
 
 export class Nodes {
   constructor(/** @type {Page} */ page) {
@@ -64,11 +80,11 @@ export class Nodes {
       const button = add(this.measures, "button", title, { "data-measure": field, title: meaning });
       onClick(button, () => page.setMeasure(field));
     }
-    this.blind = add(byId("nodes"), "p.not-available", notAvailable("Fsyncs, write pressure and compactions"));
+    this.watchedNote = add(byId("nodes"), "p.not-available", notAvailable("Fsyncs, write pressure and compactions"));
   }
 
-  /** The measure of the plots, with its scale. Those without data are not offered. */
-  #measure({ nodes }, from, to) {
+  /** Choose the measure of the plots, and return it with its scale. Only measures with data get a button. */
+  #chooseMeasure({ nodes }, from, to) {
     const { store, measure: chosen, incident } = this.page;
     const offered = Object.keys(MEASURES).filter((name) => store.series.reported.has(name));
     const watched = nodes.filter((node) => node.isWatched);
@@ -77,7 +93,7 @@ export class Nodes {
       setHidden(this.measures.children[index], !offered.includes(name));
       setAttribute(this.measures.children[index], "aria-pressed", name === field);
     });
-    setHidden(this.blind, !watched.length);
+    setHidden(this.watchedNote, !watched.length);
     const highest = Math.max(0, ...rateFields(field).map((name) => store.series.highest(name, from, to)));
     return { field, ...MEASURES[field].scale(highest, store.fsyncLimitMs) };
   }
@@ -85,7 +101,7 @@ export class Nodes {
   /** Which rows are drawn, and how high. */
   #layout(model) {
     const { sizes } = this.page;
-    const mostRows = sizes.isPhone ? 3 * MAX_ROWS : MAX_ROWS;
+    const mostRows = sizes.isPhone ? MAX_PHONE_ROWS : MAX_ROWS;
     const hasRaster = model.nodes.length > mostRows;
     if (hasRaster) return { rows: this.raster.problemNodes(model), height: PROBLEM_ROW, hasRaster };
     return { rows: model.nodes, height: sizes.row, hasRaster };
@@ -98,7 +114,7 @@ export class Nodes {
     const rowsHeight = layout.rows.length * layout.height;
     const gap = layout.hasRaster && rowsHeight ? RASTER_GAP : 0;
     const rasterTop = LANE + rowsHeight + gap;
-    const rasterHeight = layout.hasRaster ? this.raster.height(model.nodes.length) : 0;
+    const rasterHeight = layout.hasRaster ? this.raster.layOut(model.nodes.length) : 0;
     const bottom = rasterTop + rasterHeight;
     const [from, to] = time.range(sizes.width);
     const until = Math.min(to, page.knownUntil());
@@ -106,11 +122,12 @@ export class Nodes {
     const scale = scaleOf(from, to, sizes.width, sizes.x);
     setStyles(byId("rows"), { height: rowsHeight, marginBottom: bottom - LANE - rowsHeight });
     setHidden(this.raster.node, !layout.hasRaster);
+
     const context = prepareOutset(this.canvas, sizes.total, bottom + 1);
     this.#paintSpans(context, scale, bottom);
     this.#paintLane(context, from, until, to);
     const sides = sidesOf(page);
-    const measure = this.#measure(model, from, to);
+    const measure = this.#chooseMeasure(model, from, to);
     const plot = { ...sizes, from, to, until, scale };
     layout.rows.forEach((node, index) => {
       const y = LANE + index * layout.height;
@@ -118,16 +135,18 @@ export class Nodes {
       paintRow(context, { ...plot, y, height: layout.height }, node, page, measure);
     });
     if (layout.hasRaster) this.raster.paint(context, { ...plot, y: rasterTop, height: rasterHeight }, model, measure);
-    this.#paintBefore(context, scale, bottom);
-    const cutAfter = cutLine(sides, layout.rows);
-    const cutX = Math.max(sizes.x, scale(page.incident?.from_ms ?? 0));
-    if (cutAfter !== undefined) paintPartition(context, cutX, sizes.total, LANE + cutAfter * layout.height);
+    this.#paintNoData(context, scale, bottom);
+    const partitionRow = partitionLine(sides, layout.rows);
+    const partitionX = Math.max(sizes.x, scale(page.incident?.from_ms ?? 0));
+    if (partitionRow !== undefined)
+      paintPartition(context, partitionX, sizes.total, LANE + partitionRow * layout.height);
     fill(context, theme.line2, 0, bottom, sizes.total, 1);
     this.#paintTimes(context, scale, bottom);
+
     this.#drawText();
     this.rows.draw(layout, model.at, sides, measure.field);
     this.#drawAxis(scale, from, to);
-    this.marks.draw({ scale, layout, lane: LANE, cutAfter, from, to });
+    this.marks.draw({ scale, layout, lane: LANE, partitionRow, from, to });
   }
 
   /** The time of the incident, and the one that is compared, behind everything. */
@@ -137,13 +156,14 @@ export class Nodes {
     const paint = (from, to, colour) => {
       const x = Math.max(sizes.x, scale(from));
       const end = Math.min(sizes.x + sizes.width, scale(to));
-      if (end > x) fill(context, colour, x, 0, Math.max(2, end - x), bottom);
+      if (end > x) fill(context, colour, x, 0, Math.max(LEAST_BACKGROUND, end - x), bottom);
     };
     if (incident) paint(incident.from_ms, endOf(incident) ?? page.knownUntil(), theme.raise);
     const span = this.pointer.span ?? page.selection.span;
     if (span) paint(span[0], span[1], theme.fill);
   }
 
+  /** Each column stacks the shares of the shards that took no writes, were at risk, or were not known. */
   #paintLane(context, from, until, to) {
     const { page } = this;
     const { sizes } = page;
@@ -157,7 +177,8 @@ export class Nodes {
       if (columnAt >= until) break;
       const x = Math.round(sizes.x + column * step);
       const width = Math.round(sizes.x + (column + 1) * step) - x;
-      // The worst stake is lowest. In a column in which a verdict changes, a shard has two, and the lesser one is cut.
+      // The worst stake is at the bottom. A shard whose verdict changes within the column counts twice, so the stack
+      // can be too high, and is then cut at the top.
       let free = LANE_PLOT;
       stakes.forEach((stake, index) => {
         const share = counts[index][column] / clusterHistory.shards.size;
@@ -169,8 +190,8 @@ export class Nodes {
     }
   }
 
-  /** There is no data before the buffer and after the last message. */
-  #paintBefore(context, scale, bottom) {
+  /** Hatch the time before the buffer and, if the page is stale, the time after its last data. */
+  #paintNoData(context, scale, bottom) {
     const { page } = this;
     const { sizes } = page;
     const right = sizes.x + sizes.width;
@@ -179,13 +200,11 @@ export class Nodes {
     for (const [x, end] of spans) {
       if (end - x <= 1) continue;
       fill(context, theme.bg, x, LANE + 1, end - x, bottom - LANE - 1);
-      hatch(context, x, LANE + 1, end - x, bottom - LANE - 1, theme.line, 7);
+      hatch(context, x, LANE + 1, end - x, bottom - LANE - 1, theme.line, NO_DATA_HATCH);
     }
   }
 
-  /**
-   * What came after the shown time or incident is fainter; lines at the shown time, the pointer and the pointed step.
-   */
+  /** Veil what came after the shown time and its incident. Mark that time, the pointer and the pointed step. */
   #paintTimes(context, scale, bottom) {
     const { page } = this;
     const { time, sizes, incident, pointedStep } = page;
@@ -198,11 +217,11 @@ export class Nodes {
       const incidentEnd = incident && endOf(incident);
       const faintFrom = Math.max(time.instant, incidentEnd ?? 0);
       const x = Math.max(sizes.x, Math.round(scale(faintFrom)));
-      if (x < right) faintly(context, 0.55, () => fill(context, theme.bg, x, 1, right - x, bottom));
-      line(time.instant, 2);
+      if (x < right) faintly(context, VEIL_ALPHA, () => fill(context, theme.bg, x, 1, right - x, bottom));
+      line(time.instant, SHOWN_LINE);
     }
-    if (pointedStep) line(pointedStep.at_ms, 1);
-    if (time.hover !== undefined) line(time.hover, 1);
+    if (pointedStep) line(pointedStep.at_ms, POINTED_LINE);
+    if (time.hover !== undefined) line(time.hover, POINTED_LINE);
   }
 
   /** The counts beside the lane, and the note above the plots. */
@@ -219,7 +238,7 @@ export class Nodes {
     const { page } = this;
     const { time } = page;
     if (this.pointer.span) return "Release to compare.";
-    if (page.fetches.isLoadingPlots) return "Loading.";
+    if (page.fetches.plots.isLoading) return "Loading.";
     if (time.hover !== undefined) return `at ${formatClock(time.hover)}`;
     return page.isStale && time.isLive ? `as of ${formatClock(page.knownUntil())}` : "";
   }
@@ -235,14 +254,14 @@ export class Nodes {
     const isEndCovered = mainLabels.some(({ x }) => x > right - LABEL_WIDTH);
     if (time.isLive && !isEndCovered) mainLabels.push({ x: right, text: endLabel, className: "end" });
 
-    // The last label ends at its position.
-    const middleOf = ({ x, className }) => (className === "end" ? x - (LABEL_WIDTH * endLabel.length) / 16 : x);
+    // Labels are centred on their position, but the last one ends there.
+    const middleOf = ({ x, className }) => (className === "end" ? x - (CHARACTER_WIDTH * endLabel.length) / 2 : x);
     const hasRoom = ({ x }) => {
-      const isInside = x > sizes.x + 24 && x < right - 24;
+      const isInside = x > sizes.x + AXIS_MARGIN && x < right - AXIS_MARGIN;
       return isInside && mainLabels.every((label) => Math.abs(middleOf(label) - x) > LABEL_WIDTH);
     };
-    const count = sizes.isPhone ? 2 : 6;
-    const roundLabels = ticks(from, to, count).map(({ at, text }) => ({ x: scale(at), text }));
+    const tickCount = sizes.isPhone ? 2 : 6;
+    const roundLabels = ticks(from, to, tickCount).map(({ at, text }) => ({ x: scale(at), text }));
     setLabels(byId("nodes-axis"), [...roundLabels.filter(hasRoom), ...mainLabels]);
   }
 

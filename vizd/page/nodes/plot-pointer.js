@@ -32,7 +32,7 @@ export class PlotPointer {
     });
   }
 
-  /** Go to the time of a click. Returns whether the click was meant for the plot. */
+  /** Go to the time of a click. Returns false if it was beside the plot, so that the caller can use it. */
   goTo(event) {
     if (this.#wasDrag) return true;
     const instant = this.#instantOf(event);
@@ -47,7 +47,8 @@ export class PlotPointer {
 
   #press(event) {
     this.#wasDrag = false;
-    if (event.pointerType !== "mouse" || event.button || event.shiftKey) return;
+    // Only the main button drags. A finger scrolls the page, and Shift opens a second node.
+    if (event.pointerType !== "mouse" || event.button !== 0 || event.shiftKey) return;
     this.#from = this.#instantOf(event);
     this.#fromX = event.clientX;
   }

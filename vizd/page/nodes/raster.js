@@ -1,5 +1,6 @@
 /**
- * The view for many nodes: rows for a few nodes with problems, and a raster of all nodes in order, two pixels per node.
+ * The view for many nodes: a raster with a thin band for each node, in which colour shows the measure over time. It
+ * also chooses the few nodes with problems that get a full row above it. Lengths are CSS pixels.
  */
 import { clamp, sortedBy } from "../data/lists.js";
 import { lookOf, lookWithFault, severityOf, worstFirst } from "../data/model.js";
@@ -16,20 +17,30 @@ import {
   setText,
   showEach,
 } from "../ui/dom.js";
-import { clipped, dotted, fill } from "../ui/draw.js";
+import { LEAST_SPAN, clipped, dotted, fill } from "../ui/draw.js";
 import { fittedNames, moveApart } from "../ui/layout.js";
 import { theme } from "../ui/theme.js";
 
-const MAX_ROWS = 4;
+const MAX_PROBLEM_ROWS = 4;
 /** A row stays for this long after its problem has ended, so that rows do not jump. */
 const STAYS_MS = 60_000;
+/** The raster may have this share of the height of the plots and shards, within the two limits. */
+const HEIGHT_SHARE = 1 / 4;
 const MIN_HEIGHT = 48;
 const MAX_HEIGHT = 320;
+const MIN_BAND = 2;
+const MAX_BAND = 8;
+/** A span that starts left of the plot keeps this width. */
+const LEAST_CUT_SPAN = 2;
 /** The height of a name, and how far its upper edge is above its band. */
 const LABEL_EVERY = 14;
 const LABEL_RISE = 6;
-/** Up to this many nodes, all names that fit are shown; with more, every twentieth. */
+/** The space between the raster and the names at its left, and at its right. */
+const LABEL_GAP = 10;
+const CALLOUT_GAP = 4;
+/** Up to this many nodes, all names that fit are shown; with more, one for every `NODES_PER_LABEL`. */
 const FEW_NODES = 40;
+const NODES_PER_LABEL = 20;
 
 export class Raster {
   constructor(/** @type {Page} */ page) {
@@ -42,7 +53,7 @@ export class Raster {
     this.#listen();
   }
 
-  /** Up to four nodes: those with a problem within the last minute, the worst first, and the selected one. */
+  /** The nodes that get a row: those with a problem within `STAYS_MS`, the worst first, and the selected one. */
   problemNodes(model) {
     const now = performance.now();
     for (const node of model.nodes) if (severityOf(node)) this.lastProblemAt.set(node.id, now);
@@ -51,18 +62,18 @@ export class Raster {
     }
     const { node: selected } = this.page.selection;
     const recent = model.nodes.filter((node) => this.lastProblemAt.has(node.id));
-    const worst = worstFirst(recent).slice(0, MAX_ROWS);
+    const worst = worstFirst(recent).slice(0, MAX_PROBLEM_ROWS);
     const lacksSelected = model.byNode.has(selected) && !worst.some((node) => node.id === selected);
     if (!lacksSelected) return worst;
-    return [...worst.slice(0, MAX_ROWS - 1), model.byNode.get(selected)];
+    return [...worst.slice(0, MAX_PROBLEM_ROWS - 1), model.byNode.get(selected)];
   }
 
-  /** The height for `count` nodes. A band is 2 to 8 px high; several nodes share a band if space is short. */
-  height(count) {
-    const most = clamp(this.page.sizes.height / 4, MIN_HEIGHT, MAX_HEIGHT);
-    this.perBand = Math.ceil(count / Math.floor(most / 2));
+  /** Choose the bands for `count` nodes before `paint`, and return the height. Without room, nodes share a band. */
+  layOut(count) {
+    const most = clamp(this.page.sizes.height * HEIGHT_SHARE, MIN_HEIGHT, MAX_HEIGHT);
+    this.perBand = Math.ceil(count / Math.floor(most / MIN_BAND));
     const bands = Math.ceil(count / this.perBand);
-    this.bandPx = clamp(Math.floor(most / bands), 2, 8);
+    this.bandPx = clamp(Math.floor(most / bands), MIN_BAND, MAX_BAND);
     return bands * this.bandPx;
   }
 
@@ -94,7 +105,7 @@ export class Raster {
     return Array.from({ length: Math.ceil(nodes.length / this.perBand) }, band);
   }
 
-  /** One pixel per step and band. The image is redrawn when there are new steps; otherwise it is only moved. */
+  /** Update the image `heat`, which has one pixel per step and band, if its inputs have changed. `paint` scales it. */
   #drawHeat(bands, series, model, measure) {
     const { fsyncLimitMs } = this.page.store;
     const inputs = [
@@ -116,16 +127,18 @@ export class Raster {
     bands.forEach((nodes, row) => paintPixels(context, row, bandColours(nodes, series, measure, fsyncLimitMs)));
   }
 
+  /** Over the band of a node: the times in which its verdict was bad, and those without data. */
   #paintStatus(context, node, top, { x, width, from, until, scale }, store) {
     store.clusterHistory.nodes.get(node.id)?.between(from, until, (start, end, verdict) => {
       const colour = theme[lookOf(verdict).colour];
       const left = Math.max(x, scale(start));
-      const length = Math.max(scale(end) - left, scale(start) + 3 - left, 2);
+      const length = Math.max(scale(end) - left, scale(start) + LEAST_SPAN - left, LEAST_CUT_SPAN);
       if (colour) fill(context, colour, left, top, Math.min(length, x + width - left), this.bandPx);
     });
     for (const [start, end] of store.coverage.holes(node.id, from, until)) {
       const verdict = store.clusterHistory.verdict(node.id, (start + end) / 2)?.value;
-      if (lookOf(verdict).colour || verdict === "left") continue;
+      const isExplained = lookOf(verdict).colour || verdict === "left";
+      if (isExplained) continue;
       fill(context, theme.bg, scale(start), top, scale(end) - scale(start), this.bandPx);
       dotted(context, scale(start), scale(end), top, theme.mark);
     }
@@ -135,7 +148,7 @@ export class Raster {
   #drawLabels(bands, names, { x, isPhone }) {
     const bandsPerLabel = Math.ceil(LABEL_EVERY / this.bandPx);
     let every = bandsPerLabel;
-    if (this.model.nodes.length > FEW_NODES) every = Math.max(every, Math.ceil(20 / this.perBand));
+    if (this.model.nodes.length > FEW_NODES) every = Math.max(every, Math.ceil(NODES_PER_LABEL / this.perBand));
     const isLabelled = (index) => {
       if (index === 0) return true;
       if (index === bands.length - 1 && bands.length % every >= bandsPerLabel) return true;
@@ -144,7 +157,7 @@ export class Raster {
     const labelled = isPhone ? [] : [...bands.keys()].filter(isLabelled);
     showEach(this.labels, labelled, createSpan, (span, index) => {
       setText(span, names.get(bands[index][0].id));
-      setStyles(span, { top: index * this.bandPx - LABEL_RISE, width: x - 10 });
+      setStyles(span, { top: index * this.bandPx - LABEL_RISE, width: x - LABEL_GAP });
     });
   }
 
@@ -165,10 +178,11 @@ export class Raster {
     };
     showEach(this.callouts, shown, createCallout, (callout, { node, y }) => {
       setPieces(callout, "– ", ["text", names.get(node.id)], ` ${problemWord(node)}`);
-      setStyles(callout, { top: y, left: x + width + 4 });
+      setStyles(callout, { top: y, left: x + width + CALLOUT_GAP });
     });
   }
 
+  /** For a screen reader, the raster is a slider that selects a node. */
   #describeSlider() {
     const { nodes, byNode } = this.model;
     const selected = byNode.get(this.page.selection.node);
@@ -233,6 +247,7 @@ function paintPixels(context, row, colours) {
 
 /** The colour for a share of the scale, in steps; undefined: the background. */
 function heatOf(share) {
-  const level = Math.min(5, Math.floor(share * 6));
+  const levels = theme.heat.length;
+  const level = Math.min(levels - 1, Math.floor(share * levels));
   return level ? theme.heat[level] : undefined;
 }

@@ -1,22 +1,35 @@
-/** One node over time: one measure with its axis, its verdict at the upper edge, and hatches where there is no data. */
+/**
+ * The plot of one node: the curve of a measure with its axis, the node's verdict at the upper edge, and hatches where
+ * there is no data. Lengths are CSS pixels.
+ */
 import { clamp } from "../data/lists.js";
 import { MEASURES } from "../data/measures.js";
 import { lookOf } from "../data/model.js";
-import { setHidden } from "../ui/dom.js";
-import { clipped, dotted, faintly, fill, hatch, prepare, stroke } from "../ui/draw.js";
+import { DENSE_HATCH, LEAST_SPAN, NO_DATA_HATCH, clipped, dotted, faintly, fill, hatch, stroke } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
 
 /** The space above and below the curve. */
 const TOP = 12;
 const BOTTOM = 7;
+/** The space between the texts of the axis and the plot. */
 const AXIS_GAP = 6;
-const SPARK_HEIGHT = 16;
-/** Readings come every few seconds. */
+/** The width of the curve, and of its parts that are over a limit. */
+const CURVE_WIDTH = 1.2;
+const OVER_LIMIT_WIDTH = 2.4;
+/** At the upper edge: the heights of the bar for a bad verdict and of the hatch for lost events. */
+const VERDICT_HEIGHT = 4;
+const LOSS_HEIGHT = 5;
+/** The dotted line of a node that has left is this far below the edge. */
+const LEFT_LINE_Y = 3;
+const HOLE_ALPHA = 0.55;
+const HOLE_LINE_WIDTH = 1.2;
+/** Pressure is reported only every few seconds. So readings this near to a stall belong to it. */
 const STALL_NEAR_MS = 10_000;
 /** With these verdicts, a node has no curve. */
 const SILENT_VERDICTS = ["dead", "unreachable", "left"];
 
 /**
+ * Paint the plot of a node into the rectangle of `plot`.
  * @param {CanvasRenderingContext2D} context
  * @param {Plot} plot
  * @param {any} node of the model
@@ -46,7 +59,7 @@ function paintCurves(context, plot, node, /** @type {Page} */ page, { field, toY
   const { series } = page.store;
   const { joinMs, others = [] } = MEASURES[field];
   const isSilent = (at) => silent.some(({ from, to }) => at >= from && at < to);
-  const runsOf = (name) => runs(series, node.id, name, joinMs, plot, toY, isSilent);
+  const runsOf = (name) => curveRuns(series, node.id, name, { plot, joinMs, toY, isSilent });
   const stepPx = (series.stepMs / (plot.to - plot.from)) * plot.width;
   context.lineJoin = "round";
   for (const other of others.toReversed()) {
@@ -55,8 +68,9 @@ function paintCurves(context, plot, node, /** @type {Page} */ page, { field, toY
   }
   for (const points of runsOf(field)) {
     trace(context, points, stepPx);
-    stroke(context, theme.mark, 1.2);
-    for (const [x, width, limit] of overLimit(field, plot, node, page)) {
+    stroke(context, theme.mark, CURVE_WIDTH);
+    // The curve is painted again in amber, but only in the area above the limit.
+    for (const { x, width, limit } of limitedParts(field, plot, node, page)) {
       clipped(context, x, plot.y, width, Math.round(toY(limit)) - plot.y, () => paintOver(context, points, stepPx));
     }
   }
@@ -65,21 +79,22 @@ function paintCurves(context, plot, node, /** @type {Page} */ page, { field, toY
 /** Hatch the times in which the stream of a node was closed, unless its verdict explains that. */
 function paintClosedStream(context, plot, holes, silent) {
   for (const [from, to] of holes) {
-    for (const [start, end] of without(from, to, silent))
-      paintHole(context, plot, plot.scale(start), plot.scale(end), true);
+    for (const [start, end] of without(from, to, silent)) {
+      paintHole(context, plot, plot.scale(start), plot.scale(end), { hidesCurve: true });
+    }
   }
 }
 
 function paintLosses(context, { y, scale }, losses) {
   for (const { from_ms: from, to_ms: to } of losses) {
-    const end = Math.max(scale(to), scale(from) + 3);
-    hatch(context, scale(from), y + 1, end - scale(from), 5, theme.mark, 4);
+    const end = Math.max(scale(to), scale(from) + LEAST_SPAN);
+    hatch(context, scale(from), y + 1, end - scale(from), LOSS_HEIGHT, theme.mark, DENSE_HATCH);
   }
 }
 
 /** The ticks at the left of the plot, and a dotted line at the upper one. */
 function paintAxis(context, { x, width }, ticks, toY) {
-  // Setting a font makes the browser compute the styles of the page.
+  // Setting a font makes the browser compute the styles of the page. The alignment shows whether it is set already.
   if (context.textAlign !== "right") {
     context.font = `11px ${theme.font}`;
     context.textAlign = "right";
@@ -94,11 +109,11 @@ function paintAxis(context, { x, width }, ticks, toY) {
 }
 
 /**
- * `[x, width, limit]` of the parts of a curve that are amber above their limit. Pressure counts only while writes
- * stall: real nodes report much of it as high.
+ * `{x, width, limit}` of the parts of the plot in which the measure has a limit. Pressure has one only while writes
+ * stall, because real nodes report high pressure all the time.
  */
-function overLimit(field, { x, width, from, to, scale }, node, { store, writePressure }) {
-  if (field === "p99") return store.fsyncLimitMs < Infinity ? [[x, width, store.fsyncLimitMs]] : [];
+function limitedParts(field, { x, width, from, to, scale }, node, { store, writePressure }) {
+  if (field === "p99") return store.fsyncLimitMs < Infinity ? [{ x, width, limit: store.fsyncLimitMs }] : [];
   if (field !== "pressure" || node.limit === undefined) return [];
   const spans = [];
   for (const stall of writePressure.runs) {
@@ -109,7 +124,7 @@ function overLimit(field, { x, width, from, to, scale }, node, { store, writePre
     if (last?.end >= start) last.end = end;
     else spans.push({ start, end });
   }
-  return spans.map(({ start, end }) => [scale(start), scale(end) - scale(start), node.limit]);
+  return spans.map(({ start, end }) => ({ x: scale(start), width: scale(end) - scale(start), limit: node.limit }));
 }
 
 /** The parts of [from, to) outside of `spans`, which are in the order of time. */
@@ -123,22 +138,25 @@ function without(from, to, spans) {
   return from < to ? [...parts, [from, to]] : parts;
 }
 
-function paintHole(context, { y, height }, from, to, isCovering) {
-  const x = Math.floor(from);
-  const width = Math.max(3, Math.ceil(to) - x);
-  if (isCovering) fill(context, theme.bg, x, y + 1, width, height - 1);
-  faintly(context, 0.55, () => hatch(context, x, y + 1, width, height - 1, theme.hatch, 7, 1.2));
+/** Hatch the row from the position `left` to `right`, below the line at its top. */
+function paintHole(context, { y, height }, left, right, { hidesCurve }) {
+  const x = Math.floor(left);
+  const width = Math.max(LEAST_SPAN, Math.ceil(right) - x);
+  if (hidesCurve) fill(context, theme.bg, x, y + 1, width, height - 1);
+  faintly(context, HOLE_ALPHA, () => {
+    hatch(context, x, y + 1, width, height - 1, theme.hatch, NO_DATA_HATCH, HOLE_LINE_WIDTH);
+  });
 }
 
-function paintStatus(context, plot, status, from, to) {
-  const width = Math.max(3, to - from);
-  if (status === "dead" || status === "unreachable") paintHole(context, plot, from, to, false);
-  if (lookOf(status).colour) fill(context, theme.amber, from, plot.y + 1, width, 4);
-  else if (status === "left") dotted(context, from, to, plot.y + 3, theme.faint);
+function paintStatus(context, plot, status, left, right) {
+  const width = Math.max(LEAST_SPAN, right - left);
+  if (status === "dead" || status === "unreachable") paintHole(context, plot, left, right, { hidesCurve: false });
+  if (lookOf(status).colour) fill(context, theme.amber, left, plot.y + 1, width, VERDICT_HEIGHT);
+  else if (status === "left") dotted(context, left, right, plot.y + LEFT_LINE_Y, theme.faint);
 }
 
-/** Points of a curve, in runs without holes. */
-function runs(series, id, field, joinMs, plot, toY, isSilent) {
+/** The points `{x, y}` of a curve, in runs. A run ends when the node is silent, or has no value for `joinMs`. */
+function curveRuns(series, id, field, { plot, joinMs, toY, isSilent }) {
   const found = [];
   const step = series.stepMs;
   let run;
@@ -155,42 +173,31 @@ function runs(series, id, field, joinMs, plot, toY, isSilent) {
       run = [];
       found.push(run);
     }
-    run.push([plot.scale(at + step / 2), toY(value)]);
+    run.push({ x: plot.scale(at + step / 2), y: toY(value) });
     before = at;
   }
   return found;
 }
 
+/** Start a path through `points`. Each is in the middle of its step, so the path is half a step longer at both ends. */
 function trace(context, points, stepPx) {
+  const first = points[0];
+  const last = points.at(-1);
   context.beginPath();
-  context.moveTo(points[0][0] - stepPx / 2, points[0][1]);
-  for (const [x, y] of points) context.lineTo(x, y);
-  context.lineTo(points.at(-1)[0] + stepPx / 2, points.at(-1)[1]);
+  context.moveTo(first.x - stepPx / 2, first.y);
+  for (const { x, y } of points) context.lineTo(x, y);
+  context.lineTo(last.x + stepPx / 2, last.y);
 }
 
 function paintOver(context, points, stepPx) {
   trace(context, points, stepPx);
-  stroke(context, theme.amber, 2.4);
+  stroke(context, theme.amber, OVER_LIMIT_WIDTH);
 }
 
 function paintArea(context, points, stepPx, bottom, colour) {
   trace(context, points, stepPx);
-  context.lineTo(points.at(-1)[0] + stepPx / 2, bottom);
-  context.lineTo(points[0][0] - stepPx / 2, bottom);
+  context.lineTo(points.at(-1).x + stepPx / 2, bottom);
+  context.lineTo(points[0].x - stepPx / 2, bottom);
   context.fillStyle = colour;
   context.fill();
-}
-
-/** How a measurement has changed: a curve without axes. It is hidden if there are fewer than two `values`. */
-export function paintSpark(canvas, width, values, isOver = false) {
-  setHidden(canvas, values.length < 2);
-  if (values.length < 2) return;
-  const context = prepare(canvas, width, SPARK_HEIGHT);
-  const most = Math.max(...values) || 1;
-  context.beginPath();
-  values.forEach((value, index) => {
-    context.lineTo((index / (values.length - 1)) * width, SPARK_HEIGHT - 2 - (value / most) * (SPARK_HEIGHT - 4));
-  });
-  const colour = isOver ? theme.amber : theme.mark;
-  stroke(context, colour, 1.3);
 }

@@ -19,8 +19,9 @@ import {
 } from "../ui/dom.js";
 import { fittedNames } from "../ui/layout.js";
 
-/** Lower rows have a smaller line spacing. */
+/** A row with less height, in pixels, has a smaller line spacing. */
 const LOW_ROW = 60;
+/** The look of a node whose verdict has not arrived yet. */
 const LOADING = { colour: "", word: "loading", glyph: "connected" };
 
 export class Rows {
@@ -31,7 +32,7 @@ export class Rows {
 
   /**
    * @param {{rows: any[], height: number}} layout
-   * @param {number} at ms
+   * @param {number} at the shown time
    * @param {Map} sides by node, its side of a partition
    * @param {string} field the measure of the plots
    */
@@ -61,7 +62,7 @@ export class Rows {
     row.addEventListener("pointerenter", () => page.pointAtNode(currentNode()?.id));
     row.addEventListener("pointerleave", () => page.pointAtNode(undefined));
     return onClick(row, (event) => {
-      // Keyboard input has no position in the plot.
+      // The row covers its plot, where a click goes to a time. A click by keyboard has `detail` 0, and no position.
       const isPlainClick = event.detail > 0 && !event.shiftKey;
       if (isPlainClick && this.pointer.goTo(event)) return;
       page.openNode(currentNode().id, event.shiftKey);
@@ -88,6 +89,7 @@ export class Rows {
     const sidePiece = side && ["side", `, side ${side}`];
     const measured = measuredPiece(shown, field);
     setAttribute(status, "title", shown.fault?.text);
+    // Without room at the right of the plot, the status also has the value, or the age of the problem.
     if (hasReadouts) setPieces(status, [style, word], sidePiece);
     else if (isWell && !isLoading) setPieces(status, measured, sidePiece);
     else setPieces(status, [style, word], age && [style, `, ${age}`], sidePiece);

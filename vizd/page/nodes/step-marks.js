@@ -5,8 +5,10 @@ import { colourOf } from "../data/stake.js";
 import { byId, element, setAttributes, setStyles, setText, showEach } from "../ui/dom.js";
 import { moveApart } from "../ui/layout.js";
 
+/** In pixels: the size of a number, the least space between two, and its distance from the top of a node's row. */
 const SIZE = 18;
 const GAP = 1;
+const ROW_INSET = 8;
 /** More numbers would hide the plot of a row. It then has only its first and its last one. */
 const MAX_IN_ROW = 4;
 
@@ -16,18 +18,21 @@ export class StepMarks {
     this.box = byId("marks");
   }
 
-  /** @param {{scale: Function, layout: any, lane: number, cutAfter?: number, from: number, to: number}} plot */
-  draw({ scale, layout, lane, cutAfter, from, to }) {
+  /**
+   * @param {{scale: Function, layout: any, lane: number, partitionRow?: number, from: number, to: number}} plot
+   *   `lane` is the height of the lane, and `partitionRow` the number of rows above the line of a partition
+   */
+  draw({ scale, layout, lane, partitionRow, from, to }) {
     const { page } = this;
     const { sizes, incident, pointedStep } = page;
     const byY = new Map();
     incident?.steps.forEach((step, index) => {
-      const y = rowOf(step.subject, layout, lane, cutAfter);
+      const y = rowOf(step.subject, layout, lane, partitionRow);
       if (y === undefined || step.at_ms < from || step.at_ms > to) return;
       if (!byY.has(y)) byY.set(y, []);
       byY.get(y).push({ step, y, number: index + 1, x: scale(step.at_ms) - SIZE / 2 });
     });
-    const marks = [...byY.values()].flatMap((row) => apart(beside(row), sizes.x, sizes.x + sizes.width));
+    const marks = [...byY.values()].flatMap((row) => spread(arrange(row), sizes.x, sizes.x + sizes.width));
     const createMark = () => element("span.number");
     showEach(this.box, marks, createMark, (span, { step, number, x, y }) => {
       const lasts = incident.open && !step.over;
@@ -39,15 +44,19 @@ export class StepMarks {
 }
 
 /** The upper edge of the number of a step about `subject`; undefined: its row is not shown. */
-function rowOf(subject, { rows, height }, lane, cutAfter) {
+function rowOf(subject, { rows, height }, lane, partitionRow) {
   if (subject.shard !== undefined || subject.shards) return (lane - SIZE) / 2;
-  if (subject.nodes && cutAfter !== undefined) return lane + cutAfter * height - SIZE / 2;
+  // A step about the nodes of a partition is on the line between its sides.
+  if (subject.nodes && partitionRow !== undefined) return lane + partitionRow * height - SIZE / 2;
   const index = rows.findIndex((node) => node.id === (subject.node ?? subject.nodes?.[0]));
-  return index < 0 ? undefined : lane + index * height + 8;
+  return index < 0 ? undefined : lane + index * height + ROW_INSET;
 }
 
-/** The first number is left of its time and the last one right of it, so that they do not hide the span between. */
-function beside(row) {
+/**
+ * Sort the numbers of a row, and drop the middle ones if there are too many. Move the first one left of its time and
+ * the last one right of it, so that they do not hide the span between.
+ */
+function arrange(row) {
   row.sort((one, other) => one.x - other.x);
   if (row.length > MAX_IN_ROW) row.splice(1, row.length - 2);
   row[0].x -= SIZE / 2;
@@ -56,7 +65,7 @@ function beside(row) {
 }
 
 /** Move the numbers of a row apart, so that each can be read. Those without room are left out. */
-function apart(row, left, right) {
+function spread(row, left, right) {
   moveApart(row, "x", left - SIZE, right - SIZE, SIZE + GAP);
   return row.filter((mark) => mark.x >= left - SIZE);
 }

@@ -1,6 +1,6 @@
 /** The shards as a grid: a column for each shard, a row for each node. A column is a button that opens its shard. */
 import { lacksSpare } from "../data/faults.js";
-import { cutLine, sidesOf } from "../data/incidents.js";
+import { partitionLine, sidesOf } from "../data/incidents.js";
 import { lookWithFault } from "../data/model.js";
 import { stakeOf } from "../data/stake.js";
 import { formatShards } from "../text/numbers.js";
@@ -10,12 +10,26 @@ import { fittedNames } from "../ui/layout.js";
 import { theme } from "../ui/theme.js";
 import { shardState, shardsOf, showShards } from "./label.js";
 
-/** Above the rows: the numbers of the shards. */
+// Lengths are CSS pixels.
+/** The height of the line with the numbers of the shards, above the rows. */
 const NUMBERS = 20;
+/** The largest side of a leader's square, and the least space above and below it. */
 const MOST_MARK = 14;
-const DASHES = [2.5, 2];
+const MARK_MARGIN = 5;
+/** The space between the square of a new leader and its frame. */
+const NEW_LEADER_GAP = 3;
+const FORMER_LEADER_DASHES = [2.5, 2];
+const REPLICA_RADIUS = 2.2;
+const FRAME_WIDTH = 1.5;
+const PROBLEM_FRAME_WIDTH = 2.5;
+const CORNER_RADIUS = 3;
+/** The space at each side of a column's frame. */
+const COLUMN_MARGIN = 2;
+/** The opacity of the red behind a column. */
+const GROUND_ALPHA = 0.4;
 
 export class ShardGrid {
+  /** The inputs of the picture on the canvas. */
   #painted;
 
   constructor(/** @type {Page} */ page, box) {
@@ -26,6 +40,7 @@ export class ShardGrid {
     this.rows = add(this.node, "div.grid-rows", undefined, DECORATION);
   }
 
+  /** Draw the grid, and update `legend`. `changes` are those of the leaders since the incident; see `shards.js`. */
   draw(/** @type {Model} */ model, changes) {
     const { page } = this;
     const { sizes } = page;
@@ -45,7 +60,7 @@ export class ShardGrid {
     const key = JSON.stringify([marks, rows, [...changes.before], sizes, theme.version, page.pointedNode, [...sides]]);
     if (key === this.#painted) return;
     this.#painted = key;
-    this.#paint(model, changes, column, height, cutLine(sides, nodes));
+    this.#paint(model, changes, column, height, partitionLine(sides, nodes));
   }
 
   #drawColumns(model, { moved }, column, withoutSpare) {
@@ -76,28 +91,30 @@ export class ShardGrid {
     });
   }
 
-  #paint({ shards, nodes }, changes, column, height, cutAfter) {
+  #paint({ shards, nodes }, changes, column, height, partitionRow) {
     const { page } = this;
     const { sizes } = page;
     const { cell } = sizes;
     const context = prepareOutset(this.canvas, sizes.total, height + 1);
     nodes.forEach((node, index) => paintRowGround(context, page, node.id, NUMBERS + index * cell, cell));
     fill(context, theme.line, 0, height, sizes.total, 1);
-    const size = Math.min(MOST_MARK, cell - 10);
+    const size = Math.min(MOST_MARK, cell - 2 * MARK_MARGIN);
     shards.forEach((shard, index) => {
       const x = sizes.x + (index + 0.5) * column;
-      paintColumn(context, shard, [x - column / 2 + 2, 0.75, column - 4, height - 1.5]);
+      const left = x - column / 2 + COLUMN_MARGIN;
+      // Half of the frame's line is outside the box, and must still be on the canvas.
+      paintColumn(context, shard, [left, FRAME_WIDTH / 2, column - 2 * COLUMN_MARGIN, height - FRAME_WIDTH]);
       nodes.forEach((node, row) => {
         const y = NUMBERS + (row + 0.5) * cell + 0.5;
         paintRole(context, shard, node.id, changes, { x, y, size });
       });
     });
-    if (cutAfter !== undefined) paintPartition(context, 0, sizes.total, NUMBERS + cutAfter * cell);
+    if (partitionRow !== undefined) paintPartition(context, 0, sizes.total, NUMBERS + partitionRow * cell);
   }
 }
 
-/** A node without data may lead shards that the daemon does not know of. */
 function leadsText({ leads, look, verdict }) {
+  // A node without data may lead shards that the daemon does not know of.
   const isUnseen = !look.sendsData && !leads && verdict !== "dead" && verdict !== "left";
   return isUnseen ? "not known" : `leads ${formatShards(leads)}`;
 }
@@ -110,14 +127,14 @@ function paintRole(context, shard, node, { before, moved }, { x, y, size }) {
   const square = (side) => /** @type {const} */ ([x - side / 2, y - side / 2, side, side]);
   if (shard.leader === node && moved.has(shard.id)) {
     fill(context, theme.text, ...square(size));
-    roundFrame(context, square(size + 6), theme.text, 1.5);
+    roundFrame(context, square(size + 2 * NEW_LEADER_GAP), theme.text, FRAME_WIDTH);
   } else if (shard.leader === node) {
     fill(context, theme.lead, ...square(size));
   } else if (before.get(shard.id) === node) {
-    roundFrame(context, square(size - 1), theme.mark, 1, DASHES, theme.bg);
+    roundFrame(context, square(size - 1), theme.mark, 1, FORMER_LEADER_DASHES, theme.bg);
   } else if (shard.replicas.includes(node)) {
     context.beginPath();
-    context.arc(x, y, 2.2, 0, 2 * Math.PI);
+    context.arc(x, y, REPLICA_RADIUS, 0, 2 * Math.PI);
     context.fillStyle = theme.base;
     context.fill();
   }
@@ -130,28 +147,28 @@ function paintColumn(context, shard, box) {
   // The number of the shard is above the pattern.
   const body = /** @type {const} */ ([x, y + NUMBERS, width, height - NUMBERS]);
   if (stake === "no") {
-    faintly(context, 0.4, () => fill(context, theme.red, ...body));
-    roundFrame(context, box, theme.red, 1.5);
+    faintly(context, GROUND_ALPHA, () => fill(context, theme.red, ...body));
+    roundFrame(context, box, theme.red, FRAME_WIDTH);
   } else if (stake === "risk") {
-    faintly(context, 0.4, () => stripes(context, ...body));
-    roundFrame(context, box, theme.red, 1.5);
+    faintly(context, GROUND_ALPHA, () => stripes(context, ...body));
+    roundFrame(context, box, theme.red, FRAME_WIDTH);
   } else if (stake === "unknown") {
     hatch(context, ...body, theme.line2);
     roundFrame(context, box, theme.base, 1);
   } else if (shard.problem) {
-    roundFrame(context, box, theme.amber, 2.5);
+    roundFrame(context, box, theme.amber, PROBLEM_FRAME_WIDTH);
   }
 }
 
 function roundFrame(context, box, colour, lineWidth, dashes = [], ground = "transparent") {
   context.beginPath();
-  context.roundRect(...box, 3);
+  context.roundRect(...box, CORNER_RADIUS);
   context.fillStyle = ground;
   context.fill();
   stroke(context, colour, lineWidth, dashes);
 }
 
-/** The legend lists only the marks that are in use. */
+/** `[className, text]` of each mark that is in use. */
 function legendOf(shards, { before, moved }, hasNoSpare) {
   const keys = [["leads", "leads"]];
   if (shards.some((shard) => shard.replicas.length)) keys.push(["replica", "replica"]);

@@ -1,16 +1,26 @@
 /**
- * The leader of each shard over the window, on large screens: a row for each shard. Only here each node has a colour.
+ * The view of the shards on large screens: a row for each, with a bar for each leader that it has had in the window.
+ * This is the only view that tells nodes apart by colour. Lengths are CSS pixels.
  */
 import { clamp } from "../data/lists.js";
 import { STAKE_WORDS, isRed, stakeOf } from "../data/stake.js";
 import { formatDuration } from "../text/numbers.js";
 import { add, element, setAttribute, setPieces, setStyles, setText } from "../ui/dom.js";
-import { faintly, fill, paintStake, prepareOutset, scaleOf } from "../ui/draw.js";
+import { LEAST_SPAN, faintly, fill, paintStake, prepareOutset, scaleOf } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
 import { showShards } from "./label.js";
 
 const MOST_ROW = 27;
+/** The space above and below a bar. */
 const INSET = 4;
+/** The solid edge at which a leader starts. */
+const EDGE = 3;
+/** The opacity of the bars: the shards whose leader has changed stand out. */
+const CHANGED_ALPHA = 0.42;
+const UNCHANGED_ALPHA = 0.22;
+/** The space before and after the leader's name in a bar. */
+const NAME_LEFT = 10;
+const NAME_RIGHT = 4;
 /** A narrower span is drawn without the leader's name. */
 const NAMED_PX = 60;
 
@@ -31,6 +41,7 @@ export class ShardHistory {
     const { sizes, time } = page;
     const { shards, nodes, byNode } = model;
     const height = clamp(Math.floor(this.box.clientHeight / (shards.length || 1)), ShardHistory.LEAST_ROW, MOST_ROW);
+    // The classes of the colours count from 1. A node without a colour gets `node0`.
     this.legend = nodes.map((node) => [`node${(node.colour ?? -1) + 1}`, node.label]);
     const [from, to] = time.range(sizes.width);
     const until = Math.min(to, page.knownUntil());
@@ -55,17 +66,17 @@ export class ShardHistory {
     leaders.between(from, until, (start, end, { leader }) => {
       if (typeof leader !== "number") return;
       const x = scale(start);
-      const width = Math.max(3, scale(end) - x);
+      const width = Math.max(LEAST_SPAN, scale(end) - x);
       const node = byNode.get(leader);
       const colour = theme.node[node?.colour] ?? theme.base;
-      const alpha = hasChanged ? 0.42 : 0.22;
+      const alpha = hasChanged ? CHANGED_ALPHA : UNCHANGED_ALPHA;
       faintly(context, alpha, () => fill(context, colour, x, y + INSET, width - 1, height - 2 * INSET));
-      fill(context, colour, x, y + INSET, 3, height - 2 * INSET);
+      fill(context, colour, x, y + INSET, EDGE, height - 2 * INSET);
       if (width < NAMED_PX || !node) return;
       context.fillStyle = theme.text;
-      context.fillText(node.label, x + 10, y + height / 2 + 1, width - 14);
+      context.fillText(node.label, x + NAME_LEFT, y + height / 2 + 1, width - NAME_LEFT - NAME_RIGHT);
     });
-    paintWrites(context, writes, from, until, scale, y + 1, height - 2);
+    paintWrites(context, writes, { from, until, scale, y: y + 1, height: height - 2 });
   }
 }
 
@@ -81,10 +92,10 @@ function statusPieces(shard, { byNode, at }, hasChanged) {
   return hasChanged ? [leader, ` for ${formatDuration(at - shard.since)}`] : [leader];
 }
 
-/** Mark the times in which a shard took no writes, was at risk, or was not known. */
-export function paintWrites(context, changes, from, until, scale, y, height) {
-  changes?.between(from, until, (start, end, verdict) => {
+/** Mark the times in which a shard took no writes, was at risk, or was not known. `writes` are its verdicts. */
+export function paintWrites(context, writes, { from, until, scale, y, height }) {
+  writes?.between(from, until, (start, end, verdict) => {
     if (verdict.writes === "yes") return;
-    paintStake(context, stakeOf(verdict), scale(start), y, Math.max(3, scale(end) - scale(start)), height);
+    paintStake(context, stakeOf(verdict), scale(start), y, Math.max(LEAST_SPAN, scale(end) - scale(start)), height);
   });
 }

@@ -3,7 +3,9 @@ import { lacksSpare } from "../data/faults.js";
 import { STAKE_WORDS, stakeOf } from "../data/stake.js";
 import { onClick, setAttributes, showEach } from "../ui/dom.js";
 
-const PHASES = ["", "planned", "copying", "copied", "cut over"];
+/** By the number of the phase of a move. */
+const PHASES = { 1: "planned", 2: "copying", 3: "copied", 4: "cut over" };
+/** By stake; see `stake.js`. */
 const WRITES = {
   no: "It takes no writes.",
   risk: "It probably takes no writes.",
@@ -27,7 +29,7 @@ export function shardState(shard, hasMoved = false) {
   return hasMoved ? "moved" : "calm";
 }
 
-/** The keys of the legend for the stakes that are in use. */
+/** The entries of the legend, `[className, text]`, for the stakes that these shards have. */
 export function writesKeys(shards) {
   const used = new Set(shards.map(stakeOf));
   const stakes = Object.keys(STYLES).filter((stake) => used.has(stake));
@@ -50,7 +52,7 @@ function leaderText(leader, byNode) {
   return `led by ${name}`;
 }
 
-/** The shards that a step of an incident is about. */
+/** The shards that a step of an incident is about. Without any, it is `[undefined]`, which matches no shard. */
 export const shardsOf = (step) => step?.subject.shards ?? [step?.subject.shard];
 
 /** Give `parent` a button for each shard, which opens it. `createButton` and `show` are as for `showEach`. */

@@ -12,6 +12,9 @@ import { ShardHistory } from "./history.js";
 import { shardsOf, writesKeys } from "./label.js";
 import { ShardTable } from "./table.js";
 
+/** In pixels, the height that the plots of the nodes need besides their rows, and the history besides its own. */
+const AROUND_PLOTS = 70;
+const AROUND_HISTORY = 60;
 const VIEWS = { grid: ShardGrid, history: ShardHistory, table: ShardTable };
 
 export class Shards {
@@ -37,7 +40,7 @@ export class Shards {
     const changes = this.#changes.get([model.shards, compared], () =>
       changesOf(store.clusterHistory, compared, model.shards),
     );
-    const fitting = this.#kind(model);
+    const fitting = this.#fittingView(model);
     const kind = this.#wantsTable ? "table" : fitting;
     setHidden(this.toggle, fitting === "table");
     setAttribute(this.toggle, "aria-pressed", this.#wantsTable);
@@ -49,11 +52,13 @@ export class Shards {
     this.#drawLegend(model, kind);
   }
 
-  #kind({ shards, nodes }) {
+  /** The name of the most detailed view for which there is room. */
+  #fittingView({ shards, nodes }) {
     const { sizes } = this.page;
     if (sizes.isPhone || nodes.length > MAX_ROWS) return "table";
-    const rowsHeight = 70 + nodes.length * sizes.row;
-    if (sizes.isLarge && sizes.height - rowsHeight - 60 >= shards.length * ShardHistory.LEAST_ROW) return "history";
+    const plotsHeight = AROUND_PLOTS + nodes.length * sizes.row;
+    const freeHeight = sizes.height - plotsHeight - AROUND_HISTORY;
+    if (sizes.isLarge && freeHeight >= shards.length * ShardHistory.LEAST_ROW) return "history";
     return sizes.hasGrid ? "grid" : "table";
   }
 
@@ -100,8 +105,11 @@ export class Shards {
 const NOTICED_MS = 6_000;
 
 /**
- * What has changed since `incident` began. By shard of the incident: who led it `before`, and the new leader if it has
- * `moved`. By node: how many of all shards it `led`. A shard without a leader then counts for its last one.
+ * How the leaders have changed since `incident` began, as three maps. All are empty without an incident.
+ *
+ * - `before`: by shard of the incident whose leader has changed, its former leader.
+ * - `moved`: by such shard, its new leader, if it has one.
+ * - `led`: by node, how many of all shards it led. A shard that had no leader counts for its last one.
  */
 function changesOf(clusterHistory, incident, shards) {
   const formerLeaderOf = ({ id }) => {

@@ -1,10 +1,11 @@
 /**
- * The shards as a bar for each leader, and a table with the worst first. It sorts by any column, and a bar filters it.
+ * The view for many shards: a bar for each leader, and a table with the worst shards first. A click on a heading sorts
+ * the table, and a click on a bar filters it. `data/shard-table.js` computes the rows and the bars.
  */
 import { lacksSpare } from "../data/faults.js";
 import { Memo, clamp } from "../data/lists.js";
 import { COLUMNS, barName, barStyles, barsOf, measuredOf, tableRows } from "../data/shard-table.js";
-import { Latest, Refresh } from "../net/api.js";
+import { Latest, Refresh } from "../net/requests.js";
 import { UNKNOWN, formatCount, formatDuration, formatMs, formatPercent, formatShortDuration } from "../text/numbers.js";
 import {
   add,
@@ -17,16 +18,17 @@ import {
   setText,
   showEach,
 } from "../ui/dom.js";
-import { fittedNames } from "../ui/layout.js";
+import { TABLE_ROW, fittedNames } from "../ui/layout.js";
 import { shardLabel, shardState, shardsOf } from "./label.js";
 
 const MAX_BARS = 6;
-/** Further rows are reached by the order, a bar or the number. */
+/** The user finds further shards by sorting, with a bar, or by their number. */
 const MAX_ROWS = 40;
-const PHONE_ROWS = 10;
-const ROW_PX = 25;
-/** The measurements are those of a minute. */
+/** The least number of rows. A phone has no more. */
+const MIN_ROWS = 10;
+/** The measurements cover a minute, so they change slowly. */
 const REFRESH_MS = 5_000;
+/** The headings that differ from the name of their column. */
 const TITLES = { fsync: "fsync p99" };
 /** The first click on these columns puts the lowest value first, and on the others the highest or worst. */
 const RISING_COLUMNS = ["shard", "leader", "replicas"];
@@ -34,11 +36,14 @@ const RISING_COLUMNS = ["shard", "leader", "replicas"];
 export class ShardTable {
   #latest = new Latest();
   #refresh = new Refresh(REFRESH_MS, this.#latest);
+  /** These two skip the drawing of the bars and of the rows while its inputs stay the same. */
   #bars = new Memo();
   #rows = new Memo();
   /** The times that the measurements refer to, as a sentence. */
   #spans = "";
+  /** By shard, its measurements from `/api/shards`. */
   #measured = new Map();
+  /** The order and the filter that the user has chosen. */
   #view = { column: "writes", isReversed: false, bar: undefined, text: "" };
   /** Rows are costly, so only those in view are drawn until the user scrolls. */
   #hasScrolled = false;
@@ -82,14 +87,22 @@ export class ShardTable {
     const { selection, pointedStep, nodeLabels, sizes, store } = page;
     const inputs = [changes, nodeLabels.nodes, this.#view, sizes.isPhone];
     this.#bars.get([...inputs, sizes.x, sizes.hasReadouts], () => this.#drawBars(model, changes));
-    const inView = this.#hasScrolled ? MAX_ROWS : Math.ceil(sizes.shardsHeight / ROW_PX) - this.bars.children.length;
-    const count = sizes.isPhone ? PHONE_ROWS : clamp(inView, PHONE_ROWS, MAX_ROWS);
+    const count = this.#rowCount();
     const faults = model.nodes.map((node) => `${node.verdict}/${node.fault?.word}`).join();
     const shown = [count, faults, this.#measured, selection.shard, pointedStep, store.fsyncLimitMs];
-    // The first frame with data does not wait for the rows.
+    // The first frame with data has only the bars, so that it appears sooner. It requests another one for the rows.
     if (this.#hasBars) this.#rows.get([...inputs, ...shown], () => this.#drawRows(model, changes, count));
     else if (model.nodes.length) page.changed();
     this.#hasBars ||= model.nodes.length > 0;
+  }
+
+  #rowCount() {
+    const { isPhone, shardsHeight } = this.page.sizes;
+    if (isPhone) return MIN_ROWS;
+    if (this.#hasScrolled) return MAX_ROWS;
+    // A bar is about as high as a row.
+    const inView = Math.ceil(shardsHeight / TABLE_ROW) - this.bars.children.length;
+    return clamp(inView, MIN_ROWS, MAX_ROWS);
   }
 
   #drawRows(model, changes, count) {
@@ -115,6 +128,7 @@ export class ShardTable {
 
   #drawBars(model, { led }) {
     const bars = barsOf(model, MAX_BARS);
+    // A filter by a bar that has disappeared could not be switched off.
     if (!bars.some((bar) => bar.key === this.#view.bar)) this.#view.bar = undefined;
     const { hasReadouts, isPhone } = this.page.sizes;
     const create = (currentBar) => onClick(createBar(), () => this.#toggleBar(currentBar().key));
@@ -163,7 +177,7 @@ export class ShardTable {
   async #request() {
     const { time } = this.page;
     if (!this.#refresh.due("shards", time)) return;
-    const answer = await this.#latest.ask("api/shards", { at: time.asked }, () => this.#setMeasured([], ""));
+    const answer = await this.#latest.ask("api/shards", { at: time.atParameter }, () => this.#setMeasured([], ""));
     if (!answer) return;
     const electionsSpan = formatShortDuration(answer.to_ms - answer.elections_from_ms);
     const storageSpan = formatDuration(answer.to_ms - answer.from_ms);

@@ -1,6 +1,6 @@
 /**
- * While nothing is wrong: what the cluster stores, the last days, the newest incidents, other changes, and the
- * measurements nearest to a limit.
+ * The story while no incident is shown: what the cluster stores, the last days, the newest incidents, other changes,
+ * and the measurements nearest to a limit.
  */
 import { endOf } from "../data/incidents.js";
 import { Memo, median, sortedBy } from "../data/lists.js";
@@ -35,7 +35,7 @@ const MAX_INCIDENTS = 5;
 const MAX_CHANGES = 6;
 /** Changes of one kind at about the same time are one row. */
 const TOGETHER_MS = 2_000;
-/** A large cluster has thousands of changes to look through. */
+/** While live, the changes are drawn only this often, because a large cluster has thousands to look through. */
 const CHANGES_EVERY_MS = 1_000;
 
 /** By rate, what it counts. Events do not show how many writes an fsync stores. */
@@ -62,7 +62,7 @@ export class CalmStory {
     this.limits = part(this.node, "Nearest to a limit");
     this.limitRows = add(this.limits.body, "div.limits");
     this.terms = add(this.limits.body, "div");
-    /** The parts that are left out in small windows. */
+    /** The parts that `Story` may leave out if they do not fit. */
     this.optional = [this.incidents.node, this.changes.node, this.limits.node];
   }
 
@@ -72,7 +72,7 @@ export class CalmStory {
     const ended = all.filter((incident) => endOf(incident) <= model.at);
     setHidden(this.all, !all.length);
     setText(this.all, `Show all ${formatCount(all.length)}`);
-    drawIncidentRows(this.incidentRows, ended.slice(0, MAX_INCIDENTS), page, true);
+    drawIncidentRows(this.incidentRows, ended.slice(0, MAX_INCIDENTS), page, { isFull: true });
     setText(this.none, this.#noneText(model.at, ended.length > 0));
     this.#drawStored(model.at);
     this.days.draw();
@@ -91,7 +91,7 @@ export class CalmStory {
     );
   }
 
-  /** That there was no incident is said only with the daemon's answers, and not during a problem. */
+  /** The text below the incidents. It says "none" only when the daemon has answered, and not during a problem. */
   #noneText(at, hasEnded) {
     const { isStale, oldestAt, store, summary } = this.page;
     if (!summary || !store.incidents.isLoaded) return "Loading.";
@@ -144,7 +144,10 @@ export class CalmStory {
   }
 }
 
-/** The first of each group of changes, with the `shards` of all. */
+/**
+ * Select the changes that are worth a row: new leaders, finished moves and returning nodes. Similar ones within
+ * `TOGETHER_MS` are one group: the first of them, with the `shards` of all.
+ */
 export function groupChanges(changes) {
   const groups = [];
   const newestByKey = new Map();
@@ -183,7 +186,7 @@ function highest(nodes, valueOf) {
 function replicaRows(shards) {
   const counts = shards.map((shard) => shard.replicas.length).filter(Boolean);
   if (!counts.length) return [];
-  // While a shard moves, it has more replicas than usual.
+  // The usual number is the median, not the highest: while a shard moves, it has more replicas.
   return [{ name: "replicas of a shard, fewest", value: String(Math.min(...counts)), rest: ` of ${median(counts)}` }];
 }
 
@@ -191,7 +194,7 @@ function fsyncRow({ label, p99 }, limitMs) {
   return { name: `fsync p99, ${label}`, value: formatMs(p99), rest: `, limit ${limitMs} ms`, share: p99 / limitMs };
 }
 
-/** Real nodes report high pressure all the time. It is an incident only if writes stall for long. */
+/** Above the limit there is no gauge, but a word on stalls: real nodes report high pressure all the time. */
 function pressureRow({ label, pressure, limit, stall }) {
   const name = `write pressure, ${label}`;
   const value = formatPercent(pressure * 100);

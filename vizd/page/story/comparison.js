@@ -2,7 +2,8 @@
 import { endOf } from "../data/incidents.js";
 import { mean, median, sortedBy } from "../data/lists.js";
 import { TYPES } from "../data/series.js";
-import { Latest, Refresh, whole } from "../net/api.js";
+import { rangeParameters } from "../net/api.js";
+import { Latest, Refresh } from "../net/requests.js";
 import { HOUR_MS, formatClock, formatCount, formatDuration } from "../text/numbers.js";
 import { add, element, onClick, panelHeading, part, rebuild, setAttribute, setText } from "../ui/dom.js";
 import { drawIncidentRows } from "./incident-list.js";
@@ -10,13 +11,15 @@ import { drawIncidentRows } from "./incident-list.js";
 const MAX_ROWS = 15;
 /** A shorter span has too few measurements. */
 const LEAST_MS = 4_000;
+/** Each span is requested in about this many steps, of whole seconds. */
 const STEPS = 30;
 const RETRY_MS = 2_000;
 
 export class Comparison {
+  /** A request for the earlier span, and one for the later. `#spans` and `#timelines` are such pairs, too. */
   #latest = [new Latest(), new Latest()];
   #refresh = new Refresh(RETRY_MS, ...this.#latest);
-  /** Those of the request. They do not move when the daemon deletes old events. */
+  /** The spans as they were requested, so that they do not move when the daemon deletes old events. */
   #spans;
   #timelines;
 
@@ -69,13 +72,14 @@ export class Comparison {
 
   async #request(start, end, isHourly) {
     const { oldestAt } = this.page;
+    // The spans depend on the start of the buffer. So they are computed again once that is known, but not as it moves.
     const key = this.#refresh.due([start, end, isHourly, oldestAt === undefined]);
     if (!key) return;
     this.#spans = comparedSpans(start, end, isHourly, oldestAt ?? 0);
     this.#timelines = undefined;
     const ask = ([from, to], index) => {
       const step = Math.max(1_000, Math.ceil((to - from) / STEPS / 1_000) * 1_000);
-      return this.#latest[index].ask("api/timeline", { ...whole(Math.max(0, from), to), step_ms: step });
+      return this.#latest[index].ask("api/timeline", { ...rangeParameters(Math.max(0, from), to), step_ms: step });
     };
     const answers = await Promise.all(this.#spans.map(ask));
     if (!answers.every(Boolean) || key !== this.#refresh.key) return;
@@ -85,8 +89,8 @@ export class Comparison {
 }
 
 /**
- * The earlier and the later span, of equal length. If the history begins less than an hour before, the earlier one is
- * at its beginning.
+ * `[from, to]` of the earlier and of the later span, which are of equal length. The earlier one is directly before the
+ * later one, or an hour before it if `isHourly`; but then not before `oldest`, the start of the buffer.
  */
 export function comparedSpans(from, to, isHourly, oldest) {
   let length = to - from;
@@ -131,12 +135,14 @@ const NODE_MEASURES = [
   { title: "mean latency", field: "request_mean_ms", typical: median, noise: 10, unit: "ms" },
 ];
 const EVENT_RATE_NOISE = 5;
+/** A difference is shown if one value is at least this many times the other. */
 const LEAST_RATIO = 1.3;
 const TYPE_NAMES = { wal: "WAL", lsm: "LSM", raft: "Raft", swim: "Swim" };
 
 const knownValues = (column) => (column ?? []).filter((value) => value !== null);
 
 /**
+ * Return the measures of nodes and the rates of events that differ much between two answers of `/api/timeline`.
  * @param {Timeline} earlier
  * @param {Timeline} later
  * @param {(node: number) => string} name

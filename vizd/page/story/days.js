@@ -1,7 +1,7 @@
 /**
  * The last 30 days, as on a status page: a mark for each day, which opens its incidents, and the time without writes.
  */
-import { Latest, Refresh } from "../net/api.js";
+import { Latest, Refresh } from "../net/requests.js";
 import { badTimes, dayText, markOf, shareText } from "../text/availability.js";
 import { formatDate, formatDay, midnightBefore, zone } from "../text/numbers.js";
 import {
@@ -24,6 +24,7 @@ const REFRESH_MS = 30_000;
 export class Days {
   #latest = new Latest();
   #refresh = new Refresh(REFRESH_MS, this.#latest);
+  /** The last answer of `/api/availability`, and the one that is on the page. */
   #answer;
   #drawn;
 
@@ -41,7 +42,7 @@ export class Days {
   draw() {
     const { page } = this;
     const { time, stats } = page;
-    // The days end with the present.
+    // The days end with the present, so they do not fit an earlier time or a file.
     const isWanted = time.isLive && time.isKnown && !time.file && page.summary !== undefined;
     if (isWanted) this.#request();
     setHidden(this.node, !isWanted || !this.#answer);
@@ -49,6 +50,7 @@ export class Days {
     if (this.#drawn === this.#answer) return;
     this.#drawn = this.#answer;
     const { total, days } = this.#answer;
+    // Noon has the date of its day, also if the clocks were changed since.
     setText(this.note, `${formatDate(days[0]?.from_ms + DAY_MS / 2)} to today`);
     setText(this.share, shareText(total));
     const createMark = (currentDay) => {

@@ -4,9 +4,9 @@
  */
 import { DEFAULT_TYPES, EVENT_GROUPS, canMatch, isKnownType, parseFilter } from "../data/event-filter.js";
 import { EventList } from "../data/event-list.js";
-import { Latest } from "../net/api.js";
 import { Connection } from "../net/connection.js";
 import { newestPage } from "../net/newest-page.js";
+import { Latest } from "../net/requests.js";
 import { formatClock, formatCount, formatTenths } from "../text/numbers.js";
 import {
   add,
@@ -22,14 +22,17 @@ import {
   showEach,
 } from "../ui/dom.js";
 
+/** The height of a row, that on a large page, and the space below the last one. */
 const ROW_PX = 22;
 const LARGE_ROW_PX = 24;
 const MARGIN_PX = 12;
+/** While live, the list is drawn at most this often. */
 const REFRESH_MS = 250;
-/** The rows below the story of a large page, and those of a phone. */
+/** At least this many rows are shown, even if the user has to scroll to them. */
 const LEAST_ROWS = 12;
 /** The limit for one answer: more events do not fit into the list anyway. */
 const MAX_EVENTS = 2_000;
+/** The budget of the list's own live stream. */
 const MAX_KBPS = "100";
 /** Requests wait until the user has stopped typing, or moving in time. */
 const TYPING_MS = 200;
@@ -47,7 +50,7 @@ export class Events {
   /** At the last request: the shown time, and `performance.now()`. */
   #refilledAt;
   #askedAt;
-  /** Whether the pointer is on the list. */
+  /** Whether the pointer is on the list, which then stands still. */
   #isHeld = false;
   #isLoading = true;
   #timer;
@@ -56,7 +59,7 @@ export class Events {
     this.page = page;
     this.types = new Set(DEFAULT_TYPES);
     this.text = "";
-    this.list = new EventList((node, publisher) => page.nodeLabels.spoken(node, publisher));
+    this.list = new EventList((node, publisher) => page.nodeLabels.nameOf(node, publisher));
     this.#build();
   }
 
@@ -84,7 +87,6 @@ export class Events {
     });
     this.rows = add(body, "ol.rows");
     this.none = add(body, "p");
-    // A row stays while the pointer is on it.
     this.rows.addEventListener("pointerenter", () => (this.#isHeld = true));
     this.rows.addEventListener("pointerleave", () => (this.#isHeld = false));
   }
@@ -96,15 +98,15 @@ export class Events {
     this.filter.focus();
   }
 
-  /** Connect again, with the current token. */
+  /** Close the stream, so that the next `draw` opens one with the current token. */
   start() {
     this.#connection?.close();
     this.#connection = undefined;
   }
 
   /**
-   * The live stream of the events that pass the filter, from the first time that the list is shown. Each filter has
-   * its own, so that no events of an earlier one arrive.
+   * Open a live stream of the events that pass the filter. Each filter gets a new connection, so that no events of an
+   * earlier one arrive.
    */
   #connect() {
     const query = new URLSearchParams({ json: "true", state: "false", max_kbps: MAX_KBPS });
@@ -118,7 +120,7 @@ export class Events {
     this.refill();
   }
 
-  /** The filter, as given in the URL. */
+  /** Set the filter that the URL has. */
   restore({ types, text }) {
     if (types) this.types = new Set(types.filter(isKnownType));
     this.text = text ?? "";
@@ -126,7 +128,7 @@ export class Events {
   }
 
   /** Called when nodes or their names have changed, because the filter may now match other nodes. */
-  named() {
+  nodesChanged() {
     this.list.renamed();
     if (this.text) this.#changed();
   }
@@ -136,6 +138,7 @@ export class Events {
     const { time } = this.page;
     const fields = this.#fields();
     const { types, nodes, shards } = fields;
+    // The range does not include its end, so it reaches at least 1 ms beyond the shown time.
     const aheadMs = time.isLive ? AHEAD_MS : 1;
     const to = Math.ceil(time.at) + aheadMs;
     this.#refilledAt = time.at;
@@ -145,7 +148,8 @@ export class Events {
     const query = { types: types.join(), nodes: nodes.join(), shards: shards.join(), to, limit: MAX_EVENTS };
     const ask = (from) => this.#latest.ask("api/history", { ...query, from });
     const answer = await newestPage(ask, Math.min(to, Math.floor(this.page.oldestAt ?? 0)), to);
-    if (!this.#isLoading) return; // The filter has been changed to one that nothing passes.
+    // Meanwhile, the filter may have been changed to one that nothing passes.
+    if (!this.#isLoading) return;
     if (answer) this.list.replace(answer, time.isLive);
     this.#isLoading = this.#latest.isWaiting || this.#latest.canRetry;
     this.page.invalidate();
@@ -233,6 +237,7 @@ export class Events {
     this.#changed();
   }
 
+  /** The filter has changed: start the list anew. */
   #changed() {
     this.#drawnAt = -Infinity;
     this.list.clear();

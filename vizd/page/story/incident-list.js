@@ -19,6 +19,7 @@ import { middleOf } from "./days.js";
 
 /** The rows that are shown at first, and that each click on `more` adds. */
 const ROWS = 100;
+/** The buttons of the filter, by severity. */
 const SEVERITIES = { "": "All", critical: "Critical", warning: "Warning" };
 
 export class IncidentList {
@@ -71,7 +72,7 @@ export class IncidentList {
       setText(this.title, "Incidents");
       setText(this.count, count);
     }
-    drawIncidentRows(this.list, found.slice(0, this.#most), page, true);
+    drawIncidentRows(this.list, found.slice(0, this.#most), page, { isFull: true });
     setHidden(this.more, found.length <= this.#most);
   }
 
@@ -100,7 +101,7 @@ function sourceText({ time, stats }) {
  * Show `incidents` in `list`: when they began, what they were, and for how long. A click opens one.
  * `isFull`: also their days and their second sentences.
  */
-export function drawIncidentRows(list, incidents, /** @type {Page} */ page, isFull = false) {
+export function drawIncidentRows(list, incidents, /** @type {Page} */ page, { isFull = false } = {}) {
   const createItem = (currentIncident) => {
     const button = element("button.incident", [
       element("span"),
@@ -139,6 +140,7 @@ function fillButton(button, incident, isFull) {
   setAttributes(button, { "data-incident": incident.id, "data-open": end === undefined });
 }
 
+/** The name of a symbol of index.html: one for users who were affected, or else one for the severity. */
 function glyphOf(incident) {
   if (hasAffected(incident)) return wasOnlyAtRisk(incident) ? "risk" : "noleader";
   return { critical: "dead", warning: "limit" }[incident.severity] ?? "alive";

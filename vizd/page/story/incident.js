@@ -4,7 +4,6 @@
  */
 import { endOf, lasts } from "../data/incidents.js";
 import { colourOf, hasAffected, stakeOf } from "../data/stake.js";
-import { paintSpark } from "../nodes/row-plot.js";
 import { formatClock, formatExactDuration, formatTenths, zoneName } from "../text/numbers.js";
 import {
   add,
@@ -22,16 +21,20 @@ import {
 import { manualAddress, manualLink } from "../ui/manual.js";
 import { drawIncidentRows } from "./incident-list.js";
 import { MAX_NODES, drawReachability } from "./reachability-grid.js";
+import { paintSpark } from "./spark.js";
 
 const MAX_EARLIER = 5;
 /** More steps are shown only on request: the first ones have the cause, and the last ones the present state. */
 const MAX_STEPS = 10;
 const FIRST_STEPS = 4;
 const LAST_STEPS = 5;
-/** Narrower stories have no room for the time of each step and the time zone. */
+/** A narrower story has no time zone, and its steps have the time since the start in place of a clock time. */
 const NARROW_PX = 360;
 const SPARK_WIDTH = 72;
+/** The small curves start this long before the incident, and end this long after it. */
 const SPARK_BEFORE_MS = 20_000;
+const SPARK_AFTER_MS = 5_000;
+const EN_SPACE = "\u2002";
 /** Measurements that have a curve, as fields of `series.js`. */
 const CURVES = { fsync_p99_ms: "p99", write_pressure_percent: "pressure" };
 
@@ -61,13 +64,14 @@ export class IncidentStory {
     this.changes = part(this.node, "What changed");
     this.earlier = part(this.node, "Earlier", "last 60 min");
     this.earlierList = add(this.earlier.body, "ul.incidents");
-    /** The parts that are left out in small windows. */
+    /** The parts that `Story` may leave out if they do not fit. */
     this.optional = [this.changes.node, this.earlier.node];
   }
 
   draw(/** @type {Model} */ model) {
     const { page } = this;
     const { incident } = page;
+    // `incident` is the newest version. This is the one of the shown time; undefined if it had not been opened yet.
     const then = page.incidentsThen.find((other) => other.id === incident.id);
     const end = endOf(incident);
     this.#drawOutcome(incident, end);
@@ -88,7 +92,7 @@ export class IncidentStory {
     return this.page.isPhone || this.page.sizes.storyWidth < NARROW_PX;
   }
 
-  /** The headline describes the shown time, and not how the incident has ended. */
+  /** Say how the incident has ended, if it has. The headline does not: it describes the shown time. */
   #drawOutcome(incident, end) {
     const restStyle = hasAffected(incident) ? "red" : "";
     setHidden(this.outcome, end === undefined);
@@ -118,6 +122,7 @@ export class IncidentStory {
     this.#drawMoreButton(numbered.length - shown.length, incident.omitted.steps);
     setHidden(this.swim, !shown.some(({ step }) => step.text.includes("Swim")));
     const isNarrow = this.#isNarrow;
+    // While live, `instant` is undefined, so no step is the current one, and none is later.
     const { instant } = page.time;
     const current = incident.steps.findLast((step) => step.at_ms <= instant);
     showEach(this.list, shown, this.#createStep.bind(this), (row, { step, number }) => {
@@ -147,7 +152,7 @@ export class IncidentStory {
     else setText(this.more, "");
   }
 
-  /** Only its time is a button, so that its text can be selected. */
+  /** The row of a step. Only its time is a button, so that the user can select its text. */
   #createStep(current) {
     const { page } = this;
     const button = element("button", [element("time")]);
@@ -171,7 +176,7 @@ export class IncidentStory {
         setAttribute(row, "class", "side");
         setPieces(symbol);
         setPieces(sentence, ["b", text]);
-        setText(shardsOfSide, shards.join("\u2002"));
+        setText(shardsOfSide, shards.join(EN_SPACE));
       } else {
         setAttribute(row, "class", undefined);
         setPieces(symbol, ["glyph", glyphOf(shards.map((shard) => stakes.get(shard)))]);
@@ -196,12 +201,12 @@ export class IncidentStory {
   #drawChanges({ changes: all, from_ms: from }, end) {
     const { page } = this;
     const hasEnded = end !== undefined;
-    // While it lasts, the shards show how many each node leads.
+    // While it lasts, the view of the shards already shows how many each node leads.
     const changes = all.filter((change) => hasEnded || change.measure !== "shards_led");
     const note = hasEnded ? "before → highest" : "before → last measured";
     setHidden(this.changes.node, !changes.length);
     setText(this.changes.note, note);
-    const until = Math.min(end ?? Infinity, page.knownUntil()) + SPARK_BEFORE_MS / 4;
+    const until = Math.min(end ?? Infinity, page.knownUntil()) + SPARK_AFTER_MS;
     const createRow = () => element("p.change", [element("span"), element("canvas")]);
     showEach(this.changes.body, changes, createRow, (row, { measure, node, now, text }) => {
       const [name, canvas] = row.children;

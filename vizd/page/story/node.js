@@ -4,9 +4,8 @@
  */
 import { clamp, mean, median } from "../data/lists.js";
 import { readEngines, writeAmplification } from "../data/storage.js";
-import { Latest, Refresh } from "../net/api.js";
 import { newestPage } from "../net/newest-page.js";
-import { paintSpark } from "../nodes/row-plot.js";
+import { Latest, Refresh } from "../net/requests.js";
 import {
   UNKNOWN,
   formatBytes,
@@ -33,15 +32,22 @@ import { fill, prepare } from "../ui/draw.js";
 import { notAvailable } from "../ui/manual.js";
 import { theme } from "../ui/theme.js";
 import { drawIncidentRows } from "./incident-list.js";
+import { paintSpark } from "./spark.js";
 
+/** The number of storage levels that are listed. */
 const MIN_LEVELS = 4;
 const MAX_LEVELS = 7;
 const MAX_ENGINES = 8;
 const MAX_INCIDENTS = 5;
+/** The limit for one answer with storage events. */
 const MAX_EVENTS = 5_000;
 const REFRESH_MS = 10_000;
+/** In pixels: the strip with the heat of a level's slots, and the widest cell in it. */
 const HEAT_WIDTH = 168;
 const HEAT_HEIGHT = 20;
+const MAX_CELL = 21;
+/** Cells of at most this width have only half a pixel between them. */
+const NARROW_CELL = 6;
 const SPARK_WIDTH = 60;
 
 export class NodeStory {
@@ -65,6 +71,7 @@ export class NodeStory {
 class OneNode {
   #latest = new Latest();
   #refresh = new Refresh(REFRESH_MS, this.#latest);
+  /** What `readEngines` has made of the node's last storage events. */
   #history = { engines: [], caches: new Map() };
 
   constructor(/** @type {Page} */ page, parent) {
@@ -79,7 +86,7 @@ class OneNode {
     this.requests = part(this.node, "Requests over gRPC");
     this.disk = part(this.node, "Disk");
     this.diskRows = add(this.disk.body, "div");
-    this.blind = add(this.disk.body, "p", notAvailable("Fsyncs, flushes and compactions"));
+    this.watchedNote = add(this.disk.body, "p", notAvailable("Fsyncs, flushes and compactions"));
     this.levels = part(this.node, "Storage levels");
     this.levelRows = add(this.levels.body, "ul.levels");
     const shades = [0, 1, 2, 3, 4, 5].map((level) => element(`i.heat${level}`));
@@ -122,13 +129,14 @@ class OneNode {
     const valuesOf = (field) => store.series.values(node.id, field, from, at);
     drawRows(this.diskRows, diskRows(node, valuesOf, store.fsyncLimitMs));
     drawRows(this.requests.body, requestRows(valuesOf));
+    // The half second rounds the duration, which would otherwise be truncated.
     const span = `last ${formatDuration(at - from + 500)}`;
     setText(this.requests.note, span);
     setText(this.disk.note, span);
     setHidden(this.requests.node, !valuesOf("requests").length);
     setHidden(this.diskRows, node.isWatched);
     setHidden(this.disk.note, node.isWatched);
-    setHidden(this.blind, !node.isWatched);
+    setHidden(this.watchedNote, !node.isWatched);
   }
 
   #drawLevels(node, storage, at) {
@@ -188,7 +196,8 @@ class OneNode {
   async #request(id) {
     const { page } = this;
     const { time } = page;
-    if (!this.#refresh.key.startsWith(`${id}/`)) this.#history = { engines: [], caches: new Map() };
+    const isOtherNode = !this.#refresh.key.startsWith(`${id}/`);
+    if (isOtherNode) this.#history = { engines: [], caches: new Map() };
     const key = this.#refresh.due(id, time);
     if (!key) return;
     const to = Math.ceil(time.at) + 1;
@@ -224,20 +233,20 @@ function diskRows(node, valuesOf, fsyncLimitMs) {
 }
 
 function requestRows(valuesOf) {
-  const rateRow = (name, field, isFailure = false) => {
+  const rateRow = (name, field, { isFailure = false } = {}) => {
     const rate = mean(valuesOf(field));
     return { name, value: formatRate(rate), isBad: isFailure && rate > 0 };
   };
   const operationRows = (field) => [
     rateRow(`${field} succeeded`, field),
     rateRow(`${field} refused as not leader`, `${field}NotLeader`),
-    rateRow(`${field} failed`, `${field}Failed`, true),
-    rateRow(`${field} unanswered`, `${field}Unanswered`, true),
+    rateRow(`${field} failed`, `${field}Failed`, { isFailure: true }),
+    rateRow(`${field} unanswered`, `${field}Unanswered`, { isFailure: true }),
   ];
   const rows = [rateRow("answered", "requests")];
   // Earlier watchers do not count writes and reads apart.
   if (valuesOf("writes").length) rows.push(...operationRows("writes"), ...operationRows("reads"));
-  else rows.push(rateRow("refused as not leader", "notLeader"), rateRow("failed", "failed", true));
+  else rows.push(rateRow("refused as not leader", "notLeader"), rateRow("failed", "failed", { isFailure: true }));
   return [...rows, { name: "mean latency, median over time", value: formatMs(median(valuesOf("latency"))) }];
 }
 
@@ -269,12 +278,13 @@ function activityText({ level, since }, engine, at) {
 
 /** A cell for each slot. */
 function paintHeat(canvas, heats) {
-  const pitch = Math.min(21, HEAT_WIDTH / heats.length);
-  const gap = pitch > 6 ? 1 : 0.5;
+  const pitch = Math.min(MAX_CELL, HEAT_WIDTH / heats.length);
+  const gap = pitch > NARROW_CELL ? 1 : 0.5;
+  const hottest = theme.heat.length - 1;
   const context = prepare(canvas, HEAT_WIDTH, HEAT_HEIGHT);
   heats.forEach((heat, slot) => {
     // A slot that was not reported has NaN, and is drawn as cold.
-    const level = clamp(Math.round(heat * 5) || 0, 0, 5);
+    const level = clamp(Math.round(heat * hottest) || 0, 0, hottest);
     fill(context, theme.heat[level], slot * pitch, 0, Math.max(1, pitch - gap), HEAT_HEIGHT);
   });
 }

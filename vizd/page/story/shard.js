@@ -5,7 +5,8 @@ import { EventList } from "../data/event-list.js";
 import { sortedBy } from "../data/lists.js";
 import { Storage } from "../data/storage.js";
 import { placedEvents } from "../data/store.js";
-import { Latest, Refresh, whole } from "../net/api.js";
+import { rangeParameters } from "../net/api.js";
+import { Latest, Refresh } from "../net/requests.js";
 import { paintWrites } from "../shards/history.js";
 import { writesText } from "../shards/label.js";
 import {
@@ -33,19 +34,24 @@ import {
   setTexts,
   showEach,
 } from "../ui/dom.js";
-import { fill, hatch, prepare, scaleOf } from "../ui/draw.js";
+import { LEAST_SPAN, NO_DATA_HATCH, fill, hatch, prepare, scaleOf } from "../ui/draw.js";
 import { notAvailable } from "../ui/manual.js";
 import { theme } from "../ui/theme.js";
 
+/** In pixels: the height and the least width of the bar of leaders, and the space around a name in it. */
 const BAR = 20;
+const LEAST_BAR_WIDTH = 50;
+const NAME_LEFT = 6;
+const NAME_RIGHT = 4;
 /** A narrower span is drawn without the leader's name. */
 const NAMED_PX = 56;
 const MAX_LINES = 14;
+/** The number of hot slots that are named for a replica. */
 const MAX_SLOTS = 1;
 const MAX_EVENTS = 2_000;
-/** Below it, keys are not hot. */
+/** From this heat on, a slot counts as hot. */
 const HOT = 0.5;
-/** These events are in the history of its leaders. */
+/** These events get no row, because `leaderChanges` reports them. */
 const LEADERSHIP = new Set(["LeaderElected", "StepDown"]);
 const REFRESH_MS = 3_000;
 const NO_STORAGE = { events: [], replicas: [], spanMs: NaN };
@@ -87,27 +93,28 @@ export class ShardStory {
   #drawBar(model, id) {
     const { page } = this;
     const [canvas, names] = this.bar.children;
-    const width = Math.max(50, this.bar.clientWidth);
+    const width = Math.max(LEAST_BAR_WIDTH, this.bar.clientWidth);
     const [from, to] = page.bufferRange();
     const scale = scaleOf(from, to, width);
     const context = prepare(canvas, width, BAR);
     setText(this.leaders.note, `last ${Math.round((to - from) / MINUTE_MS)} min`);
-    hatch(context, 0, 0, width, BAR, theme.line2, 7);
+    hatch(context, 0, 0, width, BAR, theme.line2, NO_DATA_HATCH);
     const labels = [];
     const history = page.store.clusterHistory.shards.get(id);
     history?.leaders.between(from, page.knownUntil(), (start, end, { leader }) => {
       if (typeof leader !== "number") return;
       const x = scale(start);
-      const right = Math.max(scale(end), x + 3);
+      const right = Math.max(scale(end), x + LEAST_SPAN);
       fill(context, theme.fill, x, 0, right - x - 1, BAR);
       const node = model.byNode.get(leader);
-      if (node && right - x > NAMED_PX) labels.push({ x, text: node.label, room: right - x - 10 });
+      if (node && right - x > NAMED_PX) labels.push({ x, text: node.label, room: right - x - NAME_LEFT - NAME_RIGHT });
     });
-    paintWrites(context, history?.writes, from, page.knownUntil(), scale, 0, BAR);
+    paintWrites(context, history?.writes, { from, until: page.knownUntil(), scale, y: 0, height: BAR });
+    // A line of two pixels marks the shown time.
     if (!page.time.isLive) fill(context, theme.text, Math.round(scale(model.at)) - 1, 0, 2, BAR);
     showEach(names, labels, createSpan, (span, { x, text, room }) => {
       setText(span, text);
-      setStyles(span, { left: x + 6, maxWidth: room });
+      setStyles(span, { left: x + NAME_LEFT, maxWidth: room });
     });
     setTexts(this.ends, formatMinute(from), formatMinute(to));
   }
@@ -160,9 +167,14 @@ export class ShardStory {
     if (!key) return;
     const [from, to] = page.bufferRange();
     const [history, state, measures] = await Promise.all([
-      this.#history.ask("api/history", { types: "raft,shard", shards: id, ...whole(from, to), limit: MAX_EVENTS }),
-      this.#state.ask("api/state", { at: time.asked, shards: id, types: "compaction,heat" }),
-      this.#measures.ask("api/shards", { at: time.asked, shards: id }),
+      this.#history.ask("api/history", {
+        types: "raft,shard",
+        shards: id,
+        ...rangeParameters(from, to),
+        limit: MAX_EVENTS,
+      }),
+      this.#state.ask("api/state", { at: time.atParameter, shards: id, types: "compaction,heat" }),
+      this.#measures.ask("api/shards", { at: time.atParameter, shards: id }),
     ]);
     if (key !== this.#refresh.key) return;
     if (history) this.#events = placedEvents(history.batches);
@@ -205,9 +217,8 @@ function storageRow({ name, value, isBad }) {
   return element("p.change", [element("span", name), element(valueName, value)]);
 }
 
-/** A watcher sees who leads, and not when that node was elected. */
-const wasSeenOnly = (clusterHistory, leader, before) =>
-  before === undefined && clusterHistory.names.get(leader)?.watched;
+/** Whether a leader was only found in office: it is watched, and no change of the leader was seen. */
+const wasSeenOnly = (clusterHistory, leader, hasChanged) => !hasChanged && clusterHistory.names.get(leader)?.watched;
 
 function statusText(shard, /** @type {Model} */ model, clusterHistory) {
   return `${writesText(shard)} ${shard.problem ?? ""} ${leaderText(shard, model, clusterHistory)}`.trim();
@@ -221,7 +232,7 @@ function leaderText({ leader, term, since, candidates, changedAt }, { at, name }
     const sentence = `No leader for ${age}${running}.`;
     return term === null ? sentence : `${sentence} Term ${term}.`;
   }
-  if (wasSeenOnly(clusterHistory, leader, changedAt)) age = `at least ${age}`;
+  if (wasSeenOnly(clusterHistory, leader, changedAt !== undefined)) age = `at least ${age}`;
   const inTerm = term === null ? "" : `, term ${term}`;
   return `Led by ${name(leader)} for ${age}${inTerm}.`;
 }
@@ -257,7 +268,7 @@ function leaderChanges(clusterHistory, id, name) {
     if (leader === undefined) return { at, value, text: `leader not known${reason}` };
     const followsNoLeader = values[index - 1]?.leader === null;
     const after = followsNoLeader ? `, after ${formatExactDuration(at - times[index - 1])}` : "";
-    const verb = wasSeenOnly(clusterHistory, leader, before) ? "seen as leader" : "elected";
+    const verb = wasSeenOnly(clusterHistory, leader, before !== undefined) ? "seen as leader" : "elected";
     return { at, value, text: `${name(leader)} ${verb}${after}` };
   });
 }

@@ -1,8 +1,9 @@
-/** Hand an incident to somebody else: its report, a link, or its file. */
+/** The menu that hands an incident to somebody else: it copies its report or a link, or saves its file. */
 import { ApiError, download, getText } from "../net/api.js";
 import { formatBytes } from "../text/numbers.js";
 import { byId, copyText, onClick, setAttribute, setText } from "../ui/dom.js";
 
+/** For how long the notice about the result stays. */
 const NOTICE_MS = 5_000;
 
 export class Share {
@@ -39,6 +40,7 @@ export class Share {
   }
 
   async copyLink() {
+    // The URL may still wait for the last change.
     this.page.remember(true);
     if (await copyText(location.href)) this.#say("The link is copied.");
     else this.#say("The browser does not allow copying: copy the address of this page.");
@@ -59,7 +61,7 @@ export class Share {
     const incident = this.#incident;
     if (!incident || this.#isSaving) return;
     this.#isSaving = true;
-    const showProgress = (bytes) => this.#say(`Loading the events: ${formatBytes(bytes)}.`, true);
+    const showProgress = (bytes) => this.#say(`Loading the events: ${formatBytes(bytes)}.`, { stays: true });
     showProgress(0);
     try {
       await this.#attempt("Not saved", async () => {
@@ -81,7 +83,7 @@ export class Share {
     }
   }
 
-  #say(text, stays = false) {
+  #say(text, { stays = false } = {}) {
     setText(byId("notice"), text);
     clearTimeout(this.#noticeTimer);
     if (!stays) this.#noticeTimer = setTimeout(() => setText(byId("notice"), ""), NOTICE_MS);

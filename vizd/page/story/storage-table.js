@@ -1,16 +1,19 @@
 /** The storage of all nodes in a few numbers, in the story of a large page. */
 import { mean } from "../data/lists.js";
 import { Storage } from "../data/storage.js";
-import { Latest, Refresh } from "../net/api.js";
+import { Latest, Refresh } from "../net/requests.js";
 import { formatPercent, plural } from "../text/numbers.js";
 import { add, element, part, rebuild } from "../ui/dom.js";
 
 const REFRESH_MS = 10_000;
+/** The cells after the name of a node. */
+const COLUMNS = 3;
 const STALLED = "writes wait";
 
 export class StorageTable {
   #latest = new Latest();
   #refresh = new Refresh(REFRESH_MS, this.#latest);
+  /** By node, its `Storage` at the shown time. */
   #storages = new Map();
 
   constructor(/** @type {Page} */ page) {
@@ -29,7 +32,7 @@ export class StorageTable {
   async #request(nodes) {
     const { time } = this.page;
     if (!this.#refresh.due(nodes.length, time)) return;
-    const answer = await this.#latest.ask("api/state", { at: time.asked, types: "compaction,cache" });
+    const answer = await this.#latest.ask("api/state", { at: time.atParameter, types: "compaction,cache" });
     if (!answer) return;
     this.#storages = new Map(nodes.map(({ id }) => [id, new Storage(id, time.instant)]));
     for (const storage of this.#storages.values()) {
@@ -51,7 +54,7 @@ function storageTexts(node, storage, at) {
 }
 
 function tableRow([name, ...texts]) {
-  const colspan = texts.length === 1 ? 3 : undefined;
+  const colspan = texts.length === 1 ? COLUMNS : undefined;
   const cells = texts.map((text) => {
     const cellName = text === STALLED ? "td.amber" : "td";
     return element(cellName, text, { colspan });

@@ -1,4 +1,7 @@
-/** The left side of the page: what happened. A node, a shard, a comparison or a list opens in its place. */
+/**
+ * The story, at the left side of the page, tells what has happened: an incident, or the calm without one. A node, a
+ * shard, a comparison or a list opens in its place. This module selects the view, and fits it into the height.
+ */
 import { byId, onClick, setAttribute, setHidden } from "../ui/dom.js";
 import { MAX_ROWS } from "../ui/layout.js";
 import { CalmStory } from "./calm.js";
@@ -9,6 +12,7 @@ import { NodeStory } from "./node.js";
 import { ShardStory } from "./shard.js";
 import { StorageTable } from "./storage-table.js";
 
+/** The styles hide an element with this attribute. */
 const LEFT_OUT = "data-left-out";
 const VIEWS = {
   incident: IncidentStory,
@@ -26,7 +30,7 @@ export class Story {
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
-    /** Each is made when it is first shown. */
+    /** By name. Each but the list of events is made when it is first shown. */
     this.views = /** @type {Record<string, any>} */ ({ events: page.events });
     byId("story-body").appendChild(page.events.node).dataset.part = "events";
     onClick(byId("all-events"), () => page.openEvents());
@@ -67,11 +71,11 @@ export class Story {
   }
 
   /**
-   * Hide what does not fit into `body`, from the end: whole `parts`, and rows of the last one. The user can scroll to
-   * the rest only if the steps of the incident alone are too long. `isLimited`: the page does not scroll to show more.
+   * If the height `isLimited`, hide the rows of the optional `parts` that do not fit into `body`. Other parts always
+   * stay, so the user has to scroll only if those alone are too long.
    */
   #fit(body, parts, isLimited) {
-    // All digits have the same width.
+    // All digits have the same width, so a number that changes needs no new fitting.
     const key = isLimited ? `${body.clientHeight}/${body.clientWidth}/${body.textContent.replace(/\d/g, "0")}` : "";
     if (key === this.#fitted) return;
     this.#fitted = key;

@@ -3,6 +3,7 @@ import { formatDuration } from "./numbers.js";
 
 /** A shorter time that is not known, such as a restart of the daemon, gets no mark. The text of its day has it. */
 const LEAST_UNKNOWN_MS = 60_000;
+/** The names of the fields with times that do not count as good. */
 const DURATIONS = { no_writes_ms: "No writes", at_risk_ms: "At risk", not_known_ms: "Not known" };
 
 /** `99.98 %`, rounded down: only a time without any outage has 100 %. */
@@ -26,7 +27,7 @@ export function shareText({ share, judged_ms: judgedMs }) {
   return `All shards took writes in ${formatShare(share)} of the ${formatTime(judgedMs)} that the daemon could judge.`;
 }
 
-/** The style of a day: its worst stake, or `unknown` if nothing is known, `partly` if a part is not, else `yes`. */
+/** The style of a day: `no` writes, at `risk`, wholly `unknown`, `partly` unknown, or `yes`. The first that applies. */
 export function markOf(day) {
   if (day.no_writes_ms) return "no";
   if (day.at_risk_ms) return "risk";

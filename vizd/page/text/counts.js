@@ -1,4 +1,4 @@
-/** The counts of a summary in words, as pieces for `setPieces`. A count of 0 is left out. Pure. */
+/** The counts of a summary in words: how many nodes are up, and how many shards take writes. Pure. */
 import { countStakes, isRed } from "../data/stake.js";
 import { formatCount, plural } from "./numbers.js";
 
@@ -11,6 +11,7 @@ const VERBS = {
 };
 const SHORT = { yes: "yes", no: "no", risk: "at risk", unknown: "not known" };
 
+/** `[stake, count]` for each stake that a shard has. */
 const stakesOf = (summary) => Object.entries(countStakes(summary)).filter(([, count]) => count > 0);
 
 /** `all 3 nodes` or `2 of 3 nodes`. */
@@ -19,8 +20,9 @@ function shareText(count, total, noun) {
   return `${share} ${formatCount(total)} ${plural(total, noun)}`;
 }
 
-/** `2 of 3 nodes are up`. Without any data, nothing shows that none is. */
+/** `2 of 3 nodes are up`. */
 export function nodesText({ nodes: { up, total } }) {
+  // A count of 0 can also mean that the daemon has no data, so the text does not claim that all are down.
   if (!up) return "no node is known to be up";
   const verb = up === 1 ? "is" : "are";
   return `${shareText(up, total, "node")} ${verb} up`;
@@ -29,7 +31,7 @@ export function nodesText({ nodes: { up, total } }) {
 /** `6 of 12 shards take writes, 6 are at risk`. */
 export function writesText(summary) {
   const clauses = stakesOf(summary).map(([stake, count], index) => {
-    const subject = index ? formatCount(count) : shareText(count, summary.shards.total, "shard");
+    const subject = index === 0 ? shareText(count, summary.shards.total, "shard") : formatCount(count);
     const [ofOne, ofSeveral] = VERBS[stake];
     const verb = count === 1 ? ofOne : ofSeveral;
     return `${subject} ${verb}`;
@@ -37,7 +39,7 @@ export function writesText(summary) {
   return clauses.join(", ");
 }
 
-/** `6 yes, 6 at risk`. */
+/** `6 yes, 6 at risk`, as pieces for `setPieces`. */
 export function shortWritesPieces(summary) {
   const pieces = [];
   for (const [stake, count] of stakesOf(summary)) {

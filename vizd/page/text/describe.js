@@ -1,32 +1,35 @@
 /**
  * Describes an event in a few words: its subject, what happened, and the most important value. The texts are those of
- * the daemon's catalogue of events.
+ * the daemon's catalogue of events; `event-texts.js` has them, and explains their form.
  */
 import { EVENT_TYPES, REASON_TEXTS } from "./event-texts.js";
 import { atBeginning } from "./names.js";
 import { UNKNOWN, formatBytes, formatMs, formatPercent, formatRatio } from "./numbers.js";
 
 /**
- * Events with the same `key` are repeats.
+ * Return the texts `type`, `subject`, `text` and `value`; the `node` or the `shard` that the event is about; and a
+ * `key` that is equal for events that repeat each other.
  * @param {VizEvent} event
- * @param {(node: number, publisher?: number) => string} spoken a node's name, or its publisher's if it is not known
+ * @param {(node: number, publisher?: number) => string} nameOf a node's name, or its publisher's if it is not known
  */
-export function describe(event, spoken) {
+export function describe(event, nameOf) {
   const { type, data } = event.event;
   // A kind with fields is an object, and one without is only its name.
   const kindFields = data.kind?.kind ? data.kind : {};
   const kind = kindFields.kind ?? data.kind ?? "";
   const { label = type, subjectShard = "", texts = {} } = EVENT_TYPES[type] ?? {};
   const values = { ...data, ...kindFields, publisher: event.node };
-  const write = (parts) => parts.map((part) => format(part, values, spoken)).join("");
+  const write = (parts) => parts.map((part) => format(part, values, nameOf)).join("");
+  // A kind that only a newer daemon knows is shown by its name.
   const [text, value = []] = texts[kind] ?? [[String(kind)]];
   const shard = subjectShard ? data[subjectShard] : undefined;
   let node;
   let subject;
   let key;
   if (shard === undefined) {
+    // An engine that does not know its node reports 0.
     node = data.node || event.node;
-    subject = atBeginning(spoken(node, event.node));
+    subject = atBeginning(nameOf(node, event.node));
     key = `${node}/${data.level ?? data.name ?? ""}`;
   } else {
     // Each candidate has a row of its own; the votes for one candidate share a row.
@@ -37,11 +40,12 @@ export function describe(event, spoken) {
   return { type: label, subject, text: write(text), value: write(value), key: `${type}/${kind}/${key}`, node, shard };
 }
 
-function format(part, values, spoken) {
+/** The text of one part of a template: a string, or a field as `[format, ...names of values]`. */
+function format(part, values, nameOf) {
   if (typeof part === "string") return part;
   const [name, ...fields] = part;
   const found = fields.map((field) => values[field]);
-  if (name === "node") return spoken(...found);
+  if (name === "node") return nameOf(...found);
   if (found.some((value) => value === null || value === undefined)) return UNKNOWN;
   return FORMATS[name](...found);
 }

@@ -1,6 +1,5 @@
 /**
- * Names of nodes: their order, how they are fitted into a width, and their colours. The daemon makes their labels.
- * Pure.
+ * Names of nodes: their order, how they are fitted into a width, and their colours. Pure.
  *
  * A name is any string that a node sends. It can be empty or contain markup or control characters, and two nodes can
  * have the same name. The results are plain text, and must not be set as HTML.
@@ -23,7 +22,7 @@ export function compareNatural(one, other) {
 /** A name without control characters and bidi controls, which are invisible or change the direction of the text. */
 export const visible = (name) => name.replace(/[\p{Cc}\u200E\u200F\u202A-\u202E\u2066-\u2069]/gu, "").trim();
 
-/** A label at the beginning of a row or sentence: `Node 2`. */
+/** A label at the beginning of a row or sentence. `node 2` becomes `Node 2`; a node's own name keeps its case. */
 export const atBeginning = (label) => (/^node \d/.test(label) ? `N${label.slice(1)}` : label);
 
 /**
@@ -52,7 +51,7 @@ export function cutMiddle(text, width, measure) {
   return fits ? cut(fits) : "…";
 }
 
-/** `cutMiddle` for different texts. Those that would become equal lose their common beginning first. */
+/** `cutMiddle` for each of `texts`. Those that would become equal lose their common beginning first. */
 export function cutDistinct(texts, width, measure) {
   const cut = texts.map((text) => cutMiddle(text, width, measure));
   return texts.map((text, index) => {

@@ -1,7 +1,7 @@
 /**
  * Numbers, durations and moments as the page writes them. Pure, except for `zone`.
  *
- * Every function takes a number, or null, undefined or NaN for an unknown value, which is written `–`, never 0.
+ * Each `format` function takes a number, or null, undefined or NaN for an unknown value, which is written `–`, never 0.
  * Moments are in ms since the Unix epoch. Durations are truncated, not rounded: `5 s` means at least 5 s.
  */
 
@@ -16,7 +16,7 @@ const HOUR_S = 3_600;
 const DAY_S = 86_400;
 
 const isKnown = (value) => Number.isFinite(value);
-/** `1,240`. The formats of `Intl` are slow to make and to use. */
+/** `1,240`: a comma before each group of three digits. `Intl` would do the same, but slowly. */
 const grouped = (value) => value.toFixed(0).replace(/\B(?=(\d{3})+$)/g, ",");
 
 /** `4 s`, `1 min 25 s`, `2 h 5 min`, `3 d 4 h`. A duration below 0, from a clock that is off, counts as 0. */
@@ -78,9 +78,11 @@ export function formatDay(ms, nowMs) {
   if (!isKnown(ms)) return UNKNOWN;
   const date = formatDate(ms);
   dayFormat ??= new Intl.DateTimeFormat("en-GB", { weekday: "long", day: "numeric", month: "long", timeZone: "UTC" });
+  // `new Date(date)` is midnight in UTC, which is why the format has that zone.
   return date === formatDate(nowMs) ? "Today" : dayFormat.format(new Date(date));
 }
 
+/** Two digits: `07`. */
 const padded = (value) => String(value).padStart(2, "0");
 
 /** A latency: `< 1 ms`, `328 ms`, `1,240 ms`, and `12 s` from 10 s on. */
@@ -123,6 +125,7 @@ function scaled(value, units) {
     value /= 1_000;
     unit++;
   }
+  // From 9.95 on, a value would be rounded to `10.0`.
   if (unit > 0 && value < 9.95) return [value.toFixed(1).replace(/\.0$/, ""), units[unit]];
   return [grouped(value), units[unit]];
 }
@@ -142,6 +145,7 @@ function clockParts(ms) {
   return [moment.getHours(), moment.getMinutes(), moment.getSeconds()];
 }
 
+/** The cache of `nameOf`. */
 const names = new Map();
 
 /** The short name of the zone at an instant, such as `UTC`, `CET` or `GMT+9`. */
@@ -154,7 +158,7 @@ export function longZoneName(ms) {
   return zone.isUtc ? "Coordinated Universal Time" : nameOf(ms, "long");
 }
 
-/** Names are slow to make. They change with the offset only. */
+/** The name of the browser's zone. It is slow to make, and changes only with the offset, so it is cached by that. */
 function nameOf(ms, style) {
   const key = `${style}/${new Date(ms).getTimezoneOffset()}`;
   if (!names.has(key)) {
@@ -170,6 +174,7 @@ const browserZone = () => new Intl.DateTimeFormat().resolvedOptions().timeZone;
 function browserZoneName(ms, style) {
   const parts = new Intl.DateTimeFormat("en-GB", { timeZoneName: style }).formatToParts(new Date(ms));
   const name = parts.find((part) => part.type === "timeZoneName").value;
+  // Some browsers call UTC "GMT", which is also the winter time of London.
   const isUtc = name === "GMT" && new Date(ms).getTimezoneOffset() === 0 && browserZone() === "UTC";
   return isUtc ? "UTC" : name;
 }

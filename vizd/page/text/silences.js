@@ -1,4 +1,4 @@
-/** The silences of a summary, as text. */
+/** The text for a silence: a time of planned work in which the daemon sends no notifications. */
 import { formatDate, formatMinute } from "./numbers.js";
 
 /**

@@ -1,15 +1,17 @@
 /** Helpers that change the document. Text from the daemon is always set as text: nothing here parses HTML. */
 
 const SVG = "http://www.w3.org/2000/svg";
-/** For what repeats the text beside it. */
+/** The attributes of an element that only repeats the text beside it. Screen readers skip it. */
 export const DECORATION = { "aria-hidden": true };
+/** By tag, the attributes that `element` sets unless it is given others. */
 const USUAL_ATTRIBUTES = { button: { type: "button" }, canvas: DECORATION };
 
 export const byId = (id) => document.getElementById(id);
 
 /**
  * An element with text or children, and attributes. `name` is its tag and its classes, such as `span.text`.
- * @returns {any} the class of its tag
+ * @param content a text, or an array of children in which falsy ones are left out
+ * @returns {any} its type depends on the tag
  */
 export function element(name, content = undefined, attributes = {}) {
   const [tag, ...classes] = name.split(".");
@@ -38,6 +40,7 @@ export function onClick(node, act) {
 export function setText(node, text) {
   const old = node.textContent;
   if (old === text) return;
+  // `node` can be an element with one text, or a text itself.
   const textNode = node.childNodes.length === 1 ? node.firstChild : node;
   if (!(textNode instanceof Text) || !text) {
     node.textContent = text;
@@ -70,7 +73,7 @@ export function setHidden(node, isHidden) {
   if (node.hidden !== isHidden) node.hidden = isHidden;
 }
 
-/** Numbers are pixels. */
+/** Set the styles that differ. A number means pixels. */
 export function setStyles(node, styles) {
   for (const [name, value] of Object.entries(styles)) {
     const text = typeof value === "number" ? `${value}px` : value;
@@ -107,7 +110,7 @@ const STYLE_TAGS = ["b", "kbd", "button"];
 
 const withStyle = (piece) => (Array.isArray(piece) ? piece : ["", piece]);
 
-/** What needs a new element when it changes. A text is changed in place. */
+/** The part of a piece whose change needs a new element: its style, or the name of its glyph. */
 const shapeOf = ([style, text]) => (style === "glyph" ? [text] : style);
 
 function createPiece([style, text]) {
@@ -125,7 +128,7 @@ export function rebuild(node, key, build) {
   node.replaceChildren(...build());
 }
 
-/** A part of the story, at the end of `parent`: a heading with a note at its right end, and a body. */
+/** A section with a heading, a note at the right of that, and a body. It is appended to `parent` if there is one. */
 export function part(parent, title, noteText = "") {
   const heading = element("h2", title);
   const note = element("span.note", noteText);
@@ -135,7 +138,7 @@ export function part(parent, title, noteText = "") {
   return { node, heading, note, body };
 }
 
-/** The heading of what opens in the place of the story. `second` is the line below the title. */
+/** Append the heading of a panel that the user can close, such as a node. `second` is the line below the title. */
 export function panelHeading(parent, page) {
   const title = element("h2");
   const second = element("p");
@@ -171,7 +174,7 @@ export const createValueRow = () => element("p.change", [element("span"), elemen
 /** A row of a list of events: time, text and value. */
 export const createEventRow = () => element("li", [element("time"), element("span.text"), element("span")]);
 
-/** Labels along an axis: `{x, text, className}`. */
+/** Show `labels` along an axis. Each is `{x, text, className}`. */
 export function setLabels(axis, labels) {
   showEach(axis, labels, createSpan, (span, { x, text, className }) => {
     setText(span, text);

@@ -1,14 +1,30 @@
-/** Shapes on a canvas: hatches, dotted lines, frames and ticks. Coordinates are CSS pixels. */
+/**
+ * What the plots share: canvases, hatches, lines, frames, and the ticks of a time axis.
+ *
+ * All lengths are CSS pixels. A line is drawn at `y + 0.5`, the middle of a pixel, so that it is sharp.
+ */
 import { MINUTE_MS, formatClock, formatMinute } from "../text/numbers.js";
 import { setStyles } from "./dom.js";
 import { theme } from "./theme.js";
 
-/** The selection of a row continues into the margins of the section. */
+/** How far the background of a selected row reaches into the margins of its section. */
 export const OUTSET = 20;
+/** A span of time is drawn at least this wide, so that a short one can be seen. */
+export const LEAST_SPAN = 3;
+/** The distance between the lines of the hatch for times without data. */
+export const NO_DATA_HATCH = 7;
+/** The same for small areas, such as what is not known about a shard. */
+export const DENSE_HATCH = 4;
+/** A higher resolution would only cost memory. */
 const MAX_PIXEL_RATIO = 3;
+/** The bar at the left of an open row. */
+const OPEN_BAR_WIDTH = 3;
+const PARTITION_WIDTH = 3;
+const PARTITION_DASHES = [7, 4];
+const DOT_EVERY = 4;
 const STRIPE_EVERY = 4;
 const STRIPE_WIDTH = 2;
-/** A theme needs fewer. More are left over from another theme or screen. */
+/** With more cached hatches, most are left over from another theme or screen, and the cache is cleared. */
 const MAX_PATTERNS = 32;
 
 /** A function that maps the times from `from` to `to` onto `width` pixels after `x`. */
@@ -16,7 +32,7 @@ export function scaleOf(from, to, width, x = 0) {
   return (at) => x + ((at - from) / (to - from)) * width;
 }
 
-/** A 2d context as large as `width` x `height`, cleared. */
+/** Resize and clear a canvas, and return its context, in which a unit is a CSS pixel. */
 export function prepare(canvas, width, height) {
   const ratio = Math.min(window.devicePixelRatio || 1, MAX_PIXEL_RATIO);
   const deviceWidth = Math.round(width * ratio);
@@ -65,7 +81,7 @@ export function paintRowGround(context, /** @type {Page} */ page, node, y, heigh
   const { total } = page.sizes;
   const isOpen = page.isOpen(node);
   if (isOpen || page.pointedNode === node) fill(context, theme.raise, -OUTSET, y + 1, total + 2 * OUTSET, height - 1);
-  if (isOpen) fill(context, theme.text, -OUTSET, y + 1, 3, height - 1);
+  if (isOpen) fill(context, theme.text, -OUTSET, y + 1, OPEN_BAR_WIDTH, height - 1);
   fill(context, theme.line, 0, y, total, 1);
 }
 
@@ -74,23 +90,24 @@ export function paintPartition(context, from, to, y) {
   context.beginPath();
   context.moveTo(from, y + 0.5);
   context.lineTo(to, y + 0.5);
-  stroke(context, theme.amber, 3, [7, 4]);
+  stroke(context, theme.amber, PARTITION_WIDTH, PARTITION_DASHES);
 }
 
 const patterns = new Map();
 
-/** Lines from lower left to upper right, `every` pixels apart. The lines of neighbours meet. */
+/** Fill a rectangle with rising diagonal lines, `every` pixels apart. They continue in neighbouring rectangles. */
 export function hatch(context, x, y, width, height, colour, every = 6, lineWidth = 1) {
   if (width > 0 && height > 0) fill(context, pattern(context, colour, every, lineWidth), x, y, width, height);
 }
 
 /**
- * The pattern of a stake other than `yes`: solid red, red stripes for a risk, and a grey hatch for what is not known.
+ * Fill a rectangle for a shard with a `stake` (see `stake.js`): red for no writes, red stripes for a risk, and a grey
+ * hatch for what is not known.
  */
 export function paintStake(context, stake, x, y, width, height) {
   if (stake === "no") fill(context, theme.red, x, y, width, height);
   else if (stake === "risk") stripes(context, x, y, width, height);
-  else hatch(context, x, y, width, height, theme.hatch, 4);
+  else hatch(context, x, y, width, height, theme.hatch, DENSE_HATCH);
 }
 
 /** Upright red lines, at multiples of their distance, so that neighbours continue them. */
@@ -105,6 +122,7 @@ export function stripes(context, x, y, width, height) {
 
 /** The fill style of a hatch. Each is made once. */
 function pattern(context, colour, every, lineWidth) {
+  // The horizontal scale, which `prepare` has set to the pixel ratio.
   const ratio = context.getTransform().a;
   const key = `${colour}/${every}/${lineWidth}/${ratio}`;
   if (!patterns.has(key)) {
@@ -132,15 +150,15 @@ function hatchTile(size, colour, lineWidth) {
   return tile;
 }
 
-/** A dotted horizontal line, one pixel on and three off, aligned with the page's left edge. */
+/** A dotted horizontal line. The dots are at multiples of their distance, so that they stay when `from` moves. */
 export function dotted(context, from, to, y, colour) {
   context.beginPath();
-  context.moveTo(Math.ceil(from / 4) * 4, y + 0.5);
+  context.moveTo(Math.ceil(from / DOT_EVERY) * DOT_EVERY, y + 0.5);
   context.lineTo(to, y + 0.5);
-  stroke(context, colour, 1, [1, 3]);
+  stroke(context, colour, 1, [1, DOT_EVERY - 1]);
 }
 
-/** A crisp rectangle's outline inside of [x, x + width). */
+/** The outline of a rectangle, drawn on its inside. */
 export function frame(context, x, y, width, height, colour, lineWidth = 1, dashes = []) {
   context.beginPath();
   context.rect(x + lineWidth / 2, y + lineWidth / 2, width - lineWidth, height - lineWidth);
@@ -154,6 +172,7 @@ export function faintly(context, alpha, paint) {
   context.globalAlpha = 1;
 }
 
+/** The possible distances between two ticks. */
 const STEPS_MS = [5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800].map((seconds) => seconds * 1_000);
 
 /** At most about `count` ticks in [from, to], `{at, text}`: hours and minutes, with seconds where steps are shorter. */

@@ -1,6 +1,6 @@
 /**
  * The sizes of the plots: nodes, shards and time line share one left edge and one width, and rows shrink to fit the
- * height.
+ * height. All are CSS pixels, and those of fixed parts repeat what the styles set.
  */
 import { clamp } from "../data/lists.js";
 import { cutDistinct } from "../text/names.js";
@@ -9,12 +9,13 @@ import { theme } from "./theme.js";
 
 /** More nodes are drawn as a raster. */
 export const MAX_ROWS = 8;
-/** A column with the number of a shard. */
+/** In the grid, the column of a shard needs this width for its number. */
 const SHARD_COLUMN = 23;
-/** Headings, the lane of shards without writes, the axis, the numbers of the shards, and margins. */
-const FIXED_HEIGHT = 12 + 24 + 4 + 28 + 26 + 12 + 24 + 6 + 20 + 14;
-/** The line about what a watcher cannot see. */
+/** All height that is not rows: two headings, the lane above the plots, the axis, the shards' numbers, and margins. */
+const FIXED_HEIGHT = 170;
+/** The height of the line about what a watcher cannot see. */
 const WATCHED_NOTE = 28;
+/** The padding at the left and the right together. */
 const WIDE_PADDING = 44;
 const NARROW_PADDING = 32;
 const LEAST_PLOT_WIDTH = 60;
@@ -26,26 +27,34 @@ const LARGE = { gutter: 180, readouts: 176, row: 88, cell: 27 };
 const USUAL = { gutter: 156, readouts: 128, row: 74, cell: 33 };
 const SMALL = { gutter: 152, readouts: 0, row: 54, cell: 30 };
 const PHONE = { gutter: 124, readouts: 92, row: 40, cell: 44 };
-/** The symbol of a node, and the axis between its name and the plot. */
-const NAME_INSET = 18 + 44;
+/** The least window for `USUAL`, and that for `LARGE`. */
+const USUAL_WIDTH = 1_180;
+const LARGE_WIDTH = 1_800;
+const LARGE_HEIGHT = 1_200;
+/** The name of a node shares the gutter with its symbol and with the axis of its plot. */
+const SYMBOL_WIDTH = 18;
+const AXIS_WIDTH = 44;
+const NAME_FONT_SIZE = 13;
 /** Few nodes use the free height for their plots, up to this. */
 const MOST_ROW = 140;
 const LEAST_ROW = 44;
 const LEAST_CELL = 24;
 /** The bar of a node above the table of shards. */
 const BAR = 24;
+export const TABLE_ROW = 25;
+const TABLE_NOTE = 36;
 /** Two further bars, five rows of the table and its note. */
-const LEAST_TABLE = 2 * BAR + 5 * 25 + 36;
+const LEAST_TABLE = 2 * BAR + 5 * TABLE_ROW + TABLE_NOTE;
 
 function screenOf(isPhone, isLarge) {
   if (isPhone) return PHONE;
   if (isLarge) return LARGE;
-  return innerWidth >= 1_180 ? USUAL : SMALL;
+  return innerWidth >= USUAL_WIDTH ? USUAL : SMALL;
 }
 
 /** Return the sizes for this frame. The plots start at `x` and are `width` wide; `total` includes names and values. */
 export function measure(isPhone, nodes, shardCount) {
-  const isLarge = innerWidth >= 1_800 && innerHeight >= 1_200;
+  const isLarge = innerWidth >= LARGE_WIDTH && innerHeight >= LARGE_HEIGHT;
   const screen = screenOf(isPhone, isLarge);
   const padding = screen === PHONE || screen === SMALL ? NARROW_PADDING : WIDE_PADDING;
   const cluster = byId("cluster");
@@ -75,14 +84,19 @@ function fittedHeights({ height, row, cell, hasGrid }, nodes) {
   let free = height - FIXED_HEIGHT;
   if (nodes.some((node) => node.isWatched)) free -= WATCHED_NOTE;
   const count = Math.min(MAX_ROWS, nodes.length);
-  const fittedCell = clamp(Math.floor((free * cell) / (row + cell) / count), LEAST_CELL, cell);
+  // The grid gets its usual share of the height, and the plots get the rest.
+  const gridHeight = (free * cell) / (row + cell);
+  const fittedCell = clamp(Math.floor(gridHeight / count), LEAST_CELL, cell);
   const shardsHeight = hasGrid ? count * fittedCell : count * BAR + LEAST_TABLE;
   const mostRow = hasGrid ? MOST_ROW : row;
   const fittedRow = clamp(Math.floor((free - shardsHeight) / count), LEAST_ROW, mostRow);
   return { row: fittedRow, cell: fittedCell };
 }
 
-/** Move sorted `items` so that their field `axis` is `pitch` apart, and from `first` to `last` if there is room. */
+/**
+ * Change the coordinate `axis` of sorted `items` so that they are at least `pitch` apart, and from `first` to `last`.
+ * Those for which there is no room end up before `first`.
+ */
 export function moveApart(items, axis, first, last, pitch) {
   let least = first;
   for (const item of items) {
@@ -108,6 +122,7 @@ export function textWidth(text, size) {
   return context.measureText(text).width;
 }
 
+/** The last result of `fittedNames`, which is slow, and what it was made from. */
 let fitted = { nodes: undefined, key: "", names: new Map() };
 
 /** By node, its name as it fits beside the plots. The names stay distinct. */
@@ -115,7 +130,7 @@ export function fittedNames(/** @type {Page} */ { nodeLabels: { nodes }, sizes }
   const key = `${sizes.x}/${theme.version}`;
   if (fitted.nodes === nodes && fitted.key === key) return fitted.names;
   const titles = nodes.map((node) => node.title);
-  const cut = cutDistinct(titles, sizes.x - NAME_INSET, (text) => textWidth(text, 13));
+  const cut = cutDistinct(titles, sizes.x - SYMBOL_WIDTH - AXIS_WIDTH, (text) => textWidth(text, NAME_FONT_SIZE));
   fitted = { nodes, key, names: new Map(nodes.map(({ id }, index) => [id, cut[index]])) };
   return fitted.names;
 }

@@ -20,10 +20,14 @@ const NAMES = [
   "lead",
 ];
 
-/** @type {Record<string, any>} a colour for each of `NAMES`, the lists `heat` and `node`, `font` and `version` */
+/**
+ * A colour for each of `NAMES`; the lists of colours `heat`, from cold to hot, and `node`; the `font`; and a `version`,
+ * which increases with each reading, so that cached pictures are painted again.
+ * @type {Record<string, any>}
+ */
 export const theme = { heat: [], node: [], version: 0 };
 
-/** Read all of them. */
+/** Fill `theme` from the current styles. */
 export function readTheme() {
   const style = getComputedStyle(document.documentElement);
   const read = (name) => style.getPropertyValue(`--${name}`).trim();
@@ -34,7 +38,7 @@ export function readTheme() {
   theme.version += 1;
 }
 
-/** Call `changed` whenever the system goes from dark to light or back. */
+/** Read the theme now, and whenever the system goes from dark to light or back. Then also call `changed`. */
 export function watchTheme(changed) {
   readTheme();
   matchMedia("(prefers-color-scheme: light)").addEventListener("change", () => {

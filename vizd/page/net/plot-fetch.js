@@ -1,0 +1,184 @@
+/**
+ * Fetches the curves from `/api/timeline`: those of the nodes for the window of the plots, and the overview of the
+ * whole buffer for the time line. Where it can, it requests only the steps that are new.
+ */
+import { sum } from "../data/lists.js";
+import { fineTimeline } from "../data/series.js";
+import { get, rangeParameters } from "./api.js";
+import { Latest } from "./requests.js";
+
+/** The length of a step, by the window in seconds. For older data, the daemon answers with longer steps. */
+const STEP_MS = { 20: 1_000, 60: 1_000, 300: 1_000, 900: 5_000, 3600: 10_000 };
+/** The same for an earlier time. If the daemon's steps are longer, these are computed from events. */
+const FINE_STEP_MS = { ...STEP_MS, 20: 250 };
+/** Steps are not computed from more events than this. */
+const MAX_FINE_EVENTS = 30_000;
+/** With more nodes, a step is at least `COARSE_STEP_MS`: a raster shows no shorter ones, and answers get long. */
+const MANY_NODES = 24;
+const COARSE_STEP_MS = 2_000;
+/** During playback, this share of the window is fetched ahead. */
+const AHEAD_SHARE = 0.2;
+/** If the window has more storage events, its stalls are not fetched. */
+const MAX_STORAGE_EVENTS = 10_000;
+
+const MAX_OVERVIEW_STEPS = 400;
+/** An overview that is this many steps behind is fetched anew. */
+const MAX_OVERVIEW_LAG_STEPS = 20;
+/** A node that does not exist. As a filter, it leaves only the counts, which are all that the overview needs. */
+const NO_NODE = 4_294_967_294;
+
+/** The newest steps may have been incomplete, so this many are fetched again. */
+const REPEATED_STEPS = 4;
+const REPEATED_OVERVIEW_STEPS = 3;
+
+export class PlotFetch {
+  /** Whether the plots wait for an answer about their whole window. */
+  isLoading = true;
+  /** The window, in seconds, that has been requested; undefined: it has to be requested again. */
+  #requestedWindow;
+  #timelineRequest = new Latest();
+  #fineRequest = new Latest();
+  #stallsRequest = new Latest();
+
+  constructor(/** @type {Page} */ page) {
+    this.page = page;
+  }
+
+  /** Let the next `fetchMissing` fetch the whole window. */
+  forgetWindow() {
+    this.#requestedWindow = undefined;
+  }
+
+  /** Fetch what the plots lack now. */
+  fetchMissing() {
+    return this.page.time.isLive ? this.#fetchNewSteps() : this.#fetchWindowIfMoved();
+  }
+
+  async #fetchNewSteps() {
+    const { page } = this;
+    const { time } = page;
+    const { series } = page.store;
+    if (!time.isKnown) return;
+    const [from, to] = time.range(page.plotWidth);
+    const [, loadedTo] = series.range;
+    const { stepMs } = series;
+    // Steps that were computed for an earlier time can be shorter than the daemon's, and cannot be continued.
+    const isSameWindow = this.#requestedWindow === time.seconds && stepMs >= this.#stepMs(time.seconds);
+    const isFarBehind = loadedTo <= to - time.widthMs / 2;
+    if (!isSameWindow || !this.#reachesBack(series, from) || isFarBehind) {
+      await this.fetchWindow();
+      return;
+    }
+    const start = (series.end - REPEATED_STEPS) * stepMs;
+    series.take(await get("api/timeline", { ...rangeParameters(start, time.now), step_ms: stepMs }));
+    page.changed();
+  }
+
+  async #fetchWindowIfMoved() {
+    const { page } = this;
+    const { series } = page.store;
+    const oldestAt = page.oldestAt ?? 0;
+    const [from, to] = page.time.range(page.plotWidth);
+    const [loadedFrom, loadedTo] = series.range;
+    if (to < oldestAt) return;
+    const lacksStart = Math.max(from, oldestAt) < loadedFrom - series.stepMs;
+    const lacksEnd = to > loadedTo + 2 * series.stepMs;
+    if (this.#requestedWindow !== page.time.seconds || lacksStart || lacksEnd) await this.fetchWindow();
+  }
+
+  /** Fetch the whole window. Its stalls and finer steps follow later. */
+  async fetchWindow() {
+    const { page } = this;
+    const { time, store } = page;
+    if (!time.isKnown) return;
+    const { seconds } = time;
+    const [from, to] = time.range(page.plotWidth);
+    const aheadMs = time.isPlaying ? time.widthMs * AHEAD_SHARE : 0;
+    // The part of the window for which the daemon can have data.
+    const start = Math.max(from, page.oldestAt ?? 0);
+    const end = Math.min(to + aheadMs, time.now);
+    const stepMs = this.#stepMs(seconds);
+    this.isLoading = start < end;
+    this.#requestedWindow = seconds;
+    if (start >= end) {
+      store.series.clear(stepMs);
+      page.changed();
+      return;
+    }
+
+    const query = { ...rangeParameters(start, end), step_ms: stepMs };
+    const answer = await this.#timelineRequest.ask("api/timeline", query, () => this.forgetWindow());
+    if (!answer) return;
+    this.isLoading = false;
+    store.series.replace(answer);
+    page.changed();
+
+    this.#fetchStalls(from, to);
+    const wantedStepMs = time.isLive ? stepMs : this.#stepMs(seconds, FINE_STEP_MS);
+    if (answer.step_ms > wantedStepMs) this.#refine(answer, start, end, FINE_STEP_MS[seconds]);
+  }
+
+  /** Replace the steps of the answer `coarse` by shorter ones, computed from events, unless those are too many. */
+  async #refine(coarse, from, to, stepMs) {
+    const { page } = this;
+    const { series } = page.store;
+    const eventCount = sum(coarse.counts.wal) + sum(coarse.counts.lsm);
+    if (!eventCount || eventCount > MAX_FINE_EVENTS) return;
+    const answer = await this.#fineRequest.ask("api/history", { types: "wal,lsm", ...rangeParameters(from, to) });
+    const [loadedFrom] = series.range;
+    // The user may have moved to another window meanwhile.
+    if (!answer || loadedFrom !== coarse.from) return;
+    series.replace(fineTimeline(answer.batches, coarse, stepMs));
+    page.changed();
+  }
+
+  /** Fetch the stalls and the pressure limits of the window, unless there are too many events to look through. */
+  async #fetchStalls(from, to) {
+    const { page } = this;
+    const { store } = page;
+    const { series } = store;
+    const steps = series.steps(Math.floor(from / series.stepMs), to);
+    // A step without data has NaN.
+    const counts = steps.map((step) => series.count(step, ["lsm"]) || 0);
+    if (sum(counts) > MAX_STORAGE_EVENTS) return;
+    const wasLive = page.time.isLive;
+    const answer = await this.#stallsRequest.ask("api/history", { types: "lsm", ...rangeParameters(from, to) });
+    if (!answer) return;
+    if (wasLive) store.replaceWritePressure(answer.batches);
+    else page.pastWritePressure = store.writePressureOf(answer.batches);
+    page.changed();
+  }
+
+  /** Fetch the event counts of the whole buffer, or their newest steps. */
+  async fetchOverview() {
+    const { page } = this;
+    if (!page.time.isKnown) return;
+    const { overview } = page.store;
+    const [from, to] = page.bufferRange();
+    const [, loadedTo] = overview.range;
+    const stepMs = overviewStepMs(to - from);
+    const isRecent = to - loadedTo < MAX_OVERVIEW_LAG_STEPS * stepMs;
+    const canContinue = overview.stepMs === stepMs && this.#reachesBack(overview, from) && isRecent;
+    const start = canContinue ? (overview.end - REPEATED_OVERVIEW_STEPS) * stepMs : from;
+    overview.take(await get("api/timeline", { ...rangeParameters(start, to), step_ms: stepMs, nodes: NO_NODE }));
+    page.changed();
+  }
+
+  /** Whether `series` starts at most two steps after `from`, or after the start of the buffer. */
+  #reachesBack(series, from) {
+    const [loadedFrom] = series.range;
+    const neededFrom = Math.max(from, this.page.oldestAt ?? 0);
+    return series.end > 0 && loadedFrom <= neededFrom + 2 * series.stepMs;
+  }
+
+  #stepMs(seconds, byWindow = STEP_MS) {
+    if (this.page.nodeLabels.nodes.length <= MANY_NODES) return byWindow[seconds];
+    return Math.max(byWindow[seconds], COARSE_STEP_MS);
+  }
+}
+
+/** One second if that gives few enough steps. Otherwise a multiple of 10 s, in which the daemon keeps older data. */
+function overviewStepMs(lengthMs) {
+  const unitMs = lengthMs > MAX_OVERVIEW_STEPS * 1_000 ? 10_000 : 1_000;
+  return Math.ceil(lengthMs / MAX_OVERVIEW_STEPS / unitMs) * unitMs;
+}

@@ -1,0 +1,53 @@
+/** Repeats requests at their intervals. Each kind of request has a name, and only one of a kind runs at a time. */
+import { ApiError } from "./api.js";
+
+/** After an error, a request with a long interval is repeated sooner: after this time. */
+const MAX_RETRY_MS = 30_000;
+/** After a 404, a request is repeated only rarely. The daemon is too old for it, but may be upgraded. */
+const MISSING_RETRY_MS = 3_600_000;
+/** The due time of a request that is running. */
+const RUNNING = Infinity;
+
+export class Schedule {
+  /** By name, when a request is due, by `performance.now()`. One that is not listed is due now. */
+  #dueAt = new Map();
+  /** @type {() => void} called when the daemon asks for a token */
+  onUnauthorized;
+
+  /** Call `request` if it is due. It is due again `everyMs` after it has ended. */
+  runIfDue(name, everyMs, request) {
+    const dueAt = this.#dueAt.get(name) ?? 0;
+    if (dueAt <= performance.now()) this.run(name, everyMs, request);
+  }
+
+  /** As `runIfDue`, but now. */
+  async run(name, everyMs, request) {
+    this.#dueAt.set(name, RUNNING);
+    let waitMs = everyMs;
+    try {
+      await request();
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      if (error.status === 401) this.onUnauthorized();
+      waitMs = error.status === 404 ? MISSING_RETRY_MS : Math.min(everyMs, MAX_RETRY_MS);
+    } finally {
+      this.#dueAt.set(name, performance.now() + waitMs);
+    }
+  }
+
+  isRunning(name) {
+    return this.#dueAt.get(name) === RUNNING;
+  }
+
+  /** Make all requests due that are not running. */
+  makeAllDue() {
+    for (const name of this.#dueAt.keys()) {
+      if (!this.isRunning(name)) this.#dueAt.delete(name);
+    }
+  }
+
+  /** Make all requests due, also those that are running. */
+  clear() {
+    this.#dueAt.clear();
+  }
+}

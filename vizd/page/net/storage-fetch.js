@@ -1,0 +1,72 @@
+/** Fetches the storage of the nodes that the user has opened: their compactions, heat and caches at the shown time. */
+import { Storage } from "../data/storage.js";
+import { Latest } from "./requests.js";
+
+const RETRY_MS = 2_000;
+/** This near to the start of the buffer, the daemon may have no state. */
+const MARGIN_MS = 2_000;
+
+export class StorageFetch {
+  /** By open node, its request. */
+  #requests = new Map();
+  /** By node, the timer that repeats its request after a failure. */
+  #retryTimers = new Map();
+
+  constructor(/** @type {Page} */ page) {
+    this.page = page;
+  }
+
+  /** Fetch the storage of the open nodes, and forget that of all others. */
+  async fetch() {
+    const { node, secondNode } = this.page.selection;
+    const open = [node, secondNode].filter((id) => id !== undefined);
+    for (const byNode of [this.#requests, this.page.store.storages]) {
+      for (const id of byNode.keys()) {
+        if (!open.includes(id)) byNode.delete(id);
+      }
+    }
+    await Promise.all(open.map((id) => this.#fetchNode(id)));
+  }
+
+  async #fetchNode(node) {
+    const { page } = this;
+    const { time, store } = page;
+    const { isLive, instant } = time;
+    const isTooEarly = !isLive && page.oldestAt !== undefined && instant < page.oldestAt + MARGIN_MS;
+    if (isTooEarly) {
+      store.storages.delete(node);
+      return;
+    }
+
+    let storage = store.storages.get(node);
+    // Events from the stream are newer than the answer, so a live storage is kept.
+    const isKept = isLive && storage !== undefined && storage.at === undefined;
+    if (!isKept) storage = new Storage(node, instant);
+    // In the store, it receives the events that arrive before the answer.
+    if (isLive) store.storages.set(node, storage);
+
+    if (!this.#requests.has(node)) this.#requests.set(node, new Latest());
+    const query = { at: time.atParameter, nodes: node, types: "compaction,heat,cache" };
+    const answer = await this.#requests.get(node).ask("api/state", query, (error) => {
+      // 410: the log no longer has this time.
+      if (error.status !== 410) this.#retry(node);
+    });
+    if (!answer) return;
+    for (const event of answer.events) storage.fold(event, event.ts);
+    storage.isComplete = true;
+    if (this.#isOpen(node)) store.storages.set(node, storage);
+    page.changed();
+  }
+
+  #isOpen(node) {
+    return this.#requests.has(node);
+  }
+
+  #retry(node) {
+    clearTimeout(this.#retryTimers.get(node));
+    const timer = setTimeout(() => {
+      if (this.#isOpen(node)) this.#fetchNode(node);
+    }, RETRY_MS);
+    this.#retryTimers.set(node, timer);
+  }
+}

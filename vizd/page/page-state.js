@@ -1,0 +1,191 @@
+/**
+ * What the parts of the page read: the data, the shown time, the selection, and what follows from them. `Page` adds the
+ * actions that change it.
+ *
+ * The buffer is the time that the daemon's log covers. The story is the side of the page that tells what has happened.
+ */
+import { worstOf } from "./data/incidents.js";
+import { NodeLabels } from "./data/node-labels.js";
+import { Store } from "./data/store.js";
+import { answered } from "./net/api.js";
+import { HOUR_MS, MINUTE_MS, formatClock } from "./text/numbers.js";
+import { Time } from "./time.js";
+
+/** The buffer is trimmed in pieces, so it may exceed whole hours by this share of one before the time line grows. */
+const PART_OF_HOUR = 0.1;
+/** The time line of a short buffer has the first of these lengths that holds it. So its scale rarely changes. */
+const SHORT_LINES_MS = [1, 2, 5, 15, 30].map((minutes) => minutes * MINUTE_MS);
+/** A narrower window gets the layout for phones. */
+const PHONE_WIDTH = 720;
+/** Assumed until the first frame has measured the plots. */
+const USUAL_PLOT_WIDTH = 800;
+/** An answer about an earlier time is shown for times this near to it. Playback moves on while the next one loads. */
+const PAST_HOLDS_MS = 1_500;
+/** If a proxy blocks the stream, the daemon counts as available for this long after each HTTP answer. */
+const ANSWERED_WITHIN_MS = 4_000;
+
+export class PageState {
+  time = new Time();
+  store = new Store();
+  nodeLabels = new NodeLabels();
+  /** @type {Selected} */
+  selection = {};
+  /** @type {Sizes} the sizes of the plots, from the first frame on */
+  sizes;
+  /** @type {Model["nodes"]} the nodes at the time that is pointed at; empty if there is none */
+  readouts;
+  /** @type {number} the start of the buffer; undefined: it is empty, or not known yet */
+  oldestAt;
+  /** @type {string} the measure that the user has chosen for the plots */
+  measure;
+  /** @type {Stats} the last answer of `/api/stats` */
+  stats;
+  /** The reasons why the daemon is not healthy. */
+  degraded = [];
+  /** Whether the statuses of the whole buffer have arrived. */
+  hasHistory = false;
+  /** Whether the daemon asks for a token. */
+  isRefused = false;
+  /** Whether the page is shown on a wall (`?wall`). */
+  isWall = false;
+  /** The answer of `/api/incidents` about the time `past.at`, and the reachability then. */
+  past;
+  /** @type {WritePressure} the stalls of an earlier window */
+  pastWritePressure;
+  /** The node and the step of an incident that the pointer is at. */
+  pointedNode;
+  pointedStep;
+  /** @type {import("./net/live-stream.js").LiveStream} */
+  liveStream;
+
+  /** Whether nothing has been received from the daemon for a while. */
+  get isDisconnected() {
+    const isAnswering = this.isBlocked && performance.now() - answered.at < ANSWERED_WITHIN_MS;
+    return (this.connection?.isStale ?? false) && !isAnswering;
+  }
+
+  /** Since when the daemon has stored no new events; undefined while it stores them. */
+  get daemonStaleSince() {
+    return this.store.incidents.summary?.stale?.since_ms;
+  }
+
+  /** Whether the newest data of the page is old, because it receives none or the daemon stores none. */
+  get isStale() {
+    return this.isDisconnected || this.daemonStaleSince !== undefined;
+  }
+
+  /** Whether a proxy does not pass WebSockets. The page then polls for new data. */
+  get isBlocked() {
+    return this.connection?.isBlocked ?? false;
+  }
+
+  get connection() {
+    return this.liveStream.connection;
+  }
+
+  get isPhone() {
+    return innerWidth < PHONE_WIDTH;
+  }
+
+  get plotWidth() {
+    return this.sizes?.width ?? USUAL_PLOT_WIDTH;
+  }
+
+  /** Whether a node is open in the story. */
+  isOpen(node) {
+    return this.selection.node === node || this.selection.secondNode === node;
+  }
+
+  /** Whether something is open in the story's place. */
+  get hasPanel() {
+    const { node, shard, span, hasEvents, hasIncidents } = this.selection;
+    return hasEvents || hasIncidents || node !== undefined || shard !== undefined || span !== undefined;
+  }
+
+  /** When the page last received data, by the daemon's clock. */
+  get receivedAt() {
+    if (this.time.file) return this.time.now;
+    let receivedAt = this.connection?.receivedAt ?? 0;
+    if (this.isBlocked) receivedAt = Math.max(receivedAt, answered.at);
+    return this.time.now - (performance.now() - receivedAt);
+  }
+
+  /** The label at the right end of an axis. */
+  get endLabel() {
+    return this.time.file ? formatClock(this.time.now) : "now";
+  }
+
+  /** Stalls and limits at the shown time, as far as they are known. */
+  get writePressure() {
+    if (this.time.isLive) return this.store.writePressure;
+    return this.pastWritePressure ?? this.store.writePressure;
+  }
+
+  /** Whether the daemon has not received any event yet. */
+  get isEmpty() {
+    return !this.time.file && this.nodeLabels.nodes.length === 0 && this.stats?.total_events_received === 0;
+  }
+
+  /** Whether the page shows a time before the start of the buffer. */
+  get isBeforeBuffer() {
+    return !this.time.isLive && this.time.instant < this.oldestAt;
+  }
+
+  /** What the daemon has answered about the shown time in the past; undefined: nothing yet. */
+  get pastThen() {
+    const isValid = this.past && Math.abs(this.past.at - this.time.instant) < PAST_HOLDS_MS;
+    return isValid ? this.past : undefined;
+  }
+
+  /** The daemon's summary at the shown time; undefined: it has not arrived yet. */
+  get summary() {
+    return this.time.isLive ? this.store.incidents.summary : this.pastThen?.summary;
+  }
+
+  /** Whether answers about the shown time have not arrived yet, so that what is drawn is incomplete. */
+  get isLoading() {
+    return this.summary === undefined || (!this.time.isLive && !this.hasHistory);
+  }
+
+  /** The incidents at the shown time, as they were then. */
+  get incidentsThen() {
+    if (this.time.isLive) return [...this.store.incidents.byId.values()];
+    return this.pastThen?.incidents ?? [];
+  }
+
+  /** The reachability between nodes at the shown time. */
+  get reachability() {
+    return this.time.isLive ? this.store.reachability : this.pastThen?.reachability;
+  }
+
+  /** The incident that the page shows: the selected one, or the worst one at the shown time. In its newest version. */
+  get incident() {
+    const { incidents } = this.store;
+    if (this.selection.incident !== undefined) return incidents.get(this.selection.incident);
+    const { incidentsThen, summary } = this;
+    let found = worstOf(incidentsThen, summary?.title);
+    // When a problem returns, the summary names it before its incident, which is still open, has the new step.
+    if (summary?.severity) found ??= incidentsThen.find((incident) => incident.open);
+    if (!found) return undefined;
+    return incidents.get(found.id) ?? found;
+  }
+
+  /** The time up to which the page has data. */
+  knownUntil() {
+    if (this.daemonStaleSince !== undefined) return this.daemonStaleSince;
+    return this.isDisconnected ? this.receivedAt : this.time.now;
+  }
+
+  /** [from, to) of the time line: whole minutes or hours that hold the buffer; or the time of a file. */
+  bufferRange() {
+    const { now, file } = this.time;
+    // At least a second, so that the scale is never empty.
+    if (file) return [Math.min(file.from_ms, now - 1_000), now];
+    const storedMs = now - (this.oldestAt ?? now - HOUR_MS);
+    const hours = Math.max(1, Math.ceil(storedMs / HOUR_MS - PART_OF_HOUR));
+    // The end is rounded up by as much as a second, and the line must still reach back to the start.
+    const lengthMs = SHORT_LINES_MS.find((lineMs) => storedMs + 1_000 <= lineMs) ?? hours * HOUR_MS;
+    const to = Math.ceil(now / 1_000) * 1_000;
+    return [to - lengthMs, to];
+  }
+}
