@@ -134,8 +134,8 @@ codec: KeyframeCodec[Any] = KeyframeCodec(1, OldHeader | _Statuses | _Tables | R
 def read_insight(pieces: Sequence[bytes], incident_pieces: Callable[[], Iterable[bytes]]) -> StoredInsight:
     """Return the content of the part in the current types.
 
-    :param incident_pieces: returns the pieces of the part ``incidents``. If they can't be read, the result has no
-        replicas and no reports.
+    :param incident_pieces: returns the pieces of the part ``incidents``. They contain the replicas and the reports.
+        What can't be read of them is missing in the result.
     :raises ValueError: ``pieces`` can't be read.
     """
     old_header, contents = codec.decode_with_header(OldHeader, pieces)

@@ -1,7 +1,7 @@
 """Runs one schedule: loads it from a store, hands its messages to the receivers, and stores what they have got.
 
-The schedule has no clock and no I/O. The dispatcher gives it both, and waits for neither a receiver nor the disk, so
-that one slow receiver delays no other.
+The schedule has no clock and no I/O. The dispatcher gives it both. A message does not wait for other receivers, and for
+the disk at most ``_SAVE_FIRST_S``.
 """
 
 from collections.abc import Awaitable, Callable, Iterable, Sequence
@@ -191,7 +191,7 @@ class Dispatcher(Generic[R]):
             await waiting.addTimeout(timeout_s, self._reactor)
 
     def _start_saving(self) -> None:
-        """Save without waiting for it, so that a slow disk delays no message."""
+        """Start a save, unless one is running. The caller does not wait for it."""
         if not self._is_stopped and not self._save_lock.locked:
             ensureDeferred(self._save())
 
