@@ -2,9 +2,9 @@
 
     oldest ◀── segments of compressed blocks ──▶ tail ◀── plain windows ──▶ head
 
-The newest windows are *plain*, not compressed, because every live reader needs them. Older ones are *sealed*: about a
-second of them is compressed into a block. Blocks are grouped into segments, which are trimmed as a whole. The only
-clock is the time of the windows.
+The newest windows are *plain*, not compressed, because every live reader needs them. Older ones are *sealed*:
+consecutive windows are compressed together into a block. Blocks are grouped into segments, which are *trimmed*, that
+is, deleted as a whole. Ages are computed from the times of the windows; no clock is read.
 """
 
 from bisect import bisect_left, bisect_right
@@ -47,33 +47,32 @@ class Retention:
         return None
 
 
-PLAIN_WINDOWS = 40
 PLAIN_MS = 12_000
-"""The newest PLAIN_WINDOWS windows and those of the last PLAIN_MS stay plain. By default a live client may lag by 10 s,
-and reading plain windows needs no decompression.
-"""
-SEPARATE_WINDOWS = 20
-"""In all but the newest windows, the events are one text, see ``Window.join_events``. Live clients that are not behind
-read only the newest windows."""
+"""The windows of this time stay plain, so that live clients need no decompression. By default, one may lag by 10 s."""
+PLAIN_WINDOWS = 40
+"""This many windows stay plain even if they are older than ``PLAIN_MS``, as in a quiet cluster."""
 PLAIN_SHARE = 3
-"""Plain windows use at most 1/PLAIN_SHARE of the limit in bytes. With a small limit, fewer windows are plain."""
+"""If the plain windows take more than 1/PLAIN_SHARE of the limit in bytes, the two minimums above do not apply."""
+SEPARATE_WINDOWS = 20
+"""The newest windows keep an object for each event, for the live clients. Older ones call ``Window.join_events``."""
+
 BLOCK_WINDOWS = 20
+"""The usual number of windows in a block: a second, by default. A reader has to decompress a block as a whole."""
 BLOCK_EVENTS = 1_000
+"""With fewer events, a block takes more windows, because each block has a fixed overhead."""
 BLOCK_WINDOWS_QUIET = 200
+"""A block is full with this many windows, however few events they have."""
 BLOCK_BYTES = 512 * 1024
-"""A block is sealed when it has BLOCK_WINDOWS windows and BLOCK_EVENTS events, or BLOCK_WINDOWS_QUIET windows, or
-BLOCK_BYTES of memory. The last limit keeps the time for sealing a block at about 3 ms.
-"""
+"""A block is full when its windows take this much memory. This keeps the time for sealing it at about 3 ms."""
 BLOCK_AGE_SHARE = 8
-"""A block covers at most 1/BLOCK_AGE_SHARE of the retention time. Otherwise windows would be too old before they are
-sealed.
-"""
+"""A block is full when it covers 1/BLOCK_AGE_SHARE of the retention time, so that it is not too old when it is made."""
+
 MAX_TRIMMED_AT_ONCE = 4
 """Segments that one append may trim. A jump of the clock makes all segments too old at once, and trimming one takes
 less than a millisecond.
 """
 MIN_SEGMENTS = 32
-"""A segment has at most 1/MIN_SEGMENTS of the limit in bytes, so that a small log is trimmed in small steps."""
+"""A segment is full at 1/MIN_SEGMENTS of the limit in bytes, so that a small log is trimmed in small steps."""
 
 
 @dataclass(slots=True)
@@ -106,7 +105,8 @@ class BaseLog:
     ) -> None:
         """
         :param origin: the name of this daemon, for the windows that it appends.
-        :param max_age_ms: with ``max_bytes``, the ``Retention`` of the log.
+        :param max_age_ms: the age at which windows are trimmed.
+        :param max_bytes: the size above which the oldest windows are trimmed.
         :param epoch: identifies the log. It must be random if clients receive positions.
         :param create_boundaries: creates the segment boundaries from the maximum size of a segment in bytes.
         """
@@ -117,7 +117,7 @@ class BaseLog:
         self._boundaries = create_boundaries(max_bytes // MIN_SEGMENTS)
         self._segments: deque[Segment] = deque()
         self._older_bytes: int | None = None
-        """The size of all segments but the last; ``None``: it has changed. A day has thousands of segments."""
+        """The size of all segments but the last, cached because a day has over a thousand; ``None``: out of date."""
         self._headers: list[BlockHeader] = []
         """The blocks of all segments in one list, for bisection."""
         self._plain: list[Window] = []
@@ -214,7 +214,11 @@ class BaseLog:
     # Appending.
 
     def _make_window(self, draft: WindowDraft, position: Position, newest_start_ms: int | None) -> Window:
-        """Return ``draft`` as the window after ``position``. Its start is after ``newest_start_ms``."""
+        """Return ``draft`` as the window after ``position``.
+
+        :param newest_start_ms: the start of the previous window. The new one starts later, so that starts can be
+            bisected.
+        """
         start_ms = draft.opened_ms
         if newest_start_ms is not None:
             start_ms = max(start_ms, newest_start_ms + 1)
@@ -234,7 +238,8 @@ class BaseLog:
         self._plain.append(window)
         self._plain_bytes += window.memory_bytes
         if len(self._plain) > SEPARATE_WINDOWS:
-            self._plain[-1 - SEPARATE_WINDOWS].join_events()
+            newest_to_join = self._plain[-1 - SEPARATE_WINDOWS]
+            newest_to_join.join_events()
         self.head = window.position
         if window.types:
             self.newest_event_ms = window.end_ms
@@ -292,8 +297,8 @@ class BaseLog:
             self._partial_block = _PartialBlock(self.tail.seq, windows_to_boundary)
         return self._partial_block
 
-    def _next_segment(self) -> Segment:
-        """Return the segment for the next block. Start a new one if there is a boundary at the tail."""
+    def _prepare_segment(self) -> Segment:
+        """Start a new segment if there is a boundary at the tail. Return the last segment, for the next block."""
         segment = self._boundaries.start_segment(self.tail)
         if segment is None and not self._segments:
             # Trimming has deleted the segment of these windows, with its keyframe.
@@ -341,7 +346,7 @@ class BaseLog:
             self.newest_event_ms = None
 
     def _age_reference_ms(self) -> int:
-        """Return the time from which the age of windows is counted."""
+        """Return the time from which the age of windows is counted. The log on disk can hold it back."""
         return self._head_ms
 
     def _trim_segment(self) -> None:
@@ -371,7 +376,8 @@ class BaseLog:
             memory_bytes -= window.memory_bytes
             self._plain_bytes -= window.memory_bytes
             self._trimmed_latest_ms = max(self._trimmed_latest_ms, window.end_ms)
-            self.oldest = self.tail = window.position
+            self.oldest = window.position
+            self.tail = window.position
             count += 1
         del self._plain[:count]
 
@@ -393,7 +399,7 @@ class BaseLog:
             return self._plain[seq - self.tail.seq - 1].position
         header = self._headers[self._block_index(seq)]
         position = header.position(seq - header.before.seq - 1)
-        # Of damaged blocks, only the position after the last one is known.
+        # On disk, one header can stand for several damaged blocks. It knows only the position after all of them.
         if position.seq != seq:
             return None
         return position
@@ -412,7 +418,7 @@ class BaseLog:
     def position_ended_by(self, at_ms: int) -> Position:
         if at_ms < self._trimmed_latest_ms:
             raise LookupError(f"windows that ended after {at_ms} have been trimmed")
-        # The ends of windows need not increase, so only ``latest_ms`` of the blocks can be bisected.
+        # After a step of the clock, a window can end before the previous one. ``latest_ms`` never decreases.
         ended_blocks = bisect_right(self._headers, at_ms, key=attrgetter("latest_ms"))
         if ended_blocks < len(self._headers):
             header = self._headers[ended_blocks]
@@ -426,7 +432,7 @@ class BaseLog:
         return position
 
     def _skip_trimmed(self, position: Position, stop: Position) -> tuple[Gap | None, Position]:
-        """Return the gap for a reader that reads from ``position`` to ``stop``, and the position where it continues."""
+        """Return the trimmed part of the range from ``position`` to ``stop``, if any, and the position after it."""
         if position.seq >= self.oldest.seq:
             return None, position
         if stop.seq < self.oldest.seq:
@@ -434,7 +440,7 @@ class BaseLog:
         return Gap.between(position, self.oldest, self.oldest_start_ms, "trimmed"), self.oldest
 
     def _block_index(self, seq: int) -> int:
-        """Return the index of the block with the window ``seq``; the number of blocks if none has it."""
+        """Return the index of the block with the window ``seq``; the number of blocks if it is not sealed yet."""
         return bisect_left(self._headers, seq, key=lambda header: header.after.seq)
 
     # Keyframes.
@@ -457,7 +463,7 @@ class BaseLog:
                 yield keyframe
 
     def _first_keyframe(self, position: Position) -> Keyframe:
-        """Return the empty keyframe of the start of the log.
+        """Return the empty keyframe of the start of the log, for a ``position`` with no other keyframe before it.
 
         :raises LookupError: the start of the log has been trimmed.
         """

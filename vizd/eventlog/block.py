@@ -1,4 +1,4 @@
-"""A block: about a second of windows, compressed. Logs keep all but their newest windows in this form.
+"""A block: consecutive windows, usually a second, compressed. Logs keep all but their newest windows in this form.
 
     events    the JSON of all events in one zstd frame, separated by commas. Clients receive parts of it unchanged
     facets    what filters test of each event, as an index into a ``FacetTable``, in a second frame
@@ -22,23 +22,26 @@ from vizd.eventlog.window import Position, PublisherMark, Window, WindowContents
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.facet import Facet, kinds_of_types
 
-__all__ = ["Block", "BlockHeader", "FacetTable", "PackedEvents", "UnpackedEvents", "WINDOW_HEADER_BYTES"]
+__all__ = ["WINDOW_HEADER_BYTES", "Block", "BlockHeader", "FacetTable", "PackedEvents", "UnpackedEvents"]
 
 RARE_SHARE = 0.05
-"""Types that together have at most this share of a block's events are also stored separately. This needs a twentieth
-more bytes and makes reading them twenty times faster.
+"""The least frequent types of a block are *rare*, as long as they together have at most this share of its events.
+
+They are stored a second time. A greater share would cost more bytes, and their readers would decompress more.
 """
 WINDOW_HEADER_BYTES = 3 * 8
-"""The start, the end and the origin of one window in a header."""
+"""The size of one window in a header, without its counts: its start, its end and the pointer to its origin."""
 _BLOCK_OVERHEAD_BYTES = 2_500
-"""The objects of a block: measured as about 2,300."""
+"""The size of the Python objects of a block, without their data: measured as about 2,300."""
 _FACET_BYTES = 400
-"""A facet and its entries in a table."""
+"""The size of a facet and its entries in a ``FacetTable``."""
 _SUMMARY_BYTES = 100
-"""A ``FacetSummary`` without its bits."""
+"""The size of a ``FacetSummary`` without its mask."""
 
 _DIGIT_ONE = ord("1")
 _DIGIT_VALUES = bytes.maketrans(b"01", bytes([0, 1]))
+"""Translates binary digits to bytes that are false and true."""
+
 _encode_marks = msgspec.msgpack.Encoder().encode
 _decode_marks = msgspec.msgpack.Decoder(list[list[PublisherMark]]).decode
 _split_marks = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
@@ -56,10 +59,10 @@ class BlockHeader:
     :ivar origins: ``origin`` of each window.
     :ivar starts: ``start_ms`` of each window.
     :ivar ends: ``end_ms`` of each window.
-    :ivar counts_by_type: the number of events of each type, for one window after the other. A stored block has
-        the types of the version that wrote it.
+    :ivar counts_by_type: the number of events of each type in the first window, then in the second, and so on. A block
+        that another version has stored can have fewer or more types.
     :ivar everything: the types, nodes and shards of all events.
-    :ivar common: those of the events that are not rare.
+    :ivar common: the types, nodes and shards of the events that are not rare.
     :ivar memory_bytes: the estimated size of the block, where it is stored.
     """
 
@@ -160,10 +163,14 @@ class FacetSummary:
     __slots__ = ("_mask", "_table", "types")
 
     def __init__(self, indexes: Iterable[int], types: int, table: FacetTable) -> None:
-        """:param indexes: of the facets in ``table``; they may repeat."""
+        """
+        :param indexes: of the facets in ``table``; they may repeat.
+        :param types: the types of these facets, as in ``WindowContents.types``.
+        """
         self._table = table
         self.types = types
-        # The mask is built as binary digits, because setting a bit of an int would copy the whole int.
+        # The mask is built as binary digits, the lowest first, because setting a bit of an int would copy the whole
+        # int. There is one digit too many, because ``int`` rejects an empty text.
         digits = bytearray(b"0" * (len(table.facets) + 1))
         for index in indexes:
             digits[index] = _DIGIT_ONE
@@ -180,7 +187,7 @@ class FacetSummary:
 
     def facets(self) -> Iterable[Facet]:
         """Return the facets that occur."""
-        # The mask is read as binary digits, because each shift would copy the whole int.
+        # The mask is read as binary digits, the lowest first, because each shift would copy the whole int.
         digits = f"{self._mask:b}"[::-1]
         occurs = digits.encode().translate(_DIGIT_VALUES)
         return itertools.compress(self._table.facets, occurs)
@@ -203,7 +210,10 @@ class FacetSummary:
 
 @lru_cache(maxsize=32)
 def _nodes_and_shards(summary: FacetSummary) -> tuple[frozenset[int], frozenset[int | None]]:
-    """Return both sets. They are too large to keep with each block, but many readers can check the same blocks."""
+    """Return the nodes and the shards of a block.
+
+    The sets are too large to keep with each block. A few are cached, because many readers check the same blocks.
+    """
     facets = list(summary.facets())
     nodes = frozenset[int]().union(*{facet.nodes for facet in facets})
     shards = frozenset({facet.shard for facet in facets})
@@ -211,7 +221,7 @@ def _nodes_and_shards(summary: FacetSummary) -> tuple[frozenset[int], frozenset[
 
 
 class UnpackedEvents:
-    """Events of a block, which are decompressed when they are first needed."""
+    """The events of a block. Their JSON and their facets are each decompressed when they are first needed."""
 
     def __init__(self, packed: "PackedEvents") -> None:
         self._packed = packed
@@ -238,6 +248,7 @@ class UnpackedEvents:
 
     def unpack_all(self) -> None:
         """Decompress everything now, so that later calls do not block their thread."""
+        # Reading a ``cached_property`` computes it.
         _ = self._text, self._facets
 
     def events_text(self, index: int) -> bytes:
@@ -256,7 +267,9 @@ class UnpackedEvents:
 class PackedEvents:
     """Compressed events of a block.
 
-    :ivar sizes: the bytes of each window's events, with a comma after each event.
+    :ivar events: the JSON of all events, with a comma after each, compressed.
+    :ivar facets: for each event, the index of its facet in the table, compressed.
+    :ivar sizes: how many bytes of the decompressed ``events`` belong to each window.
     :ivar counts: the number of events in each window.
     """
 
@@ -270,7 +283,7 @@ class PackedEvents:
         """Compress events.
 
         :param events: the events of each window, as in ``Window.chunks``.
-        :param facets: the indexes of their facets.
+        :param facets: for each window, the index of each event's facet.
         """
         # The empty item adds the comma after the last event.
         texts = [b",".join([*chunks, b""]) for chunks in events]
@@ -296,7 +309,7 @@ class PackedEvents:
 class Block(BlockHeader):
     """Consecutive windows, compressed. Immutable.
 
-    :ivar table: the facets of the block; blocks of one segment share it.
+    :ivar table: the facets of the block. In memory, the blocks of one segment share it.
     :ivar all: all events.
     :ivar rare: the events of rare types, which are also in ``all``; ``None`` if there are none.
     :ivar packed_marks: the compressed marks.
@@ -355,6 +368,7 @@ class Block(BlockHeader):
 
         :param events: becomes ``all`` of the block. These are only the rare events if the reader needs no others.
         """
+        # The constructor is bypassed, because it compresses windows.
         block = cls.__new__(cls)
         BlockHeader.__init__(
             block,
@@ -391,7 +405,7 @@ class Block(BlockHeader):
 
 @lru_cache(maxsize=2)
 def _marks_by_window(packed: bytes) -> list[msgspec.Raw]:
-    """Return the encoded marks of each window. Cached, because readers request these one after the other."""
+    """Return the encoded marks of each window. Cached, because a reader requests one window after the other."""
     return _split_marks(decompress(packed))
 
 
@@ -416,8 +430,8 @@ def _select_types(
 ) -> tuple[list[list[bytes]], list[list[int]]]:
     """Return the arguments of ``PackedEvents.pack`` for only the events of some types.
 
-    :param facet_indexes: for each window, those of all its events.
-    :param types: a bit mask.
+    :param facet_indexes: for each window, the index of each event's facet.
+    :param types: a bit mask, as in ``WindowContents.types``.
     """
     kinds = kinds_of_types(types)
     selected_events = []

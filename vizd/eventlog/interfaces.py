@@ -21,7 +21,7 @@ EPOCH_BYTES = 8
 
 
 class UnusableDirectory(Exception):
-    """A log on disk can't be opened. The message names the directory, the error and the solution."""
+    """A log on disk can't be opened. The message is for users: it names the path, the problem and the solution."""
 
 
 class ILog(Interface):
@@ -42,14 +42,15 @@ class ILog(Interface):
     oldest_start_ms: int | None = Attribute("start_ms of the oldest window in the log; None if the log is empty.")
     memory_bytes: int = Attribute("The estimated size of the windows, in memory or on disk.")
     uncompressed_bytes: int = Attribute("The estimated size in memory of the windows that are not compressed yet.")
-    has_unsealed_block: bool = Attribute("Whether ``seal_block`` has something to compress.")
+    has_unsealed_block: bool = Attribute("Whether ``seal_block`` would compress something.")
     retention_ms: int = Attribute("The time from the start of the oldest window to the end of the newest one.")
     is_trimmed_by_size: bool = Attribute("Whether windows were last trimmed because of the log's size, not their age.")
     oldest_event_ms: int | None = Attribute("start_ms of the oldest window with events; None if there is none.")
     newest_event_ms: int | None = Attribute("end_ms of the newest window with events; None if there is none.")
 
     peer_lag_s: float = Attribute(
-        "How many seconds this log may be behind those of other daemons, whose clients bring their positions here."
+        "How many seconds another daemon of the same log may be ahead. A client that comes from it with a position"
+        " after the head waits this long for the window."
     )
     can_append: bool = Attribute("Whether windows can be appended now. False while too many bytes wait to be stored.")
 
@@ -60,7 +61,7 @@ class ILog(Interface):
         """Return when all windows appended until now are durable, or when they can't be stored at the moment."""
 
     async def close() -> None:
-        """Store the appended windows and release all resources. Nothing may be appended after this call."""
+        """Release all resources. Call ``flush`` first, so that no window is lost, and append nothing afterwards."""
 
     def append(draft: WindowDraft) -> None:
         """Append ``draft`` as the next window, and call the listeners when it is durable."""
@@ -69,7 +70,7 @@ class ILog(Interface):
         """Call ``listener`` with each new window, in order, when it is durable and readable."""
 
     def seal_block() -> None:
-        """Compress the next block now, and not after the next appends. A log with a thread for this does nothing."""
+        """Compress the next block without waiting for an append. A log that has a thread for this does nothing."""
 
     def window_after(position: Position) -> Window | None:
         """Return the window after ``position``; ``None`` at the head.
@@ -84,9 +85,9 @@ class ILog(Interface):
         """Return the position before the first window that starts at ``start_ms`` or later; the head if none does."""
 
     def position_ended_by(at_ms: int) -> Position:
-        """Return the last position before which all windows had ended at ``at_ms``.
+        """Return the position before the first window that ends after ``at_ms``; the head if none does.
 
-        :raises LookupError: this position is before the oldest window.
+        :raises LookupError: that window has been trimmed.
         """
 
     def next_keyframe_position(position: Position) -> Position | None:
@@ -106,7 +107,7 @@ class ILog(Interface):
         ``wanted`` may also be called with the contents of several windows together, to skip all of them. A window in
         the page may lack events that the reader does not want.
 
-        If windows between the two positions have been trimmed, the page starts with a gap for them.
+        If the windows after ``position`` are trimmed or damaged, the page starts with a gap for them.
         """
 
 
@@ -159,4 +160,5 @@ _NEVER_STALLING = _NeverStalling()
 
 def as_stalling(log: ILog) -> IStalling:
     """Return ``log``, or an object that never stalls if ``log`` does not provide ``IStalling``."""
+    # Calling a zope interface returns the first argument if that provides the interface, and else the second.
     return IStalling(log, _NEVER_STALLING)

@@ -10,18 +10,18 @@ from typing import TypeVar
 from vizd.eventlog.window import START, Position
 from vizd.eventlog.zstd import compress, decompress
 
-__all__ = ["BEGINNING", "Keyframe", "STATE", "MultipartKeyframe"]
+__all__ = ["BEGINNING", "STATE", "Keyframe", "MultipartKeyframe"]
 
 STATE = "state"
 """The name of the part with the newest event of each key. ``ILog.read_keyframe`` returns only this part."""
 _PIECE_OVERHEAD_BYTES = 33 + 8
-"""A ``bytes`` object and the pointer to it."""
+"""The size of an empty ``bytes`` object, and of the pointer to it."""
 
 T = TypeVar("T")
 
 
 class Keyframe:
-    """The pieces of the state at one position.
+    """A keyframe that has only the state. This is enough for readers of the history.
 
     :ivar position: the keyframe includes all windows before this position.
     :ivar is_made: all pieces are made.
@@ -30,7 +30,7 @@ class Keyframe:
     """
 
     def __init__(self, position: Position, pieces: Iterable[bytes]) -> None:
-        """:param pieces: are read one at a time, when they are needed. Their content must not change until then."""
+        """:param pieces: is iterated later, a few at a time. It must then still yield the content at ``position``."""
         self.position = position
         self._remaining = iter(pieces)
         self._packed: list[bytes] = []
@@ -48,7 +48,10 @@ class Keyframe:
         return keyframe
 
     def pieces(self) -> Iterator[bytes]:
-        """Yield all pieces in order. Missing ones are made when they are needed."""
+        """Yield all pieces in order, decompressed. Missing ones are made when they are needed.
+
+        :raises ValueError: a piece can't be made.
+        """
         index = 0
         while index < len(self._packed) or self.make_pieces(1):
             # The new piece of a ``MultipartKeyframe`` can belong to another part.
@@ -105,6 +108,7 @@ class MultipartKeyframe(Keyframe):
         """:param pieces: pairs of the name of a part and a piece."""
         super().__init__(position, ())
         self._remaining_pairs = iter(pieces)
+        # The list is shared with the base class, so that ``pieces`` finds what is added to this part.
         self.parts: dict[str, list[bytes]] = {STATE: self._packed}
 
     def _make_piece(self) -> bool:

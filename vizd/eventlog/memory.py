@@ -38,10 +38,14 @@ class MemoryLog(BaseLog):
         keyframe: Callable[[], Iterable[Any]] = tuple,
         keyframe_class: type[Keyframe] = Keyframe,
     ) -> None:
-        """For the other parameters see ``BaseLog``.
-
-        :param keyframe: returns the pieces of the state of all folds that listen. It is called between two appends.
-        :param keyframe_class: makes a keyframe of these pieces.
+        """
+        :param origin: the name of this daemon, for the windows that it appends.
+        :param max_age_ms: the age at which windows are trimmed.
+        :param max_bytes: the size above which the oldest windows are trimmed.
+        :param epoch: identifies the log. It must be random if clients receive positions.
+        :param keyframe: returns the pieces of a keyframe at the head; by default none. It is called between two
+            appends, so the listeners have processed all windows.
+        :param keyframe_class: is called with the head and these pieces.
         """
         create_boundaries = partial(SegmentBoundaries, keyframe, keyframe_class=keyframe_class)
         super().__init__(origin, max_age_ms, max_bytes, epoch, create_boundaries)
@@ -75,12 +79,12 @@ class MemoryLog(BaseLog):
         """Compress the oldest plain windows, if they fill a block."""
         count = self._next_block_size()
         if count is not None:
-            segment = self._next_segment()
+            segment = self._prepare_segment()
             block = Block(self.tail, self._plain[:count], segment.table, self._latest_sealed_ms())
             self._add_block(block)
 
     def _block(self, header: BlockHeader) -> Block:
-        """Return the block with this header. In memory, a block is its own header."""
+        """Return the block with this header. The headers of this class are the blocks that ``seal_block`` has made."""
         return cast(Block, header)
 
     async def read_keyframe(self, position: Position) -> Keyframe:

@@ -18,7 +18,7 @@ from vizd.events.facet import Facet
 __all__ = ["PageBuilder", "SealedWindow", "UnpackedCache"]
 
 SCANNED_PER_BLOCK = 100
-"""Checking a block counts as this many windows: checking its nodes or shards takes about 70 us."""
+"""For ``PageLimits.scanned``, a block counts as this many windows, because checking it can take about 70 us."""
 
 
 class UnpackedCache:
@@ -44,6 +44,7 @@ class UnpackedCache:
 
     def add(self, packed: PackedEvents, unpacked: UnpackedEvents) -> None:
         """Add ``unpacked``, the result of ``packed.unpack()``, to the cache."""
+        # An entry that exists already moves to the end, so the least recently used one is dropped.
         self._kept.pop(id(packed), None)
         if len(self._kept) >= self.MAX_KEPT:
             self._kept.popitem(last=False)
@@ -63,6 +64,7 @@ class SealedWindow(Window):
         :param index: the index of the window in the block.
         :param packed: ``block.all`` or ``block.rare``.
         """
+        # ``Window.__init__`` is not called: it needs the events. Their slots stay empty until ``__getattr__`` is asked.
         self._block = block
         self._joined = None
         self._index = index
@@ -95,7 +97,7 @@ class SealedWindow(Window):
         return getattr(self, name)
 
     def _passing_indexes(self, indexes: "array[int]", matches: Mapping[Facet, bool]) -> set[int]:
-        """Return the indexes whose facets pass. Each facet is looked up once."""
+        """Return those of the facet ``indexes`` that pass a filter. Each facet is looked up once."""
         facets = self._block.table.facets
         return {index for index in set(indexes) if matches[facets[index]]}
 
@@ -127,8 +129,11 @@ class SealedWindow(Window):
         return [text] if text else []
 
 
-class _WindowOutline:
-    """What a window contains, without decompression: its own types, and the nodes and shards of its whole block."""
+class _SealedContents:
+    """The ``WindowContents`` of a sealed window, as far as they are known without decompression.
+
+    :ivar types: the types of the window. The nodes and shards are those of its whole block.
+    """
 
     def __init__(self, block: Block) -> None:
         self._block = block
@@ -153,6 +158,11 @@ class PageBuilder:
     def __init__(
         self, position: Position, stop_seq: int, wanted: Callable[[WindowContents], bool], limits: PageLimits
     ) -> None:
+        """
+        :param position: where the range starts.
+        :param stop_seq: the seq of its last window.
+        :param wanted: returns whether the reader wants any event of a window or block.
+        """
         self.position = position
         self.windows: list[Window] = []
         self._stop_seq = stop_seq
@@ -172,7 +182,7 @@ class PageBuilder:
         )
 
     def add_plain_windows(self, plain: Sequence[Window], tail: Position) -> None:
-        """Add the wanted ones of the windows that are not compressed, from ``position`` on.
+        """Add the wanted windows of ``plain``, which are not compressed, from ``position`` on.
 
         :param tail: the position before ``plain``.
         """
@@ -193,7 +203,7 @@ class PageBuilder:
             self._room_bytes -= window.memory_bytes
 
     def enter_block(self, header: BlockHeader) -> bool:
-        """Return whether the reader wants anything of the next block. If not, continue after the block."""
+        """Return whether the reader wants anything of the next block. If not, move ``position`` past it."""
         self._room_scanned -= SCANNED_PER_BLOCK
         if self._wanted(header.everything):
             return True
@@ -213,11 +223,12 @@ class PageBuilder:
 
         :param packed: the events of the block, or only the rare ones if the reader wants no others.
         """
-        outline = _WindowOutline(block)
+        # One object serves all windows, so the nodes and shards of the block are computed at most once.
+        contents = _SealedContents(block)
         first_index = self.position.seq - block.before.seq
         for index in range(first_index, self._end_index(block)):
             window = SealedWindow(block, index, packed, unpacker)
-            outline.types = window.types
-            self._add_window(window, outline)
+            contents.types = window.types
+            self._add_window(window, contents)
             if not self.has_more:
                 return

@@ -25,9 +25,10 @@ class Segment:
     :ivar keyframe: the state at the start of the segment; ``None`` if it is not known.
     :ivar table: the facets of its blocks.
     :ivar blocks: in order; at least one when the segment is in use.
-    :cvar MAX_AGE_MS: the next segment starts after this time.
-    :cvar MIN_BLOCKS_RATIO: the next segment also starts when the blocks are this many times as large as the keyframe
-        and the table. With shorter segments, keyframes and tables would fill the log.
+    :cvar MAX_AGE_MS: the next segment starts after this time. A longer one would save keyframes, but the state at a
+        position would be computed from more windows.
+    :cvar MIN_BLOCKS_RATIO: the next segment starts earlier if the blocks are this many times as large as the keyframe
+        and the table. With a lower ratio, keyframes and tables would fill the log.
     """
 
     MAX_AGE_MS = 60_000
@@ -51,7 +52,7 @@ class Segment:
 
     @property
     def own_bytes(self) -> int:
-        """The estimated size without the blocks."""
+        """The estimated size of the keyframe and the table."""
         if self.keyframe is None:
             return self.table.memory_bytes
         return self.table.memory_bytes + self.keyframe.memory_bytes
@@ -87,7 +88,7 @@ class SegmentBoundaries:
         """
         :param keyframe: returns the pieces of a keyframe. It is called when the folds have processed the whole log.
         :param max_segment_bytes: the size at which a segment is full.
-        :param keyframe_class: makes a keyframe of these pieces.
+        :param keyframe_class: is called with the head and the pieces.
         """
         self._keyframe_pieces = keyframe
         self._keyframe_class = keyframe_class
@@ -104,7 +105,7 @@ class SegmentBoundaries:
     def restore(self, keyframes: Iterable[Keyframe], newest_ms: int | None) -> None:
         """Continue with a stored log.
 
-        :param keyframes: see ``pending_keyframes``.
+        :param keyframes: become ``pending_keyframes``.
         :param newest_ms: the end of the window before the newest boundary.
         """
         self.pending_keyframes = deque(keyframes)
@@ -117,8 +118,11 @@ class SegmentBoundaries:
         :param gap_ms: the time from ``head`` to the next window.
         """
         self._continue_keyframe()
-        # One keyframe at a time: otherwise those of a large state would accumulate.
-        if head.end_ms is None or self._unfinished is not None:
+        if head.end_ms is None:
+            # The log is empty, and ``BEGINNING`` is its boundary.
+            return
+        if self._unfinished is not None:
+            # One keyframe at a time: otherwise those of a large state would accumulate.
             return
         if self._newest_boundary_ms is None:
             self._newest_boundary_ms = head.end_ms
@@ -139,7 +143,11 @@ class SegmentBoundaries:
             self._unfinished = None
 
     def _is_boundary_due(self, current: Segment | None, age_ms: int, gap_ms: int) -> bool:
-        """:param age_ms: the time from the newest boundary to the head."""
+        """Return whether a segment should start at the head.
+
+        :param age_ms: the time from the newest boundary to the head.
+        :param gap_ms: the time from the head to the next window.
+        """
         if age_ms >= Segment.MAX_AGE_MS:
             return True
         # A segment across a long stop would keep the windows before the stop for as long as those after it.
@@ -158,7 +166,7 @@ class SegmentBoundaries:
         return None
 
     def start_segment(self, tail: Position) -> Segment | None:
-        """Return a new segment if there is a boundary at ``tail``, otherwise ``None``."""
+        """If there is a boundary at ``tail``, move its keyframe into a new segment and return that; else ``None``."""
         pending = self.pending_keyframes
         # The windows after these boundaries were trimmed before they were sealed.
         while pending and pending[0].position.seq < tail.seq:

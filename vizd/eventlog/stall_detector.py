@@ -28,7 +28,9 @@ class StallDetector:
         self._progress_s = self._monotonic()
 
     def current_stall(self, error: str | None, *, is_waiting: bool) -> Stall | None:
-        """Return why the log stalls; ``None`` if it does not. An error is a stall at once, slowness after a while.
+        """Return why the log stalls; ``None`` if it does not.
+
+        An error is a stall at once. Without one, windows must have waited for ``STALLED_AFTER_S``.
 
         :param error: the current error, if there is one.
         :param is_waiting: whether windows wait to be stored.
@@ -41,7 +43,7 @@ class StallDetector:
         return None
 
     def listen(self, listener: Callable[[], None]) -> None:
-        """Call ``listener`` with each ``notify_listeners``."""
+        """Call ``listener`` each time that the log calls ``notify_listeners``."""
         self._listeners.append(listener)
 
     def notify_listeners(self) -> None:

@@ -1,4 +1,4 @@
-"""The data types of the log: windows, the positions between them, and the pages in which they are read.
+"""The data types of the log: windows and their marks, the positions between them, and the pages and gaps of readers.
 
 A *window* has the events of about one tick. Each event is a *fragment*, its JSON, and a *facet*, the properties that
 filters test. Beside events, a window has *marks*, which say what happened to the streams of the publishers.
@@ -24,41 +24,46 @@ __all__ = [
     "INTERRUPTED",
     "SILENT",
     "START",
-    "WindowDraft",
     "Gap",
-    "PublisherMark",
     "Page",
     "PageLimits",
     "Position",
     "PublisherId",
+    "PublisherMark",
     "SilenceRequest",
-    "WindowContents",
     "Window",
+    "WindowContents",
+    "WindowDraft",
     "count_by_type",
     "count_kinds_by_type",
     "known_counts",
-    "split_events",
     "limit_marks",
+    "split_events",
     "type_mask",
 ]
 
 _FRAGMENT_OVERHEAD_BYTES = 33 + 8 + 8 + 8
-"""A ``bytes`` object, its pointer and that of its facet in two columns, its kind, and its place in the text."""
+"""The memory of an event beside its JSON: a ``bytes`` object, the pointers to it and to the facet, and 8 bytes for its
+kind and its offset in the joined text.
+"""
 _WINDOW_OVERHEAD_BYTES = 1_000
-"""The window with its sets and lists: measured as about 900."""
+"""The memory of an empty window with its sets and lists: measured as about 900."""
 _FACET_BYTES = 150
-"""A facet that no other window shares."""
+"""The memory of a facet. Each window counts its facets as if no other window shared them."""
 _MARK_BYTES = 200
-"""A mark and its numbers. With a hundred quiet nodes, windows contain little else."""
+"""The memory of a mark and its numbers. With a hundred quiet nodes, windows contain little else."""
 _MAX_NUMBER = 2**64 - 1
 """The highest number that MessagePack can encode."""
 _TYPE_OF_KIND = kind_table(lambda kind: kind.type.index)
+
+
+# Marks.
 
 # Why a publisher is marked as disconnected: the values of ``PublisherMark.end``.
 CLOSED = "closed"
 """The publisher ended the stream."""
 SILENT = "silent"
-"""It has sent nothing for 5 s."""
+"""The publisher has sent nothing for ``vizd.ingest.publish.SILENT_AFTER_S``."""
 INTERRUPTED = "interrupted"
 """The daemon ended the stream, stopped or died."""
 FORGOTTEN = "forgotten"
@@ -67,11 +72,11 @@ FORGOTTEN = "forgotten"
 
 @dataclass(frozen=True, slots=True)
 class PublisherId:
-    """One process of one node.
+    """One process of one node, as it has introduced itself in its ``Hello``.
 
-    :ivar node: ``Hello.node``.
-    :ivar name: ``Hello.node_name``.
-    :ivar incarnation: ``Hello.incarnation``.
+    :ivar node: the number of the node.
+    :ivar name: the name of the node.
+    :ivar incarnation: differs for each run of the node's process.
     """
 
     node: int
@@ -80,7 +85,7 @@ class PublisherId:
 
     @property
     def is_of_watcher(self) -> bool:
-        """Whether a watcher publishes this, as itself or for a node: see ``vizd.events.watchers``."""
+        """Whether this is a watcher, which asks unmodified nodes and publishes in its own name or in theirs."""
         return is_watcher(self.incarnation) or is_stand_in(self.incarnation)
 
     def fences(self, earlier: "PublisherId") -> bool:
@@ -111,8 +116,8 @@ class SilenceRequest:
     def to_mark(self) -> "PublisherMark":
         """Return the mark that stores the request.
 
-        The mark looks like that of a refused watcher, so all other folds skip it. So does the last version without
-        silences, which can therefore read a log or an incident file with such a mark.
+        The mark looks like that of a refused watcher, so all folds but ``Silences`` skip it. So does the last version
+        without silences, which can therefore read a log or an incident file with such a mark.
         """
         nobody = PublisherId(node=0, name="", incarnation=WATCHER)
         return PublisherMark(nobody, first_seq=1, last_seq=0, refused=True, silence=self)
@@ -122,8 +127,10 @@ class SilenceRequest:
 class PublisherMark:
     """What happened to the stream of one publisher at one point of a window.
 
-    :ivar last_seq: the highest seq that is accounted for; 0 before the first event of an incarnation.
+    Marks are stored, so their fields must keep their names. A seq here numbers the events of the publisher.
+
     :ivar first_seq: the lowest seq that this mark accounts for; ``last_seq + 1`` if there is none.
+    :ivar last_seq: the highest seq that is accounted for; 0 before the first event of an incarnation.
     :ivar events: the number of events in the window that belong to this mark, without invalid and unknown ones.
     :ivar lost: the number of lost events: skipped seqs, and events that the node dropped.
     :ivar invalid: the number of rejected events.
@@ -161,8 +168,9 @@ class PublisherMark:
 
     @property
     def is_of_stream(self) -> bool:
-        """Whether the mark describes the stream of its node. Any daemon may append the other marks, and their publisher
-        need not occur anywhere else in the log.
+        """Whether the mark describes the stream of its node, and not a refusal or the request of an operator.
+
+        Any daemon may append these other marks, and their publisher need not occur anywhere else in the log.
         """
         return not self.refused and self.end != FORGOTTEN
 
@@ -172,9 +180,39 @@ class PublisherMark:
         return not is_watcher(self.publisher.incarnation)
 
 
+def limit_marks(draft: "WindowDraft") -> "WindowDraft":
+    """Return ``draft`` with the numbers of its marks limited to 64 bits.
+
+    A log repeats the write of a window until it succeeds, and stores no later window before. A mark that can't be
+    encoded would therefore stop storage for all nodes. Only numbers that a node chooses, and sums of them, are checked.
+    The others count events that were really received.
+    """
+    # Bitwise instead of ``max``, because this runs for each mark of each tick.
+    used_bits = 0
+    for mark in draft.marks:
+        used_bits |= mark.first_seq | mark.last_seq | mark.lost | mark.given_up
+    if used_bits <= _MAX_NUMBER:
+        return draft
+    return replace(draft, marks=[_limit_mark(mark) for mark in draft.marks])
+
+
+def _limit_mark(mark: PublisherMark) -> PublisherMark:
+    return replace(
+        mark,
+        first_seq=min(mark.first_seq, _MAX_NUMBER),
+        last_seq=min(mark.last_seq, _MAX_NUMBER),
+        lost=min(mark.lost, _MAX_NUMBER),
+        given_up=min(mark.given_up, _MAX_NUMBER),
+    )
+
+
+# Counting and splitting events.
+
+
 def known_counts(stored: Sequence[int]) -> Sequence[int]:
-    """Return one count for each type of this version. New types are added at the end of the catalogue, so data of
-    another version can have fewer or more counts.
+    """Return one count for each type of this version.
+
+    New types are added at the end of the catalogue, so data of another version can have fewer or more counts.
     """
     missing = len(TYPES) - len(stored)
     if missing > 0:
@@ -219,11 +257,15 @@ def count_kinds_by_type(kinds: bytes) -> list[int]:
 def split_events(text: bytes) -> list[bytes]:
     """Split the JSON of events that are separated by commas.
 
-    Each event starts with its ts. Nothing else in an event looks like that, because quotes in strings are escaped.
+    Each event starts with its ts. Nothing else in an event looks like that, because quotes in strings are escaped. So
+    are line breaks, which can therefore serve as separators.
     """
     if not text:
         return []
     return text.replace(b',{"ts":', b'\n{"ts":').split(b"\n")
+
+
+# Windows and positions.
 
 
 @dataclass(frozen=True, slots=True)
@@ -278,7 +320,7 @@ class WindowContents(Protocol):
 
 
 class Window:
-    """The events of about one tick, in order of arrival. Immutable.
+    """The events of about one tick, in order of arrival. Its content never changes.
 
     :ivar seq: the number of the window in the log: consecutive, the first is 1.
     :ivar start_ms: strictly increasing over the log, whatever the clock does.
@@ -290,7 +332,7 @@ class Window:
         readers select events by this column, without a loop in Python.
     :ivar marks: in order of arrival. The first ``events`` events of the window belong to the first mark, and so on.
     :ivar counts: the number of events of each type, in the order of the catalogue.
-    :ivar types: with ``nodes`` and ``shards``, the ``WindowContents`` of the window.
+    :ivar types: the types that occur. With this, ``nodes`` and ``shards``, a window is its own ``WindowContents``.
     :ivar position: the position after the window.
     :ivar memory_bytes: the estimated size in memory, before ``join_events``.
     """
@@ -315,6 +357,7 @@ class Window:
     )
 
     def __init__(self, seq: int, start_ms: int, origin: str, draft: WindowDraft, events_before: int) -> None:
+        """:param events_before: the number of events in all earlier windows of the log."""
         self.seq = seq
         self.start_ms = start_ms
         self.end_ms = start_ms + max(1, draft.length_ms)
@@ -338,8 +381,8 @@ class Window:
     def join_events(self) -> None:
         """Replace the objects of all events by one text. ``fragments`` is made from it when it is next needed.
 
-        Python returns memory for small objects to the system only in pieces of 1 MiB that are completely free. Many
-        events that are kept for long would share these pieces with objects that are kept for longer.
+        Python allocates small objects in arenas of 1 MiB, and returns only empty arenas to the system. After a burst of
+        events, a few long-lived objects in each arena would keep all of that memory.
         """
         if self._joined is None and self.fragments:
             self._joined = b",".join(self.fragments)
@@ -352,6 +395,7 @@ class Window:
             case "fragments" if self._joined is not None:
                 self.fragments = split_events(self._joined)
             case "kinds":
+                # Only a ``SealedWindow`` starts without them.
                 self.kinds = bytes([facet.kind_index for facet in self.facets])
             case "nodes":
                 self.nodes: frozenset[int] = frozenset().union(*{facet.nodes for facet in self.facets})
@@ -412,13 +456,17 @@ class Window:
         return f"<Window {self.seq} [{self.start_ms}, {self.end_ms}) {sum(self.counts)} events>"
 
 
+# Reading.
+
+
 @dataclass(frozen=True, slots=True)
 class Gap:
     """A part of the log that a reader does not receive. Its size does not depend on the reader's filter.
 
     :ivar from_ms: the end of the last window before the gap; ``None`` at the start of the log, or if it is not known.
     :ivar to_ms: the start of the next window; the end of the newest one if there is no next window yet.
-    :ivar windows: ``None`` if it is not known, as ``events``.
+    :ivar windows: the number of its windows; ``None`` if it is not known.
+    :ivar events: the number of its events; ``None`` if it is not known.
     :ivar reason: one of the reasons in ``docs/reference/websocket.md``, "Gaps", such as ``trimmed``.
     """
 
@@ -442,12 +490,11 @@ class Gap:
 class PageLimits:
     """The limits of one page. The window that reaches a limit is the last one.
 
-    With the defaults, a page takes about a millisecond: skipping a window costs about 0.1 us, splitting the events of
-    one 25 us and more, joining a page of this size less than 1 ms.
+    The defaults keep the work for a page at about a millisecond, so that readers do not delay the reactor.
 
-    :ivar windows: in the page.
-    :ivar scanned: windows that are checked, whether they are in the page or not.
-    :ivar memory_bytes: of the windows in the page.
+    :ivar windows: the number of windows in the page.
+    :ivar scanned: the number of windows that are checked, whether they are wanted or not.
+    :ivar memory_bytes: the size of the windows in the page.
     """
 
     windows: int = 100
@@ -467,29 +514,3 @@ class Page:
     gap: Gap | None
     windows: Sequence[Window]
     position: Position
-
-
-def limit_marks(draft: WindowDraft) -> WindowDraft:
-    """Return ``draft`` with the numbers of its marks limited to 64 bits.
-
-    A log repeats the write of a window until it succeeds, and stores no later window before. A mark that can't be
-    encoded would therefore stop storage for all nodes. Only numbers that a node chooses, and sums of them, are checked.
-    The others count events that were really received.
-    """
-    # Bitwise instead of ``max``, because this runs for each mark of each tick.
-    used_bits = 0
-    for mark in draft.marks:
-        used_bits |= mark.first_seq | mark.last_seq | mark.lost | mark.given_up
-    if used_bits <= _MAX_NUMBER:
-        return draft
-    return replace(draft, marks=[_limit_mark(mark) for mark in draft.marks])
-
-
-def _limit_mark(mark: PublisherMark) -> PublisherMark:
-    return replace(
-        mark,
-        first_seq=min(mark.first_seq, _MAX_NUMBER),
-        last_seq=min(mark.last_seq, _MAX_NUMBER),
-        lost=min(mark.lost, _MAX_NUMBER),
-        given_up=min(mark.given_up, _MAX_NUMBER),
-    )

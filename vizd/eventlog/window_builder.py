@@ -14,9 +14,7 @@ from vizd.events.facet import Facet
 __all__ = ["ReceivedMessage", "WindowBuilder"]
 
 ROUNDING_MS = 5
-"""In one tick, the log's time advances at most by this much more than the monotonic clock, unless it follows a step of
-the wall clock.
-"""
+"""How much more than the monotonic clock the time of the log may advance in a window. More than this is a jump."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,14 +52,14 @@ class _Content:
 class WindowBuilder:
     """Combines the messages of each tick into one window.
 
-    A tick without messages makes no window, but there is at least one window a second. A tick with more events than one
-    message to a dashboard may contain makes several windows.
+    A tick without messages usually makes no window. A tick whose events exceed the limits makes several.
 
     :ivar appended_count: the number of windows that it has appended.
     :cvar QUIET_MS: after this time without a window there is an empty one, so that readers of the log see time pass in
         a silent cluster, too.
-    :cvar MAX_WINDOW_EVENTS: with ``MAX_WINDOW_BYTES``, the limits of one message (``docs/reference/websocket.md``,
-        "Batches"). The events of a received message are not divided, so a window may exceed the limits by one message.
+    :cvar MAX_WINDOW_EVENTS: the most events that a batch to a dashboard should have (``docs/reference/websocket.md``,
+        "Batches"). A received message is never divided, so one that exceeds a limit becomes a window of its own.
+    :cvar MAX_WINDOW_BYTES: the same limit for the size of their JSON.
     """
 
     QUIET_MS = 1_000
@@ -71,7 +69,8 @@ class WindowBuilder:
     def __init__(self, log: ILog, now_ms: int, monotonic_ms: int) -> None:
         """The first window starts at ``now_ms``, or at the end of the newest window of the log if that is later.
 
-        :param now_ms: as in ``tick``, like ``monotonic_ms``.
+        :param now_ms: the wall clock in milliseconds since the Unix epoch.
+        :param monotonic_ms: a clock that does not jump.
         """
         self._log = log
         self.appended_count = 0

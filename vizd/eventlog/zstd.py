@@ -7,7 +7,7 @@ import zstandard
 __all__ = ["compress", "decompress"]
 
 LEVEL = 1
-"""Level 3 does not make blocks of events smaller."""
+"""The fastest regular level. The default, 3, does not make blocks of events smaller."""
 
 
 class _ThreadCodecs(threading.local):
@@ -26,14 +26,17 @@ _codecs = _ThreadCodecs()
 
 
 def decompress(data: bytes) -> bytes:
-    """Return the original of what ``compress`` has returned."""
+    """Return the bytes from which ``compress`` has made ``data``.
+
+    :raises zstandard.ZstdError: ``data`` is invalid.
+    """
     return _codecs.decompress(data)
 
 
 def compress(data: bytes) -> bytes:
     """Return ``data`` compressed, in an object of its exact size.
 
-    zstd allocates memory for the worst case and then shrinks the object. Without the copy, the holes between the
-    objects that are kept cost 12 bytes per event (``python -m bench --only memory``).
+    The result is copied, because zstd allocates memory for the worst case and then shrinks the object. That leaves
+    holes between the objects that the log keeps, which cost 12 bytes per event (``python -m bench --only memory``).
     """
     return bytes(memoryview(_codecs.compress(data)))

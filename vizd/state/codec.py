@@ -18,7 +18,7 @@ from zlib import crc32
 
 import msgspec
 
-__all__ = ["KeyframeCodec", "batched", "unpack_column", "pack_column", "piece_body"]
+__all__ = ["KeyframeCodec", "batched", "pack_column", "piece_body", "unpack_column"]
 
 _FRAME = struct.Struct(">BI")
 _encode = msgspec.msgpack.Encoder().encode

@@ -28,7 +28,7 @@ _logger = Logger("vizd.log")
 
 
 class StoredKeyframe(Keyframe):
-    """Stands for a keyframe in the database. Its pieces are not in memory."""
+    """Stands for a keyframe in the database. Its pieces are not in memory, and ``memory_bytes`` is its size on disk."""
 
     def __init__(self, position: Position, size_bytes: int) -> None:
         super().__init__(position, ())
@@ -45,6 +45,7 @@ class BaseDiskLog(BaseLog):
     # Continuing a stored log.
 
     def _restore_contents(self, contents: Contents) -> None:
+        """Continue with the blocks, windows and keyframes that the database has."""
         if contents.headers:
             latest_before_ms = contents.headers[0].latest_before_ms
         else:
@@ -54,7 +55,10 @@ class BaseDiskLog(BaseLog):
             self._restore_boundaries(contents.keyframe_bytes)
 
     def _restore_boundaries(self, keyframe_bytes: dict[int, int]) -> None:
-        """Continue with the keyframes among the plain windows, whose segments have not started yet."""
+        """Continue with the keyframes among the plain windows, whose segments have not started yet.
+
+        :param keyframe_bytes: the size of each stored keyframe, by the seq of its position.
+        """
         positions = [self.tail, *(window.position for window in self._plain)]
         pending: list[Keyframe] = [
             StoredKeyframe(position, keyframe_bytes[position.seq])
@@ -71,6 +75,7 @@ class BaseDiskLog(BaseLog):
     @contextmanager
     def open_restored_history(self) -> Iterator[RestoredHistory]:
         """Provide the newest keyframe and the later windows, for the folds. Call this before ``start``."""
+        # The empty keyframe at the start of the log is not stored.
         positions = (keyframe.position for keyframe in self._keyframes_before(self.head) if keyframe.position.seq)
         position = next(positions, self.oldest)
         headers = self._headers[self._block_index(position.seq + 1) :]
@@ -80,6 +85,7 @@ class BaseDiskLog(BaseLog):
     # Reading.
 
     async def read_keyframe(self, position: Position) -> Keyframe:
+        """Return the newest keyframe at or before ``position`` that is neither damaged nor deleted in the meantime."""
         for keyframe in self._keyframes_before(position):
             if not isinstance(keyframe, StoredKeyframe):
                 return keyframe
@@ -134,6 +140,7 @@ class BaseDiskLog(BaseLog):
                 _logger.error("history is damaged: {why}", why=why)
                 return header
             if block is None:
+                # A row that is missing although it was not trimmed counts as damaged.
                 is_trimmed = header.before.seq < self.oldest.seq
                 return None if is_trimmed else header
             page.add_block(block, block.all, self._block_cache.unpacker)
@@ -143,7 +150,7 @@ class BaseDiskLog(BaseLog):
     def _next_start_ms(self, position: Position) -> int | None:
         """Return the start of the window after ``position``.
 
-        If there is none yet, or if it is inside a block, return the end of the window before ``position``.
+        Return ``position.end_ms`` if there is no such window yet, or if ``position`` is inside a block.
         """
         index = self._block_index(position.seq + 1)
         if index == len(self._headers):

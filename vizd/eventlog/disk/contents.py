@@ -26,7 +26,7 @@ class LostBlocks(BlockHeader):
     """Takes the place of blocks with damaged headers. It looks like one empty window that covers all of them."""
 
     def __init__(self, previous: BlockHeader, following: BlockHeader) -> None:
-        """Fill the gap between two readable blocks."""
+        """Fill the gap between two readable blocks. It starts just after the last start in ``previous``."""
         super().__init__(
             before=previous.after,
             latest_before_ms=previous.latest_ms,
@@ -38,6 +38,7 @@ class LostBlocks(BlockHeader):
             common=_NO_EVENTS,
             memory_bytes=0,
         )
+        # The base class has computed these for one empty window. The next block knows the true values.
         self.latest_ms = following.latest_before_ms
         self.after = following.before
 
@@ -50,8 +51,8 @@ class LostBlocks(BlockHeader):
 class Contents:
     """The headers and the newest windows of a stored log.
 
-    :ivar headers: of consecutive blocks.
-    :ivar windows: the plain windows after these blocks.
+    :ivar headers: the headers of all blocks, in order and without holes.
+    :ivar windows: the windows after these blocks, which are not sealed into a block yet.
     :ivar keyframe_bytes: the size of each keyframe, by the seq of the window before it.
     :ivar damaged: descriptions of the damaged data, for users.
     :ivar lost_end: the end of the log is unknown.
@@ -87,7 +88,10 @@ def read_contents(connection: sqlite3.Connection) -> Contents:
 
 
 def _read_headers(connection: sqlite3.Connection, contents: Contents) -> set[int]:
-    """Add the header of each row to ``contents``. Return the seqs of the rows that hold one unsealed window."""
+    """Add the header of each row to ``contents``, and note the damaged ones there.
+
+    :returns: the seqs of the rows that hold one unsealed window.
+    """
     headers = contents.headers
     unsealed_seqs = set()
     for seq, is_sealed, column in connection.execute("SELECT seq, is_sealed, head FROM blocks ORDER BY seq"):
@@ -95,7 +99,7 @@ def _read_headers(connection: sqlite3.Connection, contents: Contents) -> set[int
             header = decode_header(seq, column)
         except Damaged as why:
             contents.damaged.append(str(why))
-            # Unless a readable row follows.
+            # This is reset if a readable row follows.
             contents.lost_end = True
             continue
         if headers and header.before.seq < headers[-1].after.seq:
@@ -115,7 +119,7 @@ def _read_headers(connection: sqlite3.Connection, contents: Contents) -> set[int
 
 
 def _restore_windows(connection: sqlite3.Connection, contents: Contents, unsealed_seqs: set[int]) -> None:
-    """Turn the newest blocks into plain windows again, back to the first one that is sealed or damaged."""
+    """Replace the last headers of ``contents`` by their windows, back to a row that is sealed or damaged."""
     facets = Facets()
     while contents.headers and contents.headers[-1].before.seq + 1 in unsealed_seqs:
         try:
@@ -131,6 +135,10 @@ def _restore_windows(connection: sqlite3.Connection, contents: Contents, unseale
 
 
 def _read_window(connection: sqlite3.Connection, header: BlockHeader, facets: Facets) -> Window:
+    """Return the only window of a row.
+
+    :raises Damaged: the row is damaged.
+    """
     seq = header.before.seq + 1
     rest, whole = connection.execute("SELECT rest, whole FROM blocks WHERE seq = ?", (seq,)).fetchone()
     block = decode_block(header, rest, whole, "whole", facets)

@@ -5,7 +5,7 @@ import sqlite3
 from collections.abc import Callable
 from pathlib import Path
 
-__all__ = ["FreeSpace", "MIN_FREE_BYTES", "NoFreeSpace"]
+__all__ = ["MIN_FREE_BYTES", "FreeSpace", "NoFreeSpace"]
 
 MIN_FREE_BYTES = 256 << 20
 """This space is left to other programs, and to the -wal file of the database, which grows during long reads."""
@@ -48,7 +48,7 @@ class FreeSpace:
         return self._free_bytes < self._min_free_bytes
 
     def check(self, connection: sqlite3.Connection) -> bool:
-        """Check the free space once a second, and each time while it is low. Return whether it was checked now."""
+        """Measure the space if it is low, or ``CHECK_EVERY_S`` has passed. Return whether it was measured now."""
         now_s = self._monotonic()
         if not self.is_low and now_s - self._checked_s < CHECK_EVERY_S:
             return False
@@ -59,7 +59,7 @@ class FreeSpace:
         return True
 
     def _unused_bytes(self, connection: sqlite3.Connection) -> int:
-        """Return the space in the file of the database that holds no data."""
+        """Return by how much the file of the database is larger than its data; negative if it has yet to grow."""
         [page_bytes] = connection.execute("PRAGMA page_size").fetchone()
         [pages] = connection.execute("PRAGMA page_count").fetchone()
         [unused_pages] = connection.execute("PRAGMA freelist_count").fetchone()

@@ -40,8 +40,8 @@ __all__ = ["DiskLog"]
 _logger = Logger("vizd.log")
 
 MAX_WAITING_BYTES = 64 << 20
-"""Memory of windows that are not committed yet: 20 s at 10,000 events/s, or hours of a quiet cluster. When it is full,
-the inbox fills.
+"""The memory for windows that are not committed yet: 20 s at 10,000 events/s, or hours of a quiet cluster. When it is
+full, ``can_append`` is false, and new events wait before the log.
 """
 MAX_BATCH_WINDOWS = 64
 """Windows that one transaction commits, so that no commit takes long."""
@@ -73,9 +73,11 @@ class DiskLog(BaseDiskLog):
     ) -> None:
         """Read the stored log. Only ``start`` opens threads and connections, so the daemon may fork until then.
 
-        :param max_bytes: the estimated size in the directory and of windows that are not sealed yet.
+        :param origin: the name of this daemon, for the windows that it appends.
+        :param max_age_ms: the age at which windows are trimmed.
+        :param max_bytes: the limit for the size of the blocks on disk, plus that of the unsealed windows in memory.
         :param reactor: provides IReactorFromThreads and IReactorTime.
-        :param parts: returns the pieces of the state of all folds that listen, each with the name of its part.
+        :param parts: returns the pieces of a keyframe at the head, each with the name of its part; by default none.
         :param part_retention_ms: how long a part of a keyframe is kept after the time of the keyframe. 0: until the
             next keyframe; ``None``, or no entry: as long as the windows after the keyframe.
         :param monotonic: returns seconds from any start.
@@ -105,12 +107,15 @@ class DiskLog(BaseDiskLog):
         self._deleted_seq = 0
         """The rows up to this window are deleted. This follows ``oldest`` with a delay."""
 
-        # The end of the log including the waiting windows: its position, its newest start, and its latest end.
         self._appended = self.head
+        """The position after the newest window, also if it still waits."""
         self._appended_start_ms = self._newest_start_ms()
+        """The start of that window."""
         self._appended_latest_ms = max([self._latest_sealed_ms(), *(window.end_ms for window in self._plain)])
+        """The latest end of all windows up to it."""
 
     def _read_contents(self) -> Contents:
+        """Read the stored log and report its damages. An unreadable database is repaired first."""
         try:
             contents = self._store.contents()
         except DamagedDatabase as why:
@@ -132,6 +137,7 @@ class DiskLog(BaseDiskLog):
         self._start(writer_thread, reader_threads)
 
     def _start(self, writer_thread: IWorkerThread, reader_threads: Sequence[IWorkerThread]) -> None:
+        """Start with these threads. Tests pass their own, to decide when a job runs."""
         self._writer_thread = writer_thread
         self.is_started = True
         free_space = self._store.free_space(self._min_free_bytes, self._monotonic)
@@ -174,7 +180,8 @@ class DiskLog(BaseDiskLog):
     def waiting_window_after(self, seq: int) -> Window | None:
         if self.stall is None or not self._waiting:
             return None
-        index = max(0, seq + 1 - self._waiting[0].window.seq)
+        first_seq = self._waiting[0].window.seq
+        index = max(0, seq + 1 - first_seq)
         if index >= len(self._waiting):
             return None
         return self._waiting[index].window
@@ -196,7 +203,7 @@ class DiskLog(BaseDiskLog):
         if not self._waiting:
             self._stall_detector.note_progress()
         window = self._make_window(limit_marks(draft), self._appended, self._appended_start_ms)
-        self._waiting.append(Entry(self._appended, self._appended_latest_ms, window))
+        self._waiting.append(Entry(before=self._appended, latest_before_ms=self._appended_latest_ms, window=window))
         self._waiting_bytes += window.memory_bytes
         self._appended = window.position
         self._appended_start_ms = window.start_ms
@@ -248,19 +255,20 @@ class DiskLog(BaseDiskLog):
         return self._deleted_seq < self.oldest.seq
 
     def _unstored_keyframe(self) -> MultipartKeyframe | None:
-        """Return the oldest keyframe that is complete and not stored yet. They are stored in order."""
+        """Return the oldest keyframe whose pieces are all made, but not stored yet."""
         pending_keyframes = reversed(self._boundaries.pending_keyframes)
         segment_keyframes = (segment.keyframe for segment in reversed(self._segments))
         oldest_unstored = None
         for keyframe in chain(pending_keyframes, segment_keyframes):
             if isinstance(keyframe, StoredKeyframe):
+                # Keyframes are stored in order, so no older one is left.
                 break
             if isinstance(keyframe, MultipartKeyframe) and keyframe.is_made:
                 oldest_unstored = keyframe
         return oldest_unstored
 
     def _age_reference_ms(self) -> int:
-        """Keep the keyframe from which a restart would continue, until a newer one is stored.
+        """Return the end of the head, or an earlier time if that keeps the newest stored keyframe from being trimmed.
 
         After a long stop or a jump of the clock, all windows are too old at once. Without a keyframe, the next start
         would lose what is known from before them, such as dead nodes and silences.
@@ -272,7 +280,7 @@ class DiskLog(BaseDiskLog):
         if restartable is None:
             return head_ms
         keyframe_ms = restartable.position.end_ms or self.oldest_start_ms or head_ms
-        # A history that is shorter than a segment can't wait for keyframes.
+        # The next keyframe can take a whole segment. If the retention time is shorter, trimming must not wait for it.
         return min(head_ms, keyframe_ms + max(self._retention.max_age_ms, Segment.MAX_AGE_MS))
 
     # The results of transactions.
@@ -282,7 +290,7 @@ class DiskLog(BaseDiskLog):
         self._batch = None
         self._end_stall()
         if result.header is not None:
-            self._next_segment()
+            self._prepare_segment()
             self._add_block(result.header)
         if batch.keyframe is not None:
             self._replace_keyframe(batch.keyframe, StoredKeyframe(batch.keyframe.position, result.keyframe_bytes))
@@ -291,6 +299,7 @@ class DiskLog(BaseDiskLog):
         for entry in batch.entries:
             self._add_committed_window(entry.window)
         if not batch.entries:
+            # Otherwise each of the windows has done this.
             self._trim()
         # Deleting the rows that are already trimmed may free enough space, so that is done first.
         if result.is_short and result.is_trimmed and not self._has_rows_to_delete:
@@ -298,6 +307,7 @@ class DiskLog(BaseDiskLog):
         self._write_next_batch()
 
     def _end_stall(self) -> None:
+        """Note a successful transaction. If it ends a stall, all windows that were appended until now are late."""
         if self.stall is not None:
             self.late_through_seq = self._appended.seq
         self._stall_detector.note_progress()

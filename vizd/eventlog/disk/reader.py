@@ -20,10 +20,10 @@ from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.pages import UnpackedCache
 from vizd.events.facet import Facets
 
-__all__ = ["BlockCache", "LoadedBlock", "READER_THREADS", "Reader"]
+__all__ = ["READER_THREADS", "BlockCache", "LoadedBlock", "Reader"]
 
 READER_THREADS = 2
-"""As many as a small machine has cores. A block that takes long does not delay all others."""
+"""As many as a small machine has cores. With more than one, a block that takes long does not delay all other reads."""
 
 _SELECT_BLOCK = {
     "whole": "SELECT rest, whole FROM blocks WHERE seq = ?",
@@ -45,7 +45,7 @@ class Reader:
     """Reads blocks and keyframes over one connection. All methods are called in one thread."""
 
     def __init__(self, connection: sqlite3.Connection, facets: Facets | None = None) -> None:
-        """:param facets: may be shared with other threads; at worst, two of them make equal facets."""
+        """:param facets: may be shared between threads without a lock: at worst, two of them create the same facet."""
         self._connection = connection
         self._facets = Facets() if facets is None else facets
 
@@ -79,7 +79,7 @@ class Reader:
         return check_and_decode(pieces, seq, part, _decode_pieces)
 
     def keyframe_seqs(self, part: str, max_seq: int) -> list[int]:
-        """Return the seqs of the keyframes with this part, in order; none if they can't be read."""
+        """Return the seqs up to ``max_seq`` of the keyframes with this part, in order; none if they can't be read."""
         query = "SELECT seq FROM keyframes WHERE part = ? AND seq <= ? ORDER BY seq"
         try:
             return [seq for (seq,) in self._connection.execute(query, (part, max_seq))]
@@ -87,6 +87,10 @@ class Reader:
             return []
 
     def _fetch_row(self, query: str, seq: int, *parameters: str) -> tuple[bytes | None, ...] | None:
+        """Return the row of a query whose first parameter is ``seq``; ``None`` if there is none.
+
+        :raises Damaged: SQLite can't read it. Its message may quote damaged text, which Python then fails to decode.
+        """
         try:
             row: tuple[bytes | None, ...] | None = self._connection.execute(query, (seq, *parameters)).fetchone()
         except (sqlite3.Error, UnicodeDecodeError) as why:
@@ -121,6 +125,7 @@ class BlockCache:
         :raises Damaged: the row is damaged.
         """
         key = (header.before.seq, column)
+        # A block that is found is put back at the end, so the least recently used one is dropped.
         block = self._blocks.pop(key, None)
         if block is None:
             loaded = await self._run_in_thread(lambda reader: reader.read_block(header, column))

@@ -15,7 +15,7 @@ from pathlib import Path
 __all__ = ["Replacement", "copy_readable_rows"]
 
 _SUFFIXES = ("-wal", "-shm", "")
-"""The files of a database. The main file is last, see ``put_in_place``."""
+"""The endings of the files of a database. ``put_in_place`` needs the main file to be the last."""
 _PLACEHOLDERS = {"blocks": "(?, ?, ?, ?, ?, ?)", "keyframes": "(?, ?, ?, ?)"}
 """The tables to copy, each with a placeholder for every column."""
 
@@ -50,7 +50,7 @@ class Replacement:
     def put_in_place(self, suspect: Path) -> Path:
         """Rename the damaged database and put the new one in its place. Return the new path of the damaged one.
 
-        :param suspect: the file that marks the database as damaged.
+        :param suspect: the file that marks the database as damaged. It is deleted.
         """
         damaged_path = self._unused_damaged_path()
         # The main file is renamed last. If the process is killed before, the next one chooses the same path.
@@ -80,6 +80,7 @@ def copy_readable_rows(damaged: Path, target: sqlite3.Connection) -> int:
     """Copy the readable rows of the database ``damaged``. Return their number."""
     copied = 0
     with contextlib.closing(sqlite3.connect(damaged, isolation_level=None)) as source:
+        # Damaged text must not raise an error.
         source.text_factory = bytes
         target.execute("BEGIN")
         for table in _PLACEHOLDERS:
@@ -90,7 +91,10 @@ def copy_readable_rows(damaged: Path, target: sqlite3.Connection) -> int:
 
 
 def _copy_until_damage(source: sqlite3.Connection, target: sqlite3.Connection, table: str, order: str) -> int:
-    """Copy rows from one end of a table, until one can't be read or is already there. Return their number."""
+    """Copy rows from one end of a table, until one can't be read or is already there. Return their number.
+
+    :param order: ``ASC`` starts with the oldest row, ``DESC`` with the newest.
+    """
     select = f"SELECT * FROM {table} ORDER BY seq {order}"  # noqa: S608 -- made of constants
     insert = f"INSERT OR IGNORE INTO {table} VALUES {_PLACEHOLDERS[table]}"  # noqa: S608 -- made of constants
     copied = 0

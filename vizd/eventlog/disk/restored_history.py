@@ -36,14 +36,11 @@ class RestoredHistory:
         self._plain = plain
 
     def newest_pieces(self, part: str) -> Iterator[bytes]:
-        """Yield the pieces of this part of the newest keyframe.
-
-        :raises Damaged: they can't be read.
-        """
+        """Return the pieces of this part of the newest keyframe. Iterating raises ``Damaged`` if they are damaged."""
         return self._pieces(self.position.seq, part)
 
     def pieces_by_keyframe(self, part: str) -> Iterator[Iterator[bytes]]:
-        """Yield the pieces of this part for each keyframe that still has it, from the oldest to the newest."""
+        """Return the pieces of this part for each keyframe that still has it, from the oldest to the newest."""
         seqs = self._reader.keyframe_seqs(part, self.position.seq)
         return (self._pieces(seq, part) for seq in seqs)
 
@@ -63,6 +60,7 @@ class RestoredHistory:
                 yield window
 
     def _sealed_windows(self, header: BlockHeader, unpacker: UnpackedCache) -> Iterator[Window]:
+        """Yield the windows of a block that are after the keyframe; none if the block is damaged or missing."""
         if isinstance(header, LostBlocks):
             return
         try:

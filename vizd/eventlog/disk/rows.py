@@ -31,9 +31,9 @@ __all__ = [
     "StoredSummary",
     "add_checksum",
     "check_and_decode",
-    "encode_row",
-    "decode_header",
     "decode_block",
+    "decode_header",
+    "encode_row",
     "to_plain_window",
 ]
 
@@ -41,19 +41,22 @@ EventsColumn = Literal["whole", "rare"]
 
 _CRC_BYTES = 4
 _HEADER_BYTES = 1_000
-"""The objects and arrays of a header in memory, without their content: measured as about 900."""
+"""The memory of a header with empty arrays: measured as about 900."""
 _WINDOW_BYTES = WINDOW_HEADER_BYTES + 4 * len(TYPES)
-"""The content of these arrays for one window."""
+"""What one window adds to these arrays, with four bytes for the count of each type."""
 _MAX_INTERNED = 256
-"""Summaries and origins that headers can share. The blocks of a cluster have only a few different ones."""
+"""How many different summaries and origins are kept for headers to share. The blocks of a cluster have only a few."""
 
 _MAX_SHARDS = 100
-"""A header lists this many shards at most. With 1,024 shards, each block has other ones: the sets of a day would take
-8 GB, and few blocks could be skipped with them."""
+"""A header lists at most this many shards. In a cluster of 1,024, each block has a different set: those of a day would
+take 8 GB, and readers could skip few blocks with them.
+"""
 _MAX_SHARDS_BYTES = 3 + 5 * _MAX_SHARDS
-"""The longest MessagePack of so many shards. Earlier versions stored all shards; a longer list is not decoded."""
+"""The longest MessagePack of so many shards: 3 bytes for the list, and 5 for each number. Earlier versions have stored
+longer lists, which are not decoded.
+"""
 _ANY_SHARD = frozenset([None])
-"""Every filter for shards passes events without one, so no reader skips a block with this set because of its shards."""
+"""Replaces a set that is too large. It says "events without a shard", which pass every filter for shards."""
 
 T = TypeVar("T")
 
@@ -71,7 +74,7 @@ class StoredSummary(msgspec.Struct, frozen=True, array_like=True):
 
     @classmethod
     def of(cls, summary: WindowContents) -> "StoredSummary":
-        """Return the values of ``summary`` for a header."""
+        """Return the values of ``summary`` for a header, without the shards if they are too many."""
         shards = summary.shards
         if len(shards) > _MAX_SHARDS:
             shards = _ANY_SHARD
@@ -89,7 +92,8 @@ class _UnreadSummary(msgspec.Struct, array_like=True):
 class _Header(msgspec.Struct, Generic[T], array_like=True):
     """The stored form of a ``BlockHeader``. ``origins`` has one item if all windows have the same origin.
 
-    The summaries are written as ``StoredSummary``, and read as bytes, so that equal ones are decoded only once.
+    ``T`` is the type of the two summaries. They are written as ``StoredSummary``, but read as ``msgspec.Raw``, so that
+    equal ones are decoded only once.
     """
 
     before: Position
@@ -104,7 +108,7 @@ class _Header(msgspec.Struct, Generic[T], array_like=True):
 
 
 class _Rest(msgspec.Struct, array_like=True):
-    """The facets of the events, and the marks."""
+    """The column ``rest``: the table of facets, and the compressed marks."""
 
     facets: list[FacetRow]
     packed_marks: bytes
@@ -139,7 +143,7 @@ _decode_events = msgspec.msgpack.Decoder(_Events).decode
 
 
 def add_checksum(body: bytes, seq: int, column: str) -> bytes:
-    """Return ``body`` after a checksum that includes its row and column."""
+    """Return a checksum followed by ``body``. The checksum also covers the row ``seq`` and the name of the column."""
     return _checksum(body, seq, column) + body
 
 
@@ -185,7 +189,10 @@ def _encode_events(packed: PackedEvents) -> bytes:
 
 
 def _pack_header(block: Block, size_bytes: int) -> bytes:
-    """:param size_bytes: what the block takes on disk, and its header in memory."""
+    """Return the column ``head``, without its checksum.
+
+    :param size_bytes: the size of the other columns on disk, plus that of the header in memory.
+    """
     origins = tuple(block.origins)
     if len(set(origins)) == 1:
         origins = origins[:1]

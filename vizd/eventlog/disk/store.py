@@ -76,7 +76,7 @@ def _result_code(error: BaseException | None) -> int:
 
 
 class Store:
-    """An open directory. It has a lock but no open connection, so the daemon may fork and keeps the lock.
+    """An open directory. It keeps no connection open, so the daemon may fork; the child inherits the lock.
 
     :ivar epoch: identifies the log. It changes if the end of the log is lost, which makes old positions invalid.
     """
@@ -113,7 +113,7 @@ class Store:
         return connection
 
     def contents(self) -> Contents:
-        """Read the headers and the newest windows of the log. Delete an end that is damaged.
+        """Read the headers and the newest windows of the log. If its end is damaged, delete that and change ``epoch``.
 
         :raises DamagedDatabase: the database can't be read.
         :raises UnusableDirectory: the directory can't be used.
@@ -135,7 +135,7 @@ class Store:
         self.epoch = epoch
 
     def free_space(self, min_free_bytes: int, monotonic: Callable[[], float]) -> FreeSpace:
-        """Return the ``FreeSpace`` of the database."""
+        """Return an object that watches whether the filesystem of the database has ``min_free_bytes``."""
         return FreeSpace(self._path, min_free_bytes, monotonic)
 
     def mark_damaged(self) -> None:
@@ -192,7 +192,11 @@ class Store:
             raise DamagedDatabase(str(why)) from why
 
     def _read_or_create_epoch(self, connection: sqlite3.Connection) -> bytes:
-        """Check that this version can use the database, or create its tables if it is new. Return its epoch."""
+        """Check that this version can use the database, or create its tables if it is new. Return its epoch.
+
+        :raises UnusableDirectory: a newer version has written it.
+        :raises DamagedDatabase: it is not a log, or has no valid epoch.
+        """
         [version] = connection.execute("PRAGMA user_version").fetchone()
         [application] = connection.execute("PRAGMA application_id").fetchone()
         if application == _APPLICATION_ID and version > SCHEMA:
@@ -230,7 +234,9 @@ def _lock_directory(directory: Path) -> int:
 
 
 def _connect(path: Path) -> sqlite3.Connection:
+    # A connection is opened and closed in the reactor, but used in a worker thread.
     connection = sqlite3.connect(path, timeout=BUSY_S, isolation_level=None, check_same_thread=False)
+    # Events are acked after the commit, so it must survive a power failure.
     connection.execute("PRAGMA synchronous = FULL")
     # On macOS, a plain fsync leaves the data in the cache of the disk.
     connection.execute("PRAGMA fullfsync = ON")
@@ -241,10 +247,10 @@ def _connect(path: Path) -> sqlite3.Connection:
 
 def _create_database(connection: sqlite3.Connection, path: Path) -> bytes:
     """Create the tables in the empty database at ``path``, and return its new epoch."""
-    # Whoever can read the file needs no token. SQLite gives -wal and -shm the same mode.
+    # Other users could otherwise read all events without a token. SQLite gives -wal and -shm the same mode.
     path.chmod(0o600)
     epoch = secrets.token_bytes(EPOCH_BYTES)
-    # This has an effect only as the first statement.
+    # This lets ``FreeSpace`` shrink the file. It has an effect only before anything is written.
     connection.execute("PRAGMA auto_vacuum = INCREMENTAL")
     connection.execute("PRAGMA journal_mode = WAL")
     connection.executescript(f"BEGIN;{_TABLES}")

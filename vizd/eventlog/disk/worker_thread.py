@@ -14,7 +14,7 @@ T = TypeVar("T")
 
 
 class IWorkerThread(Protocol):
-    """Runs jobs that may take long."""
+    """Runs jobs that may block, one after the other. Tests have implementations without a thread."""
 
     def run(self, job: Callable[[], T]) -> Deferred[T]:
         """Run ``job`` after all earlier jobs. The returned deferred fires with its result or its exception."""
@@ -24,7 +24,7 @@ class IWorkerThread(Protocol):
 
 
 class WorkerThread:
-    """An ``IWorkerThread`` with a thread of its own.
+    """An ``IWorkerThread`` with a thread of its own, which starts immediately.
 
     In the reactor's thread pool, jobs could overtake each other, and would wait for unrelated jobs.
 
@@ -40,7 +40,10 @@ class WorkerThread:
         self._thread.start()
 
     def _work(self) -> None:
-        while (job := self._jobs.get()) is not None:
+        while True:
+            job = self._jobs.get()
+            if job is None:
+                return
             job()
 
     def run(self, job: Callable[[], T]) -> Deferred[T]:

@@ -16,9 +16,7 @@ from vizd.eventlog.window import Position, Window
 __all__ = ["Entry", "LogWriter", "WriteBatch", "WriteResult"]
 
 MAX_TRIMMED_ROWS = 8
-"""Rows that one transaction deletes: about a megabyte, which takes 2 ms. A segment of a minute is deleted in eight
-transactions.
-"""
+"""Blocks that one transaction deletes: about a megabyte, which takes 2 ms. A whole segment would delay the commit."""
 
 _INSERT_BLOCK = "INSERT INTO blocks (seq, is_sealed, head, rest, rare, whole) VALUES (?, ?, ?, ?, ?, ?)"
 _INSERT_PART = "INSERT INTO keyframes VALUES (?, ?, ?, ?)"
@@ -49,8 +47,8 @@ class WriteBatch:
     :ivar sealed: windows to combine into one block, which replaces their rows.
     :ivar sealed_before: the position before these windows; ``None`` if there are none.
     :ivar sealed_latest_before_ms: the latest end of all windows before them.
-    :ivar keyframe: a complete keyframe to add.
-    :ivar trim_seq: windows up to this seq are deleted, a limited number of rows in each transaction.
+    :ivar keyframe: a keyframe to add. All its pieces are made.
+    :ivar trim_seq: windows up to this seq are deleted, up to ``MAX_TRIMMED_ROWS`` rows at a time; 0: none.
     :ivar is_fully_trimmed: nothing more can be trimmed, however little space is free.
     """
 
@@ -69,8 +67,8 @@ class WriteResult:
 
     :ivar header: of the new block; ``None`` if nothing was sealed.
     :ivar keyframe_bytes: the size of the keyframe, without parts that the next keyframe replaces.
-    :ivar is_trimmed: nothing is left to delete.
-    :ivar is_short: the free space was checked and is too small.
+    :ivar is_trimmed: all rows up to ``trim_seq`` of the batch are deleted.
+    :ivar is_short: the free space was measured for this batch, and only trimming the log can make it sufficient.
     """
 
     header: BlockHeader | None
@@ -85,7 +83,10 @@ class LogWriter:
     def __init__(
         self, connection: sqlite3.Connection, part_retention_ms: Mapping[str, int | None], free_space: FreeSpace
     ) -> None:
-        """:param part_retention_ms: how long the parts of a keyframe are kept, see ``DiskLog``."""
+        """
+        :param part_retention_ms: how long each part of a keyframe is kept. 0: until the next keyframe; ``None``, or no
+            entry: as long as the windows after the keyframe.
+        """
         self._connection = connection
         self._part_retention_ms = part_retention_ms
         self._free_space = free_space
@@ -98,7 +99,8 @@ class LogWriter:
         """Write ``batch`` in one transaction. After an error, nothing of it is stored.
 
         :raises sqlite3.Error: the transaction failed.
-        :raises NoFreeSpace: there is too little free space.
+        :raises OSError: the free space can't be measured.
+        :raises NoFreeSpace: there is too little free space, and nothing is left to trim.
         """
         was_checked = self._free_space.check(self._connection)
         if self._free_space.is_short and batch.is_fully_trimmed:
@@ -124,9 +126,10 @@ class LogWriter:
 
         header = None
         if block_row is not None:
-            # This header does not refer to the compressed events, so these do not stay in memory.
+            # The header is decoded from the row, because the ``Block`` would keep its events in memory.
             header = decode_header(block_row.seq, block_row.head)
-        return WriteResult(header, keyframe_bytes, is_trimmed, is_short=was_checked and self._free_space.is_short)
+        is_short = was_checked and self._free_space.is_short
+        return WriteResult(header=header, keyframe_bytes=keyframe_bytes, is_trimmed=is_trimmed, is_short=is_short)
 
     @contextmanager
     def _transaction(self) -> Iterator[None]:

@@ -1,5 +1,6 @@
-"""The clock of Redis. All daemons of a shared log use it, so that their windows are in order even if their own clocks
-differ.
+"""The clock of Redis, as a daemon estimates it.
+
+All daemons of a shared log use it, so that their windows are in order even if their own clocks differ.
 """
 
 import time
@@ -54,6 +55,7 @@ class RedisClock:
             _logger.info("the clock of this machine agrees with that of Redis again")
             return
         self.ahead_ms = ahead_ms
+        # The message is about this machine, which is behind if Redis is ahead.
         way = "behind" if ahead_ms > 0 else "ahead of"
         _logger.warn(
             "the clock of this machine is {seconds:.1f} s {way} that of Redis, which the log uses: synchronise them",

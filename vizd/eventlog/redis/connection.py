@@ -19,7 +19,7 @@ from zope.interface import implementer
 from vizd.eventlog.redis.url import RedisAddress
 from vizd.util.tls_client import TlsClient
 
-__all__ = ["CONNECT_TIMEOUT_S", "RedisConnection", "RedisRefusal", "RedisError", "open_connection", "refusal_text"]
+__all__ = ["CONNECT_TIMEOUT_S", "RedisConnection", "RedisError", "RedisRefusal", "open_connection", "refusal_text"]
 
 CONNECT_TIMEOUT_S = 5.0
 """The limit for the TCP connection, and again for the TLS handshake. A host that drops packets gives no error."""
@@ -39,7 +39,7 @@ Redis 7.2 and newer name the user who lacks a right. Redis repeats the arguments
 
 
 class RedisError(Exception):
-    """Redis can't be reached or does not answer. The message contains the reason."""
+    """A command or a connection has failed. The message is for users, and contains the reason."""
 
 
 class RedisRefusal(RedisError):
@@ -55,7 +55,7 @@ class RedisRefusal(RedisError):
 class _Protocol(txredisapi.RedisProtocol):
     """The protocol of txredisapi, with deferreds for the handshake and the end.
 
-    :ivar secured: fires when the TLS handshake is complete, or fails if it does not succeed.
+    :ivar secured: fires when the TLS handshake is complete; fails if the connection is lost before.
     :ivar disconnected: fires when the connection is lost.
     """
 
@@ -78,7 +78,7 @@ class _Protocol(txredisapi.RedisProtocol):
 
 
 class _Factory(Factory):
-    """The methods of a factory that txredisapi's protocol needs."""
+    """A factory for one connection, with the attributes and methods that the protocol of txredisapi expects."""
 
     noisy = False
     isLazy = False
@@ -141,7 +141,7 @@ class RedisConnection:
         self._protocol.transport.abortConnection()
 
     async def close(self) -> None:
-        """The same as ``abort``, but return when the connection is closed."""
+        """Abort the connection, and return when it is closed."""
         self.abort()
         await self._protocol.disconnected
 
@@ -182,7 +182,7 @@ def refusal_text(answer: str) -> str:
 
 
 def _error_text(why: Exception) -> str:
-    """Return the text of ``why``. The errors of OpenSSL are lists of triples."""
+    """Return the text of ``why``. An error of OpenSSL has a list of (library, function, reason) instead."""
     if isinstance(why, SSL.Error) and why.args and isinstance(why.args[0], list):
         reasons = "; ".join(str(reason) for *_, reason in why.args[0])
         return reasons or "the connection was closed"

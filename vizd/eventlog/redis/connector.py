@@ -20,21 +20,22 @@ from vizd.eventlog.redis.scripts import LOG
 from vizd.eventlog.redis.url import RedisAddress
 from vizd.util.tcp_client import connect_to_host
 
-__all__ = ["Connector", "SENTINEL_RIGHTS", "moved_address", "sentinel_primaries"]
+__all__ = ["SENTINEL_RIGHTS", "Connector", "moved_address", "sentinel_primaries"]
 
 _logger = Logger("vizd.connector")
 
 SENTINEL_RIGHTS = "+role +sentinel|get-master-addr-by-name"
 """The commands that the daemon sends to a Sentinel, in the syntax of an ACL."""
 MAX_REDIRECTS = 5
-"""Redirects of one connection. Two are normal: from a Sentinel to a server, or from a node of a cluster to another one.
-More can only be necessary while a cluster changes, and then the next attempt to connect succeeds.
+"""Redirects that one attempt follows. One is normal: from a Sentinel to its primary, or between two nodes of a cluster.
+The limit ends a cycle while a cluster changes; the daemon then tries again.
 """
 MAX_PRIMARIES = 10
-"""Primaries of one Sentinel that are read. The log needs exactly one."""
+"""Primaries of one Sentinel that are read. The log needs exactly one, so further ones only appear in the error."""
 MAX_CLUSTER_NODES = 16
 """Nodes of a cluster that are remembered. Any one of them that works leads to the log."""
 _MOVED = re.compile(r"\bMOVED \d+ (\S*):(\d+)")
+"""How a node of a cluster refers to another one: ``MOVED slot host:port``."""
 _UNKNOWN_HOSTS = ("", "?")
 """What a node of a cluster answers if it does not know the host of another node. Its own host is used then."""
 
@@ -64,6 +65,7 @@ class Connector:
         self._reactor = reactor
         self._cluster_nodes: list[RedisAddress] = []
         self._eviction_policy = "noeviction"
+        """The ``maxmemory-policy`` at the last connection, so that a warning is not repeated."""
 
     async def connect(self) -> RedisConnection:
         """Return a new connection to the server that stores the log, after the login.
@@ -99,6 +101,7 @@ class Connector:
         return connection
 
     async def _follow_redirects(self, address: RedisAddress) -> RedisConnection:
+        """Connect to ``address``, and to each server that it leads to, until one stores the log."""
         is_from_sentinel = False
         for _ in range(MAX_REDIRECTS + 1):
             connection, redirect = await self._connect_to(address, self._log_in)
@@ -112,7 +115,7 @@ class Connector:
     async def _connect_to(
         self, address: RedisAddress, log_in: Callable[[RedisConnection], Awaitable[T]]
     ) -> tuple[RedisConnection, T]:
-        """Return the first connection to an address of this host on which ``log_in`` succeeds, and its result."""
+        """Try the IP addresses of a host until ``log_in`` succeeds. Return that connection and the result."""
 
         async def attempt(endpoint: Any) -> tuple[RedisConnection, T]:
             connection = await open_connection(endpoint, address, self._ca, self._reactor)
@@ -130,6 +133,7 @@ class Connector:
     async def _log_in(self, connection: RedisConnection) -> _Redirect | None:
         """Log in, and try to read the log. Return a redirect if another server stores it."""
         address = connection.address
+        # This names the current step, for the error.
         problem = "login failed"
         try:
             await _authenticate(connection)
@@ -234,14 +238,14 @@ async def sentinel_primaries(connection: RedisConnection) -> dict[str, RedisAddr
 async def _find_primary(connection: RedisConnection, refusal: RedisRefusal) -> RedisAddress | None:
     """Return the primary if this is a Sentinel, and ``None`` if it is not.
 
-    :param refusal: the answer of this server to the login.
-    :raises RedisError: the Sentinel does not name exactly one primary.
+    :param refusal: the answer of this server to the login, or to the attempt to read the log.
+    :raises RedisError: the Sentinel refuses to answer, or does not name exactly one primary.
     """
     address = connection.address
     try:
         primaries = await sentinel_primaries(connection)
     except RedisRefusal as why:
-        # A Sentinel does not know the commands for data. Any other refusal is of another server, or of the password.
+        # The server has not said what it is. But only a Sentinel calls a command for data unknown.
         seems_sentinel = "unknown command" in str(refusal) and "AUTH" not in str(refusal).upper()
         if not seems_sentinel:
             return None

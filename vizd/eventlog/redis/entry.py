@@ -1,11 +1,12 @@
 """The format of a window in the Redis stream. An entry has two lines of text, and then compressed MessagePack:
 
     1 seq events-before end-before start end origin number    assigned by Redis; 1 is the version of the format
-    wal compaction lsm raft swim shard cache heat             the number of events of each type
+    wal compaction lsm raft ...                               the number of events of each type of the catalogue
     marks, facets, facet of each event, events, silences      MessagePack
 
-``number`` counts the windows that the daemon ``origin`` has appended. ``end-before`` is - for the first window. Marks
-say what happened to the streams of the publishers, and a facet has the properties of an event that filters test.
+``events-before`` and ``end-before`` describe the position before the window; the latter is ``-`` for the first window.
+``number`` counts the windows that the daemon ``origin`` has appended. Marks say what happened to the streams of the
+publishers, and a facet has the properties of an event that filters test.
 """
 
 import sys
@@ -38,17 +39,17 @@ _HEADER_FIELDS = 8
 
 
 class _Packed(msgspec.Struct, array_like=True):
-    """The content of a window.
+    """The content of a window. It is stored as an array, so the fields must keep their order.
 
-    :ivar places: for each event, the index of its facet in ``facets``.
+    :ivar facet_indexes: for each event, the index of its facet in ``facets``.
     :ivar text: the JSON of all events, separated by commas.
-    :ivar silences: the requests of operators. Among the marks, the first versions would report them as refused
-        processes. An additional item is ignored by all earlier versions.
+    :ivar silences: the requests of operators. They are not among the marks, where the first versions would report them
+        as refused processes. These versions ignore an additional field.
     """
 
     marks: list[PublisherMark]
     facets: list[FacetRow]
-    places: list[int]
+    facet_indexes: list[int]
     text: bytes
     silences: list[SilenceRequest] = []
 
@@ -65,6 +66,7 @@ class StoredEntry:
     :ivar origin: the daemon that appended the window.
     :ivar number: counts the windows of this daemon.
     :ivar counts: the number of events of each type, for the types of the version that wrote the entry.
+    :ivar packed: the compressed MessagePack.
     """
 
     before: Position
@@ -107,11 +109,12 @@ class StoredEntry:
 def pack_draft(draft: WindowDraft) -> bytes:
     """Return the part of the entry that the daemon creates: all but the first line."""
     table = FacetTable()
-    places = [table[facet] for facet in draft.facets]
+    # The lookups also fill ``table.facets``.
+    facet_indexes = [table[facet] for facet in draft.facets]
     content = _Packed(
         marks=[mark for mark in draft.marks if mark.silence is None],
         facets=[facet.to_row() for facet in table.facets],
-        places=places,
+        facet_indexes=facet_indexes,
         text=b",".join(draft.fragments),
         silences=[mark.silence for mark in draft.marks if mark.silence is not None],
     )
@@ -121,13 +124,16 @@ def pack_draft(draft: WindowDraft) -> bytes:
 
 
 class EntryDecoder:
-    """Decodes the windows of entries. They share their facets."""
+    """Decodes the windows of entries. Equal facets in all of them become one object."""
 
     def __init__(self) -> None:
         self._facets = Facets()
 
     def decode_draft(self, stored: StoredEntry) -> WindowDraft:
-        """Return the content of the window. If it can't be decoded, log the error and return an empty one."""
+        """Return the events and marks of an entry, for ``StoredEntry.make_window``, which adds the times.
+
+        If they can't be decoded, log the error and return an empty draft.
+        """
         try:
             return self._decode_content(stored)
         except Exception as why:
@@ -143,7 +149,7 @@ class EntryDecoder:
     def _decode_content(self, stored: StoredEntry) -> WindowDraft:
         content = _decode(decompress(stored.packed))
         table = self._facets.facets_of_rows(content.facets)
-        facets = [table[place] for place in content.places]
+        facets = [table[index] for index in content.facet_indexes]
         fragments = split_events(content.text)
         if len(facets) != len(fragments):
             raise ValueError(f"{len(fragments)} events but {len(facets)} facets")

@@ -24,14 +24,14 @@ __all__ = ["KeyframeName", "KeyframeUploader", "longest_interval_ms", "read_name
 _logger = Logger("vizd.keyframes")
 
 MIN_KEPT_KEYFRAMES = 12
-"""The minimum number of keyframes within the retention time."""
+"""Even large keyframes are stored this often within the retention time, unless ``MIN_INTERVAL_MS`` forbids it."""
 COMPLETE_KEYFRAMES = 2
 """A daemon starts from the newest complete keyframe, or from the one before if that can't be read."""
 MIN_INTERVAL_MS = 60_000
 """The shortest time between two stored keyframes: the usual length of a segment."""
 BYTES_PER_S = 4_096
-"""The interval between two keyframes is their size divided by this. Small ones are stored more often, so that daemons
-start faster, and are still a small part of the data in Redis.
+"""The interval between two keyframes is their size divided by this. A shorter interval lets daemons start faster, but
+takes more memory in Redis.
 """
 MAX_BYTES = 64 << 20
 """A keyframe is not stored if its value in one of the two hashes would be larger."""
@@ -53,7 +53,7 @@ class KeyframeName:
     position: Position
 
     def text(self) -> str:
-        """Return the name as text."""
+        """Return the field in the hashes. The script ``CHANGE_EPOCH`` parses it too."""
         position = self.position
         return f"{self.epoch.hex()} {position.seq} {position.total_events} {position.end_ms}"
 
@@ -76,7 +76,7 @@ async def read_names(connection: RedisConnection, key: str, epoch: bytes, first:
 
 
 async def read_parts(connection: RedisConnection, key: str, name: KeyframeName) -> dict[str, list[bytes]]:
-    """Return the compressed pieces of each part. The result is empty if the keyframe can't be read."""
+    """Return the compressed pieces of each part that the hash ``key`` has; none if they are missing or invalid."""
     blob = await connection.call("HGET", key, name.text())
     if blob is None:
         return {}
@@ -91,9 +91,8 @@ class KeyframeUploader:
 
     The other keyframes have only the state, and stay in the daemon's memory.
 
-    :ivar needed_from_ms: the stream has to keep the windows after this time: that of the newest keyframe in Redis. A
-        keyframe that could not be stored also counts, so that the stream can't grow without limit. ``None``: there is
-        no keyframe yet.
+    :ivar needed_from_ms: the time of the newest keyframe in Redis; ``None`` if there is none yet. The stream has to
+        keep the later windows. A keyframe that could not be stored also counts, or the stream would grow without limit.
     """
 
     def __init__(self, epoch: bytes, max_age_ms: int, newest_ms: int | None) -> None:
@@ -110,7 +109,7 @@ class KeyframeUploader:
         self.needed_from_ms = newest_ms
 
     def start_if_due(self, head: Position) -> bool:
-        """Return whether the keyframe at ``head`` has to be complete, because it is time to store one."""
+        """If it is time to store a keyframe, choose the one at ``head``. Return whether it is chosen."""
         end_ms = head.end_ms or 0
         if self._newest_ms is not None and end_ms - self._newest_ms < self._interval_ms:
             return False
@@ -119,17 +118,19 @@ class KeyframeUploader:
         return True
 
     def store_when_made(self, connection: RedisConnection, keyframes: Iterable[Keyframe | None]) -> None:
-        """Start to store the keyframe that was due, if it is among ``keyframes`` and all of its pieces are made."""
+        """Start to store the chosen keyframe, if it is among ``keyframes`` and all of its pieces are made."""
         if self._awaited_seq is None:
             return
         for keyframe in keyframes:
             if keyframe is not None and keyframe.position.seq == self._awaited_seq and keyframe.is_made:
                 self._awaited_seq = None
+                # ``RedisLog`` makes all its keyframes with this class.
                 storing = ensureDeferred(self._store(connection, cast(MultipartKeyframe, keyframe)))
                 storing.addErrback(lambda failure: _logger.failure("can't store a keyframe", failure))
                 return
 
     async def _store(self, connection: RedisConnection, keyframe: MultipartKeyframe) -> None:
+        """Try to upload ``keyframe``. Afterwards it has only the state, whatever the result."""
         newest = keyframe.position
         try:
             newest = await self._upload(connection, keyframe)
@@ -140,10 +141,12 @@ class KeyframeUploader:
             keyframe.drop_other_parts()
 
     async def _upload(self, connection: RedisConnection, keyframe: MultipartKeyframe) -> Position:
-        """Store ``keyframe`` unless it is too large or another daemon has stored one recently, and delete useless ones.
+        """Store ``keyframe``, and delete those that are no longer needed.
+
+        Nothing is stored if it is too large, or if another daemon has stored one recently.
 
         :returns: the position of that recent keyframe, or else of ``keyframe``.
-        :raises RedisError: Redis does not answer.
+        :raises RedisError: Redis does not answer, or refuses a command.
         """
         first = await read_first_position(connection) or START
         other_parts = {part: pieces for part, pieces in keyframe.parts.items() if part != STATE}

@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from itertools import chain
-from typing import Any, NamedTuple
+from typing import Any
 
 from twisted.internet.defer import Deferred
 from twisted.internet.task import deferLater
@@ -27,15 +27,16 @@ from vizd.eventlog.redis.clock import RedisClock
 from vizd.eventlog.redis.connection import RedisConnection, RedisError
 from vizd.eventlog.redis.connector import Connector
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry
+from vizd.eventlog.redis.epoch import change_epoch, open_epoch
 from vizd.eventlog.redis.keyframes import KeyframeUploader, longest_interval_ms
 from vizd.eventlog.redis.ownership import SILENT_AFTER_S, NodeTakeover
-from vizd.eventlog.redis.reader import PAGE_ENTRIES, LogReplaced, check_position, read_entries
+from vizd.eventlog.redis.reader import PAGE_ENTRIES, LogReplaced, check_position, read_entries, until_next_read_s
 from vizd.eventlog.redis.reconnecting import ReconnectingConnection
-from vizd.eventlog.redis.scripts import CHANGE_EPOCH, FOLDS, KEYFRAMES, LOG
 from vizd.eventlog.redis.sentinel import SentinelWatch
-from vizd.eventlog.redis.startup import StartingPoint, open_epoch
+from vizd.eventlog.redis.startup import StartingPoint
 from vizd.eventlog.redis.trimming import StreamLimits
-from vizd.eventlog.redis.unread_blocks import UnreadBlock
+from vizd.eventlog.redis.unread_blocks import UnreadBlock, block_places
+from vizd.eventlog.redis.waiters import Waiters
 from vizd.eventlog.redis.writer import StreamWriter
 from vizd.eventlog.stall_detector import STALLED_AFTER_S, StallDetector
 from vizd.eventlog.window import Position, PublisherId, Window, WindowDraft, limit_marks
@@ -46,25 +47,15 @@ _logger = Logger("vizd.log")
 
 MIN_KEPT_WINDOWS = 1_000
 """Windows that stay in the stream, however few fit into the memory of this daemon."""
-READ_DELAY_S = 0.01
-READ_DELAY_SHARE = 0.2
-"""All daemons append at multiples of the pace, see ``Coalescer``. They read READ_DELAY_S later, or this fraction of the
-pace if that is less. The windows are then in the stream.
-"""
-
-
-class _SeqWaiter(NamedTuple):
-    """``reached`` fires when the head has reached ``seq``."""
-
-    seq: int
-    reached: Deferred[None]
 
 
 @implementer(ILog, IStalling)
 class RedisLog(MemoryLog):
     """``ILog`` and ``IStalling`` in Redis. Windows do not overlap: each starts at the end of the one before, or later.
 
-    :ivar nodes: the nodes of this daemon and of the others.
+    A daemon calls ``catch_up``, ``start`` and ``wait_connected``, in this order.
+
+    :ivar nodes: to which daemon each node belongs.
     :ivar on_replaced: is called once with the reason if Redis contains another log. This log then ends.
     """
 
@@ -84,12 +75,14 @@ class RedisLog(MemoryLog):
         wall_s: Callable[[], float] = time.time,
     ) -> None:
         """
+        :param origin: the name of this run of the daemon. No other daemon of the log may have it.
+        :param max_age_ms: the age at which windows are trimmed.
         :param max_bytes: the limit for the windows in the memory of this daemon.
         :param reactor: provides IReactorTime.
-        :param parts: returns the pieces of the state of all folds that listen, each with the name of its part. Its
-            argument tells whether the keyframe has to be complete, because other daemons may start from it.
+        :param parts: returns the pieces of a keyframe at the head, each with the name of its part. Its argument is true
+            if other daemons may start from this keyframe, so that it needs all parts and not only the state.
         :param monotonic: returns seconds from any start.
-        :param pace_s: new windows are read together, once in this time, so that clients receive them in one batch.
+        :param pace_s: the time between two ticks. The stream is read once for each, so that clients receive one batch.
         :param wall_s: returns seconds since the Unix epoch.
         """
         super().__init__(
@@ -106,52 +99,48 @@ class RedisLog(MemoryLog):
         self._connection = ReconnectingConnection(
             connector, reactor, monotonic, on_error=self._handle_error, on_replaced=self._end
         )
-        self.nodes = NodeTakeover(self.epoch, origin, monotonic(), self.command_connection, self._wait_for_seq)
-
-        # Starting and stopping.
-        self._when_caught_up: Deferred[None] = Deferred()
-        self._has_caught_up = False
-        self._when_connected: Deferred[None] = Deferred()
-        self._has_connected = False
-        self.on_replaced: Callable[[str], object] = lambda why: None
+        self._waiters = Waiters(reactor)
         self._has_ended = False
+        self.on_replaced: Callable[[str], object] = lambda why: None
+        self.nodes = NodeTakeover(self.epoch, origin, monotonic(), self.command_connection, self._wait_for_seq)
+        self._init_appending(starting_point)
+        self._init_reading(connector, starting_point, pace_s)
+        self._init_history(starting_point, parts)
 
-        # Appending.
+    def _init_appending(self, starting_point: StartingPoint) -> None:
         self._stream_writer = StreamWriter(
             epoch=self.epoch,
-            origin=origin,
+            origin=self._origin,
             claims=self.nodes.claims,
             clock=self._clock,
             stream_limits=self._stream_limits,
             on_stored=lambda: self._connection.clear_error("append"),
         )
         self._waiting = self._stream_writer.pending
-        self._flush_waiters: list[Deferred[None]] = []
         self._trim_points = starting_point.trim_points
-
-        # Stalls.
-        self._stall_detector = StallDetector(monotonic, "Redis is slow")
+        self._stall_detector = StallDetector(self._monotonic, "Redis is slow")
         self._last_stalled_number = 0
         """The number of the newest window of this daemon that has waited during a stall."""
         self.late_through_seq = 0
 
-        # Reading.
+    def _init_reading(self, connector: Connector, starting_point: StartingPoint, pace_s: float) -> None:
         self._pace_s = pace_s
-        self._sentinel = SentinelWatch(connector, reactor)
+        self._sentinel = SentinelWatch(connector, self._reactor)
         self._entry_decoder = EntryDecoder()
+        # A copy, because reading advances it.
         self._read_point = replace(starting_point.read_point)
-        self._read_s = monotonic()
+        self._read_s = self._monotonic()
         """All entries that the stream had at this time have been read."""
-        self._seq_waiters: list[_SeqWaiter] = []
 
-        # Keyframes, and the history from before the start.
-        self._parts = parts
-        self._keyframe_uploader = KeyframeUploader(self.epoch, max_age_ms, starting_point.position.end_ms)
-        self._unread = [(segment, index) for segment in starting_point.segments for index in range(len(segment.blocks))]
-        self._restore_history(starting_point)
-
-    def _restore_history(self, starting_point: StartingPoint) -> None:
+    def _init_history(
+        self, starting_point: StartingPoint, parts: Callable[[bool], Iterable[tuple[str, bytes]]]
+    ) -> None:
+        """Continue with the keyframe of ``starting_point`` and the windows before it."""
         position = starting_point.position
+        self._parts = parts
+        self._keyframe_uploader = KeyframeUploader(self.epoch, self._retention.max_age_ms, position.end_ms)
+        self._unread = block_places(starting_point.segments)
+        """The blocks that are still an ``UnreadBlock``."""
         if not position.seq:
             return
         self._restore(starting_point.segments, [], position, starting_point.latest_before_ms)
@@ -167,7 +156,7 @@ class RedisLog(MemoryLog):
         :raises LogReplaced: Redis contains another log in the meantime.
         """
         self._start_reading()
-        await self._when_caught_up
+        await self._waiters.when_caught_up
         self.nodes.owners.start_listening()
 
     def start(self) -> None:
@@ -178,8 +167,7 @@ class RedisLog(MemoryLog):
 
         This log stores nothing. As soon as Redis is available, it ends and calls ``on_replaced``.
         """
-        self._has_caught_up = True
-        self._has_connected = True
+        self._waiters.skip_start()
         self._start_reading()
         self.start()
 
@@ -192,17 +180,16 @@ class RedisLog(MemoryLog):
 
         :raises LogReplaced: Redis contains another log in the meantime.
         """
-        await self._when_connected
+        await self._waiters.when_connected
 
     async def flush(self) -> None:
         if self._waiting and self._connection.error is None:
-            flushed: Deferred[None] = Deferred()
-            self._flush_waiters.append(flushed)
-            await flushed
+            await self._waiters.when_flushed()
 
     async def close(self) -> None:
+        """Close the connection. Windows that still wait are not stored, so call ``flush`` first."""
         await self._connection.close()
-        self._finish_flush()
+        self._waiters.finish_flush()
 
     async def _end(self, connection: RedisConnection, why: LogReplaced) -> None:
         """End this log, because its positions are not those of the log in Redis any more.
@@ -216,15 +203,17 @@ class RedisLog(MemoryLog):
         if self._has_ended:
             return
         self._has_ended = True
-        if not self._has_caught_up:
-            self._reactor.callLater(0, self._when_caught_up.errback, why)
-        elif not self._has_connected:
-            self._reactor.callLater(0, self._when_connected.errback, why)
+        if self._waiters.is_starting:
+            self._waiters.fail_start(why)
         else:
+            # Not from this task, because the callback may close this log, which cancels the task.
             self._reactor.callLater(0, self.on_replaced, str(why))
 
     async def _prepare_next_log(self, connection: RedisConnection, lacking_epoch: bytes | None) -> None:
-        """Make sure that Redis has a log, and that it has a new epoch if it has lost windows."""
+        """Make sure that Redis has a log, and that it has a new epoch if it has lost windows.
+
+        :param lacking_epoch: the epoch of a log that is already known to have lost windows.
+        """
         if lacking_epoch is None:
             # The server behind the connection may be another one now.
             try:
@@ -234,8 +223,7 @@ class RedisLog(MemoryLog):
         if lacking_epoch is None:
             await open_epoch(connection)
         else:
-            next_epoch = _next_epoch(lacking_epoch)
-            await connection.run_script(CHANGE_EPOCH, [LOG, KEYFRAMES, FOLDS], [lacking_epoch.hex(), next_epoch.hex()])
+            await change_epoch(connection, lacking_epoch)
 
     # Stalls.
 
@@ -262,22 +250,13 @@ class RedisLog(MemoryLog):
             self._stall_detector.notify_listeners()
 
     def _handle_error(self) -> None:
-        self._finish_flush()
+        self._waiters.finish_flush()
         self._notify_if_stalled()
-
-    def _finish_flush(self) -> None:
-        for waiter in self._flush_waiters:
-            self._fire_later(waiter)
-        self._flush_waiters = []
-
-    def _fire_later(self, deferred: Deferred[None]) -> None:
-        """Fire ``deferred`` from the reactor. Its callback may close this log, which would cancel the current task."""
-        self._reactor.callLater(0, deferred.callback, None)
 
     # Appending.
 
     @property
-    def can_append(self) -> bool:  # type: ignore[override]
+    def can_append(self) -> bool:  # type: ignore[override]  # A constant in ``MemoryLog``.
         return self._waiting.can_append
 
     def append(self, draft: WindowDraft) -> None:
@@ -290,19 +269,20 @@ class RedisLog(MemoryLog):
     async def _write_stream(self, connection: RedisConnection) -> None:
         """Send the waiting windows and all new ones, if Redis still has the log to which they belong."""
         await self._check_position(connection)
-        if not self._has_connected:
-            self._has_connected = True
-            self._fire_later(self._when_connected)
+        self._waiters.note_connected()
         await self._stream_writer.send_windows(connection)
 
     def _stream_limits(self) -> StreamLimits:
-        # The state at the oldest retained time is computed from a keyframe before it, so the stream keeps more.
+        """Return what Redis may delete from the stream with the next append."""
+        # The state at the oldest retained time is computed from the keyframe before it, so the stream keeps more. A
+        # keyframe that is due waits for the next segment, which can take up to one more interval.
         margin_ms = 2 * longest_interval_ms(self._retention.max_age_ms)
         oldest_ms = self._head_ms - self._retention.max_age_ms - margin_ms
         # After a long stop all windows are too old at once. A daemon that starts needs those after the newest keyframe.
         if self._keyframe_uploader.needed_from_ms is not None:
             oldest_ms = min(oldest_ms, self._keyframe_uploader.needed_from_ms)
         oldest_id = self._trim_points.last_ended_entry(oldest_ms) or "0"
+        # If the memory limits the history of this daemon, the stream is limited to as many windows.
         max_windows = 0
         if self.is_trimmed_by_size:
             max_windows = max(MIN_KEPT_WINDOWS, self.head.seq - self.oldest.seq)
@@ -311,14 +291,14 @@ class RedisLog(MemoryLog):
     # Reading.
 
     async def _check_position(self, connection: RedisConnection) -> int:
-        """Return the newest seq in Redis.
+        """Check that Redis still has this log, and return its newest seq. The answer also corrects the clock.
 
         :raises LogReplaced: Redis lacks what this daemon has read.
         """
         sent_ms = self._clock.local_ms()
-        seq, time_ms = await check_position(connection, self.epoch, self._origin, self.head.seq, self._read_point)
-        self._clock.process_time(time_ms, sent_ms, self._clock.local_ms())
-        return seq
+        end = await check_position(connection, self.epoch, self._origin, self.head.seq, self._read_point)
+        self._clock.process_time(end.time_ms, sent_ms, self._clock.local_ms())
+        return end.seq
 
     def now_ms(self) -> int:
         """Return the time of Redis, in milliseconds since the Unix epoch. Can be called in any thread."""
@@ -330,13 +310,12 @@ class RedisLog(MemoryLog):
         self._connection.clear_error("read")
         await self._sentinel.confirm_primary(connection)
         while True:
-            if not self._has_caught_up and self.head.seq >= newest_seq:
-                self._has_caught_up = True
-                self._fire_later(self._when_caught_up)
+            if self.head.seq >= newest_seq:
+                self._waiters.note_caught_up()
             is_at_end = await self._read_next_entries(connection)
-            self._fire_reached()
+            self._waiters.note_head(self.head.seq)
             self._convert_unread_block()
-            delay_s = self._until_next_read_s() if is_at_end else 0.0
+            delay_s = until_next_read_s(self.now_ms(), self._pace_s) if is_at_end else 0.0
             await deferLater(self._reactor, delay_s)
 
     async def _read_next_entries(self, connection: RedisConnection) -> bool:
@@ -347,6 +326,7 @@ class RedisLog(MemoryLog):
             await self._sentinel.confirm_primary(connection)
         for entry_id, entry in page:
             self._process_entry(entry_id, entry)
+        # Windows that were read late must not count as lag of the clients.
         is_late = self._monotonic() - self._read_s > self._pace_s + STALLED_AFTER_S
         if is_late:
             self.late_through_seq = self.head.seq
@@ -356,13 +336,8 @@ class RedisLog(MemoryLog):
             self.nodes.owners.note_read(sent_s)
         return is_at_end
 
-    def _until_next_read_s(self) -> float:
-        """Return the time until the next windows of all daemons should be in the stream."""
-        read_delay_s = min(READ_DELAY_S, self._pace_s * READ_DELAY_SHARE)
-        since_last_read_s = (self.now_ms() / 1000 - read_delay_s) % self._pace_s
-        return self._pace_s - since_last_read_s
-
     def _process_entry(self, entry_id: str, entry: bytes) -> None:
+        """Make the next entry of the stream the head of this log."""
         try:
             stored = StoredEntry.parse(entry)
         except ValueError as why:
@@ -391,20 +366,21 @@ class RedisLog(MemoryLog):
         if is_own:
             self._stall_detector.note_progress()
             if not self._waiting:
-                self._finish_flush()
+                self._waiters.finish_flush()
         self._offer_keyframe()
 
     def _check_sequence(self, before: Position) -> None:
-        """Make sure that the head is the position ``before`` the next window of the stream.
+        """Make sure that the next window of the stream follows the head. During ``catch_up``, skip a hole before it.
 
-        :raises LogReplaced: the stream repeats seqs, or skips some after clients may have received positions.
+        :param before: the position before that window.
+        :raises LogReplaced: the stream repeats seqs, or has a hole after clients may have received positions.
         """
         if before.seq == self.head.seq:
             return
         problem = f"window {before.seq + 1} follows window {self.head.seq} in Redis"
         if before.seq < self.head.seq:
             raise LogReplaced(problem, lacking_epoch=self.epoch)
-        if self._has_caught_up:
+        if self._waiters.has_caught_up:
             raise LogReplaced(problem)
         self._skip_missing_windows(before)
 
@@ -412,7 +388,7 @@ class RedisLog(MemoryLog):
         """Continue at ``position``, as if all earlier windows had been trimmed."""
         if self.head.seq:
             _logger.error("Redis lacks windows {first} to {last}", first=self.head.seq + 1, last=position.seq)
-        self._restore((), [], position, position.end_ms or 0)
+        self._restore(segments=(), plain=[], before=position, latest_before_ms=position.end_ms or 0)
 
     def _notify_listeners(self, window: Window) -> None:
         try:
@@ -424,11 +400,11 @@ class RedisLog(MemoryLog):
     # Nodes.
 
     async def adopt_orphans(self) -> list[PublisherId]:
-        """Take over the nodes of silent daemons, and return them.
+        """Take over the nodes of silent daemons, and return them; none while this daemon can't judge their silence.
 
         :raises RedisError: Redis is unavailable.
         """
-        # After an outage of Redis, the other daemons need time to append again.
+        # While this daemon could not reach Redis, the others may have been unable to append.
         has_just_recovered = self._monotonic() - self._connection.working_since_s < SILENT_AFTER_S
         # After a pause of this daemon, the silent ones may have returned.
         was_paused = self._monotonic() - self._read_s > SILENT_AFTER_S
@@ -437,7 +413,7 @@ class RedisLog(MemoryLog):
         return await self.nodes.adopt_orphans()
 
     def command_connection(self) -> RedisConnection:
-        """Return the connection for other commands.
+        """Return the connection on which windows are appended, for other commands.
 
         :raises RedisError: there is none.
         """
@@ -447,16 +423,9 @@ class RedisLog(MemoryLog):
 
     def _wait_for_seq(self, seq: int) -> Deferred[None]:
         """Return a deferred that fires when the head has reached ``seq``."""
-        reached: Deferred[None] = Deferred()
-        self._seq_waiters.append(_SeqWaiter(seq, reached))
-        self._fire_reached()
+        reached = self._waiters.when_reached(seq)
+        self._waiters.note_head(self.head.seq)
         return reached
-
-    def _fire_reached(self) -> None:
-        for waiter in self._seq_waiters:
-            if waiter.seq <= self.head.seq:
-                self._fire_later(waiter.reached)
-        self._seq_waiters = [waiter for waiter in self._seq_waiters if waiter.seq > self.head.seq]
 
     # History from before the start.
 
@@ -467,7 +436,7 @@ class RedisLog(MemoryLog):
 
     def _convert_unread_block(self) -> None:
         """Convert one more ``UnreadBlock`` to an ordinary block, the newest first."""
-        if not self._unread or not self._has_caught_up:
+        if not self._unread or not self._waiters.has_caught_up:
             return
         segment, index = self._unread.pop()
         header = segment.blocks[index]
@@ -490,13 +459,7 @@ class RedisLog(MemoryLog):
     def _offer_keyframe(self) -> None:
         """Let the uploader store a complete keyframe, if one is ready."""
         connection = self._stream_writer.connection
-        if self._has_caught_up and connection is not None:
+        if self._waiters.has_caught_up and connection is not None:
             segment_keyframes = (segment.keyframe for segment in self._segments)
             keyframes = chain(segment_keyframes, self._boundaries.pending_keyframes)
             self._keyframe_uploader.store_when_made(connection, keyframes)
-
-
-def _next_epoch(epoch: bytes) -> bytes:
-    """Return the epoch of the log that replaces this one. It is not random, so that all daemons choose the same."""
-    number = (int.from_bytes(epoch) + 1) % 256 ** len(epoch)
-    return number.to_bytes(len(epoch))

@@ -22,16 +22,16 @@ from vizd.eventlog.redis.scripts import ADOPT, CLAIM, LOG, MAX_NODES, NODES
 from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
 from vizd.util.listening_time import ListeningTime
 
-__all__ = ["GUEST", "Claim", "Claims", "SILENT_AFTER_S", "NodeOwners", "NodeTakeover", "stream_nodes"]
+__all__ = ["GUEST", "SILENT_AFTER_S", "Claim", "Claims", "NodeOwners", "NodeTakeover", "stream_nodes"]
 
 SILENT_AFTER_S = 5.0
 """A daemon appends at least one window a second. If there is none for this time, the daemon is dead or can't reach
 Redis.
 """
 MAX_STEP_S = 2.0
-"""At most this time counts between two reads of the stream: twice the longest window."""
+"""Of the time between two reads of the stream, at most this counts as silence of others: twice the longest window."""
 MAX_DAEMONS = 1_024
-"""Daemons that are remembered. Beyond it, the one that has been silent the longest is forgotten."""
+"""Each start of a daemon adds an origin. Beyond this many, the one that has been silent the longest is forgotten."""
 
 
 def stream_nodes(marks: Iterable[PublisherMark]) -> set[int]:
@@ -52,7 +52,7 @@ class Claim:
 
 
 GUEST = Claim(token=0, seq=2**63)
-"""The claim of a guest. Redis has not issued it. No window is after its seq, so no window of another daemon ends it."""
+"""The claim of a guest, which Redis has not issued. Its seq is so high that no window of another daemon ends it."""
 
 
 class Claims:
@@ -88,6 +88,7 @@ class Claims:
 
     def add_guest(self, node: int) -> None:
         """Add the node as a guest."""
+        # ``add_claim`` would keep a claim with a higher token.
         self._claims.pop(node, None)
         self.add_claim(node, GUEST)
         self._guests.add(node)
@@ -101,7 +102,10 @@ class Claims:
                 self._remove_claim(node)
 
     def filter_draft(self, draft: WindowDraft) -> tuple[WindowDraft, Mapping[int, int]]:
-        """Return the part of ``draft`` that belongs to this daemon, and the tokens of its nodes."""
+        """Return the part of ``draft`` that belongs to this daemon, and the token of each of its nodes.
+
+        ``on_lost`` is called for the other nodes.
+        """
         nodes = stream_nodes(draft.marks)
         foreign_nodes = {node for node in nodes if node not in self._claims}
         for node in foreign_nodes:
@@ -132,6 +136,7 @@ class Claims:
     def _remove_claim(self, node: int) -> None:
         del self._claims[node]
         if len(self._former_nodes) >= MAX_NODES:
+            # Any node: the set only has to stay bounded.
             self._former_nodes.pop()
         self._former_nodes.add(node)
         self.on_lost(node)
@@ -145,7 +150,11 @@ class _Owner(NamedTuple):
 
 
 class _LastWindow(NamedTuple):
-    """When the last window of a daemon was read: by the monotonic clock, and by the listening time."""
+    """When the last window of a daemon was read.
+
+    :ivar at_s: by the monotonic clock.
+    :ivar listened_s: by a clock that leaves out the pauses of this daemon: ``ListeningTime.seconds``.
+    """
 
     at_s: float
     listened_s: float
@@ -154,9 +163,8 @@ class _LastWindow(NamedTuple):
 class NodeOwners:
     """Learns from the windows of the log to which daemon each node is connected, and which daemons are silent.
 
-    The silence of other daemons is measured only while the stream is read to its end. A daemon that was paused has not
-    yet read what the others appended in the meantime. Nor does the duration of a slow read count as silence of the
-    daemons whose windows it returns.
+    Silence is measured only up to the last read that reached the end of the stream, and without the pauses of this
+    daemon. Otherwise a daemon that is slow or was paused would take the others for dead.
     """
 
     def __init__(self, now_s: float) -> None:
@@ -170,6 +178,7 @@ class NodeOwners:
 
     def fold(self, window: Window, now_s: float) -> None:
         """Process the next window of the log, which was read at ``now_s``."""
+        # Move the daemon to the end.
         self._last_windows.pop(window.origin, None)
         self._last_windows[window.origin] = _LastWindow(now_s, self._listened.seconds)
         if len(self._last_windows) > MAX_DAEMONS:
@@ -198,7 +207,7 @@ class NodeOwners:
         self._listened.count_until(until_s)
 
     def add_owner(self, publisher: PublisherId, origin: str) -> None:
-        """Add the daemon of a publisher that the log does not contain any more."""
+        """Add the daemon of a publisher that was connected before the first window that this object has processed."""
         self._owners.setdefault(publisher.node, _Owner(publisher, origin))
 
     def __contains__(self, node: int) -> bool:
@@ -215,6 +224,8 @@ class NodeOwners:
 
     def _is_silent(self, origin: str) -> bool:
         last = self._last_windows.get(origin, self._start)
+        # The listening time leaves out pauses. But it also counts the duration of the read that has brought the window,
+        # so it is limited to the time that has really passed.
         passed_s = self._listened.counted_until_s - last.at_s
         listened_s = self._listened.seconds - last.listened_s
         return min(passed_s, listened_s) >= SILENT_AFTER_S
@@ -253,9 +264,9 @@ class NodeTakeover:
         self.claims.process_window(window)
 
     async def claim(self, node: int) -> None:
-        """Assign the node to this daemon. Return when the log has all its events that other daemons have appended.
+        """Assign the node to this daemon. Return when the log has all events that its earlier daemons have appended.
 
-        :raises RedisError: Redis is unavailable.
+        :raises RedisError: Redis is unavailable, or contains another log.
         """
         status, *numbers = await self._run_script(CLAIM, node)
         if status != b"ok":
@@ -281,8 +292,10 @@ class NodeTakeover:
             arguments += [publisher.node, origin]
         status, *numbers = await self._run_script(ADOPT, *arguments)
         if status != b"ok":
+            # Redis contains another log, which the next append also finds out.
             return []
         seq, *nodes_and_tokens = map(int, numbers)
+        # Nodes and tokens alternate.
         tokens = dict(zip(nodes_and_tokens[::2], nodes_and_tokens[1::2], strict=True))
         for node, token in tokens.items():
             self.claims.add_claim(node, Claim(token, seq))
@@ -290,7 +303,7 @@ class NodeTakeover:
         return [publisher for publisher in orphans if publisher.node in tokens]
 
     async def read_owners(self, publishers: Iterable[PublisherId]) -> None:
-        """Ask Redis for the daemons of publishers that the log does not contain any more.
+        """Ask Redis for the daemons of those ``publishers`` that ``owners`` has not seen in any window.
 
         :raises RedisError: Redis is unavailable.
         """

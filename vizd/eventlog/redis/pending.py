@@ -15,7 +15,7 @@ from vizd.eventlog.window import Window, WindowDraft
 __all__ = ["MAX_WAITING_BYTES", "PROVISIONAL_SEQ", "PendingWindow", "PendingWindows"]
 
 MAX_WAITING_BYTES = 64 << 20
-"""The approximate size of the queue, the same limit as on disk. When it is reached, the inbox fills."""
+"""The memory for the queue, as for the log on disk. When it is full, new events wait before the log."""
 PROVISIONAL_SEQ = 2**62
 """Greater than every seq of a log. A provisional window has this plus its ``number`` as its seq."""
 _EVENT_BYTES = 60
@@ -38,6 +38,7 @@ class PendingWindow:
         self._tokens = tokens
         self._origin = origin
         self._shown_draft = draft
+        """What clients receive during a stall. It keeps the nodes that are removed from ``draft``."""
         self._packed: bytes | None = None
         self.size_bytes = sum(map(len, draft.fragments)) + _EVENT_BYTES * len(draft.fragments) + _WINDOW_BYTES
 
@@ -111,7 +112,7 @@ class PendingWindows:
         self._sent_number = window.number
 
     def mark_all_unsent(self) -> None:
-        """Note that the windows may not be in the stream: another server may have stored them."""
+        """Let all windows be sent again. After a failover, the new server may lack those that the old one stored."""
         self._sent_number = 0
 
     def remove_stored(self, number: int) -> WindowDraft | None:
@@ -131,6 +132,7 @@ class PendingWindows:
         return pending.provisional_window
 
     def _first_after(self, number: int) -> PendingWindow | None:
+        """Return the first window with a higher number; ``None`` if there is none."""
         if not self._windows:
             return None
         index = max(0, number + 1 - self._windows[0].number)

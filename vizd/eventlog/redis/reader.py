@@ -5,6 +5,7 @@ positions to clients, so it must not continue as if nothing had happened. It che
 """
 
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from vizd.eventlog.redis.connection import RedisConnection
 from vizd.eventlog.redis.entry import StoredEntry
@@ -16,19 +17,25 @@ __all__ = [
     "PAGE_ENTRIES",
     "LogReplaced",
     "ReadPoint",
+    "StreamEnd",
     "check_position",
-    "read_first_position",
     "read_entries",
+    "read_first_position",
+    "until_next_read_s",
 ]
 
 PAGE_ENTRIES = 120
-"""Entries of one read. This is more than all daemons of one Redis append in a tick, so that dashboards receive them as
-one batch. Each entry may have 1 MiB of events before compression, and takes some tens of microseconds to a millisecond.
+"""The most entries of one read. It is above the number of daemons, so that dashboards receive the windows of one tick
+as one batch. More would block the reactor for longer: a large entry takes a millisecond.
 """
+READ_DELAY_S = 0.01
+"""How long after the appends of a tick the daemons read. The windows of all daemons are then in the stream."""
+READ_DELAY_SHARE = 0.2
+"""With short ticks, the delay is at most this share of a tick."""
 FIRST_ID = "0-0"
 """The id before all entries."""
 _HEADER_BYTES = 128
-"""The first bytes of an entry contain its header, by which it differs from all other windows."""
+"""So many bytes of an entry contain its first line, by which it differs from all other windows."""
 
 
 class LogReplaced(Exception):
@@ -71,12 +78,19 @@ class ReadPoint:
             self.own_ms = int(stored_ms)
 
 
+class StreamEnd(NamedTuple):
+    """The seq of the newest window in Redis, and the time of Redis, in milliseconds since the Unix epoch."""
+
+    seq: int
+    time_ms: int
+
+
 async def check_position(
     connection: RedisConnection, epoch: bytes, origin: str, seq: int, point: ReadPoint
-) -> tuple[int, int]:
+) -> StreamEnd:
     """Check that the log in Redis contains everything that the daemon ``origin`` has read, up to the window ``seq``.
 
-    :returns: the newest seq of the log, and the time of Redis in ms.
+    :raises RedisError: Redis does not answer, or refuses the script.
     :raises LogReplaced: the daemon can't continue.
     """
     answer = await connection.run_script(
@@ -86,7 +100,7 @@ async def check_position(
     )
     match answer:
         case [b"ok", newest_seq, time_ms]:
-            return int(newest_seq), int(time_ms)
+            return StreamEnd(int(newest_seq), int(time_ms))
         case [b"behind", newest_seq]:
             raise LogReplaced(
                 f"the log in Redis lacks windows that it had: it ends at {int(newest_seq)}", lacking_epoch=epoch
@@ -111,8 +125,21 @@ async def read_entries(connection: RedisConnection, after_id: str) -> list[tuple
     return [(entry_id.decode(), _first_value(fields)) for entry_id, fields in entries]
 
 
+def until_next_read_s(now_ms: int, pace_s: float) -> float:
+    """Return the time until the next windows of all daemons should be in the stream.
+
+    :param now_ms: the time of Redis. All daemons append when it is a multiple of ``pace_s``.
+    """
+    read_delay_s = min(READ_DELAY_S, pace_s * READ_DELAY_SHARE)
+    since_last_read_s = (now_ms / 1000 - read_delay_s) % pace_s
+    return pace_s - since_last_read_s
+
+
 async def read_first_position(connection: RedisConnection) -> Position | None:
-    """Return the position before the first window of the stream; ``None`` if the stream is empty."""
+    """Return the position before the first window of the stream; ``None`` if the stream is empty.
+
+    :raises ValueError: the first entry is not a window.
+    """
     entries = await connection.call("XRANGE", STREAM, "-", "+", "COUNT", 1)
     if not entries:
         return None
@@ -122,4 +149,5 @@ async def read_first_position(connection: RedisConnection) -> Position | None:
 
 def _first_value(fields: list[bytes]) -> bytes:
     """Return the content of an entry. Redis lists the name and the value of each field, and a window has one."""
-    return fields[1]
+    _name, value, *_ = fields
+    return value

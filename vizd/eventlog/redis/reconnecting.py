@@ -4,7 +4,7 @@ All tasks of the log share one connection. With several, they could use differen
 """
 
 from collections.abc import Callable, Coroutine
-from typing import Any
+from typing import Any, Literal
 
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.internet.task import deferLater
@@ -24,6 +24,8 @@ refuses its windows.
 """
 
 Work = Callable[[RedisConnection], Coroutine[Any, Any, None]]
+Activity = Literal["read", "append"]
+"""What a task does. Each activity has its own error, because Redis can answer reads and refuse all writes."""
 
 
 class ReconnectingConnection:
@@ -49,36 +51,35 @@ class ReconnectingConnection:
         self._monotonic = monotonic
         self._on_error = on_error
         self._on_replaced = on_replaced
-        self._works: list[tuple[str, Work]] = []
-        """What each task does, with the name of its error."""
+        self._works: list[tuple[Activity, Work]] = []
         self._loop: Deferred[None] | None = None
         self._connection: RedisConnection | None = None
         self._tasks: list[Deferred[None]] = []
         self._failed: Deferred[None] = Deferred()
-        self._errors: dict[str, str] = {}
+        """Fires at the first error on the current connection."""
+        self._errors: dict[Activity, str] = {}
         self.working_since_s = monotonic()
         self._is_closed = False
 
     @property
     def error(self) -> str | None:
-        """The current error; ``None`` if there is none."""
+        """The error of the activity that has been failing the longest; ``None`` if there is none."""
         return next(iter(self._errors.values()), None)
 
-    def keep_running(self, name: str, work: Work) -> None:
-        """Run ``work`` with one connection after the other, until ``close``.
+    def keep_running(self, activity: Activity, work: Work) -> None:
+        """Run ``work`` on the current connection and on each later one, until ``close``. The first call connects.
 
-        :param name: an error of ``work`` lasts until ``clear_error`` is called with this name. The success of another
-            task does not clear it, because Redis can answer reads and refuse all writes.
+        An error of ``work`` lasts until ``clear_error`` is called for its ``activity``.
         """
-        self._works.append((name, work))
+        self._works.append((activity, work))
         if self._connection is not None:
-            self._tasks.append(ensureDeferred(self._run_task(name, work, self._connection)))
+            self._tasks.append(ensureDeferred(self._run_task(activity, work, self._connection)))
         elif self._loop is None:
             self._loop = ensureDeferred(self._run_until_closed())
 
-    def clear_error(self, name: str) -> None:
-        """Note that the task with this name succeeds again."""
-        cleared_error = self._errors.pop(name, None)
+    def clear_error(self, activity: Activity) -> None:
+        """Note that this activity succeeds again."""
+        cleared_error = self._errors.pop(activity, None)
         if cleared_error and not self._errors:
             _logger.info("the log in Redis is available again")
             self.working_since_s = self._monotonic()
@@ -115,10 +116,10 @@ class ReconnectingConnection:
         except CancelledError:
             raise
         except Exception as why:
-            self._fail([name for name, _ in self._works], why)
+            self._fail([activity for activity, _ in self._works], why)
             return
         self._connection = connection
-        self._tasks = [ensureDeferred(self._run_task(name, work, connection)) for name, work in self._works]
+        self._tasks = [ensureDeferred(self._run_task(activity, work, connection)) for activity, work in self._works]
 
     async def _end_connection(self) -> None:
         connection = self._connection
@@ -132,7 +133,7 @@ class ReconnectingConnection:
         if connection is not None:
             await connection.close()
 
-    async def _run_task(self, name: str, work: Work, connection: RedisConnection) -> None:
+    async def _run_task(self, activity: Activity, work: Work, connection: RedisConnection) -> None:
         # The outer handlers also receive the errors of ``on_replaced``.
         try:
             try:
@@ -143,17 +144,20 @@ class ReconnectingConnection:
         except CancelledError:
             return
         except Exception as why:
-            self._fail([name], why)
+            self._fail([activity], why)
 
-    def _fail(self, names: list[str], why: Exception) -> None:
-        """Record ``why`` under these names, and end the current connection soon. Call this in the ``except`` block."""
+    def _fail(self, activities: list[Activity], why: Exception) -> None:
+        """Record the error of these activities, and end the current connection after ``RETRY_S``.
+
+        Call this in the ``except`` block, from which the logger takes the traceback of an unexpected error.
+        """
         error = str(why)
         if not isinstance(why, RedisError | LogReplaced):
             _logger.failure("unexpected error with the log in Redis")
             error = f"{type(why).__name__}: {why}"
         if not self._errors:
             _logger.error("the log in Redis is unavailable: {why}; no events are acked", why=error)
-        self._errors |= dict.fromkeys(names, error)
+        self._errors |= dict.fromkeys(activities, error)
         if not self._failed.called:
             self._failed.callback(None)
         self._on_error()

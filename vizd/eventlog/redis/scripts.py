@@ -4,19 +4,22 @@ Redis runs a script in one step: other clients and the append-only file see all 
 with a list whose first item is ``ok``, or says what is wrong; ``epoch`` means that Redis contains another log.
 
     {norikv-vizd}:stream           the windows, in field w of each entry, see ``entry``
-    {norikv-vizd}:log              epoch and since when; seq, end and total events of the newest window; issued tokens
+    {norikv-vizd}:log              the epoch and its start; the position of the head; the last fencing token
     {norikv-vizd}:nodes            node -> token:origin, the daemon that may append its events
     {norikv-vizd}:keyframes        epoch seq events end -> the state at this position
     {norikv-vizd}:folds            the same -> the other parts of the newest keyframes
     {norikv-vizd}:daemon:<origin>  the number of the last window that this daemon has appended; it expires
     {norikv-vizd}:notifications    the daemon that sends them, and what was sent, see ``vizd/notify/stores.py``
 
-The braces keep the keys on one node of a Redis Cluster. An origin is one run of a daemon.
+The braces keep the keys on one node of a Redis Cluster. An origin is one run of a daemon. Most scripts are f-strings,
+in which the braces of Lua are doubled.
 """
 
 __all__ = [
     "ADOPT",
     "APPEND",
+    "CHANGE_EPOCH",
+    "CHECK_POSITION",
     "CLAIM",
     "FOLDS",
     "KEYFRAMES",
@@ -24,8 +27,6 @@ __all__ = [
     "MAX_NODES",
     "NODES",
     "OPEN",
-    "CHANGE_EPOCH",
-    "CHECK_POSITION",
     "STREAM",
     "TRIM",
     "daemon_key",
@@ -38,7 +39,7 @@ KEYFRAMES = "{norikv-vizd}:keyframes"
 FOLDS = "{norikv-vizd}:folds"
 
 MAX_NODES = 65_536
-"""Tokens that Redis keeps. Beyond it, any of them is deleted, and the daemon only has to claim that node again."""
+"""The most claims that Redis keeps. Beyond it, a random one is deleted, and its node has to be claimed again."""
 DAEMON_EXPIRES_S = 7 * 86_400
 """A window whose answer was lost must be sent again within this time. Otherwise it would be stored twice."""
 
@@ -49,6 +50,7 @@ def daemon_key(origin: str) -> str:
 
 
 TIME = """
+-- The time of Redis in milliseconds since the Unix epoch, as text.
 local function now()
   local time = redis.call('TIME')
   return string.format('%.0f', tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000))
@@ -68,8 +70,11 @@ return new_epoch
 """
 
 CHECK_POSITION = f"""{TIME}
--- Check that a daemon can continue to read at its ReadPoint. Return the newest seq and the time.
--- After a failover, two servers can have the same epoch, the same seq and the same ids for different windows.
+-- Check that a daemon can continue to read at its ReadPoint. The answers are:
+--   ok, seq, time       it can; seq is that of the newest window
+--   behind, seq         the log has lost windows that the daemon has read
+--   trimmed, seq        the last entry that it has read is no longer in the stream
+--   elsewhere, epoch    this is another log, and the daemon has stored windows on another server after it was created
 local log, stream, daemon = unpack(KEYS)
 local my_epoch, my_seq, my_id, my_start, own_number, own_ms = unpack(ARGV)
 local epoch, seq, since = unpack(redis.call('HMGET', log, 'epoch', 'seq', 'since'))
@@ -83,9 +88,12 @@ if tonumber(seq) < tonumber(my_seq) then return {{'behind', seq}} end
 local last_number = redis.call('GET', daemon)
 if last_number and tonumber(last_number) < tonumber(own_number) then return {{'behind', seq}} end
 
+-- After a failover, two servers can have the same epoch, the same seq and the same ids for different windows. So the
+-- content is compared. An entry is [id, [field, content]].
 local entry = redis.call('XRANGE', stream, my_id, my_id)[1]
 if entry and string.sub(entry[2][2], 1, #my_start) ~= my_start then return {{'behind', seq}} end
 if not entry and my_id ~= '0-0' then
+  -- The entry was trimmed if the stream starts after it. Otherwise it was lost.
   local function split(id)
     local ms, counter = string.match(id, '^(%d+)-(%d+)$')
     return tonumber(ms), tonumber(counter)
@@ -122,7 +130,11 @@ return 'ok'
 
 APPEND = f"""{TIME}
 -- Append a window and trim the stream; a limit of 0 trims nothing. After the named arguments follow node and token for
--- each node in the window.
+-- each node in the window. The answers are:
+--   ok, time          the window is stored
+--   again             it was stored before
+--   lacks             the previous window of this daemon is missing
+--   stale, nodes...   nothing is stored, because the tokens of these nodes are no longer valid
 local log, stream, nodes, daemon = unpack(KEYS)
 local my_epoch, origin, number, opened, length, events, oldest_id, max_windows, window = unpack(ARGV, 1, 9)
 local epoch, last_seq, last_end, total_events = unpack(redis.call('HMGET', log, 'epoch', 'seq', 'end', 'events'))

@@ -22,8 +22,8 @@ _logger = Logger("vizd.sentinel")
 ASK_INTERVAL_S = 0.5
 """The time between two questions to the Sentinel. Several of them fit into ``FAILOVER_WAIT_S``."""
 FAILOVER_WAIT_S = 3.0
-"""The time in which a Sentinel names a replica that it has promoted, with a margin. It is shorter than the 5 s after
-which a daemon counts as silent.
+"""The time in which a Sentinel names a replica that it has promoted, with a margin. It is shorter than
+``ownership.SILENT_AFTER_S``, after which a daemon counts as dead.
 """
 
 
@@ -37,11 +37,12 @@ class SentinelWatch:
         self._primary: RedisAddress | None = None
         self._replica_count = 0
         self._wait_until_s = 0.0
+        """Until then, a replica that has left ``_primary`` may still be named as the new primary."""
 
     async def watch(self, connection: RedisConnection) -> None:
-        """Close ``connection`` when the Sentinel names another primary. While no Sentinel answers, it stays open.
+        """Wait until the Sentinel names another primary, and close ``connection``. It stays open while none answers.
 
-        :raises RedisError: it was closed.
+        :raises RedisError: the connection was closed for this reason.
         """
         if not connection.is_from_sentinel:
             return
@@ -55,6 +56,10 @@ class SentinelWatch:
                 raise RedisError(f"the Sentinel names another primary, {primary}")
 
     async def _wait_for_other_primary(self, current: RedisAddress) -> RedisAddress:
+        """Ask a Sentinel until it names a primary other than ``current``, and return that one.
+
+        :raises RedisError: the Sentinel does not answer.
+        """
         sentinel = await self._connector.connect_to_sentinel()
         try:
             while True:
@@ -70,7 +75,8 @@ class SentinelWatch:
     async def confirm_primary(self, connection: RedisConnection) -> None:
         """Return when the entries that were just read may be processed.
 
-        If a replica has left the server, wait until the Sentinel would have named it as the new primary.
+        If a replica has left the server, wait until the Sentinel would have named it as the new primary. If it does,
+        ``watch`` closes the connection in the meantime.
 
         :raises RedisError: the connection was closed.
         """
@@ -86,6 +92,7 @@ class SentinelWatch:
                 await deferLater(self._reactor, ASK_INTERVAL_S)
 
     def _note_replicas(self, primary: RedisAddress, replica_count: int) -> None:
+        """Start to wait if the same primary has fewer replicas than before."""
         if primary != self._primary:
             # The failover has happened, or this is the first connection.
             self._wait_until_s = 0.0

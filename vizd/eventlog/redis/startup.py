@@ -6,25 +6,24 @@ window with an empty state.
 """
 
 import re
-import secrets
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from vizd.eventlog.interfaces import EPOCH_BYTES
 from vizd.eventlog.keyframe import STATE, Keyframe
 from vizd.eventlog.redis.connection import RedisConnection, RedisRefusal
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry
+from vizd.eventlog.redis.epoch import open_epoch
 from vizd.eventlog.redis.keyframes import KeyframeName, read_names, read_parts
 from vizd.eventlog.redis.reader import ReadPoint, read_entries, read_first_position
-from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES, LOG, OPEN, STREAM
+from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES
 from vizd.eventlog.redis.trimming import TrimPoints
 from vizd.eventlog.redis.unread_blocks import UnreadHistory
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import START, Position
 from vizd.eventlog.zstd import decompress
 
-__all__ = ["StartingPoint", "find_starting_point", "open_epoch", "check_version"]
+__all__ = ["StartingPoint", "check_version", "find_starting_point"]
 
 MIN_VERSION = (6, 2)
 """The minimum version of Redis: earlier ones can't trim a stream by time."""
@@ -34,12 +33,12 @@ MIN_VERSION = (6, 2)
 class StartingPoint:
     """Where a daemon starts to process the log.
 
-    :ivar epoch: of the log.
-    :ivar position: the position of the keyframe.
+    :ivar epoch: identifies the log.
+    :ivar position: the position of the keyframe; without one, that before the oldest window.
     :ivar parts: the compressed pieces of the keyframe by part; empty if there is no keyframe.
     :ivar segments: the windows before the position.
     :ivar read_point: the end of these windows in the stream.
-    :ivar trim_points: the trim points of these windows.
+    :ivar trim_points: the ids of some of these windows, by which they are deleted from the stream when they are old.
     """
 
     epoch: bytes
@@ -64,10 +63,10 @@ async def find_starting_point(connection: RedisConnection, max_bytes: int) -> St
     """Return where this daemon starts. Create the log if there is none.
 
     :param max_bytes: the maximum size of the windows before that position. The newest ones are kept.
-    :raises RedisError: Redis does not answer.
+    :raises RedisError: Redis does not answer, or refuses a command.
     :raises ValueError: this version can't use the Redis server or the stream.
     """
-    await _check_version(connection)
+    await _check_server(connection)
     epoch = await open_epoch(connection)
     first = await read_first_position(connection)
     if first is None:
@@ -86,7 +85,7 @@ async def _start_from(
 ) -> StartingPoint | None:
     """Read a keyframe and the history before it. Return ``None`` if it is unreadable, or the stream lacks its position.
 
-    :param state_names: all keyframes that have the state.
+    :param state_names: all keyframes that have the state. The earlier ones start the segments of the history.
     """
     state = await read_parts(connection, KEYFRAMES, name)
     other_parts = await read_parts(connection, FOLDS, name)
@@ -106,17 +105,6 @@ async def _start_from(
         read_point=read_point,
         trim_points=trim_points,
     )
-
-
-async def open_epoch(connection: RedisConnection) -> bytes:
-    """Return the epoch of the log in Redis. Create the log if there is none.
-
-    :raises RedisRefusal: there is none, and Redis refuses writes.
-    :raises RedisError: Redis does not answer.
-    """
-    proposed = secrets.token_bytes(EPOCH_BYTES)
-    epoch = await connection.run_script(OPEN, [LOG, STREAM], [proposed.hex()])
-    return bytes.fromhex(epoch.decode())
 
 
 async def _read_states(
@@ -153,7 +141,8 @@ async def _read_history(
     return point
 
 
-async def _check_version(connection: RedisConnection) -> None:
+async def _check_server(connection: RedisConnection) -> None:
+    """Ask Redis for its version, and raise ``ValueError`` if it is too old."""
     try:
         info = await connection.call("INFO", "server")
     except RedisRefusal:
@@ -163,7 +152,7 @@ async def _check_version(connection: RedisConnection) -> None:
 
 
 def check_version(info: bytes) -> None:
-    """Check the version of Redis.
+    """Check the version of Redis. A server that does not name one is accepted.
 
     :param info: the answer to INFO.
     :raises ValueError: it is too old.

@@ -10,7 +10,7 @@ from typing import NamedTuple
 __all__ = ["StreamLimits", "TrimPoints"]
 
 INTERVAL_MS = 60_000
-"""The time between two points. A day of history has 1,700 of them."""
+"""The least time between two points. With a shorter one, old entries would be deleted sooner, for more memory."""
 
 
 class StreamLimits(NamedTuple):
@@ -30,7 +30,7 @@ class _Point(NamedTuple):
 
 
 class TrimPoints:
-    """Entries of the stream, about one a minute, with the time at which their windows end."""
+    """The *points* at which the stream can be trimmed: the ids of a few entries, with the ends of their windows."""
 
     def __init__(self) -> None:
         self._points: deque[_Point] = deque()
@@ -41,7 +41,7 @@ class TrimPoints:
             self._points.append(_Point(end_ms, entry_id))
 
     def last_ended_entry(self, end_ms: int) -> str | None:
-        """Return the id of an entry before which all windows had ended at ``end_ms``; ``None`` if there is none.
+        """Return the id of the newest point whose window ends at or before ``end_ms``; ``None`` if there is none.
 
         :param end_ms: must not decrease, because earlier points are forgotten.
         """

@@ -2,14 +2,16 @@
 
 A daemon that joins a shared log has to process only the windows after the newest keyframe. Converting all earlier ones
 to blocks would delay its start. So they are only grouped, and get headers, which makes them available immediately. Each
-group is converted when a reader needs it, or later, when ``RedisLog`` reaches it.
+group is converted when a reader needs it. ``RedisLog`` converts the others over time, one after each read.
 """
 
 from array import array
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
+from typing import NamedTuple
 
+from vizd.eventlog.base_log import BLOCK_EVENTS, BLOCK_WINDOWS, BLOCK_WINDOWS_QUIET
 from vizd.eventlog.block import WINDOW_HEADER_BYTES, Block, BlockHeader, FacetTable
 from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry
@@ -17,17 +19,15 @@ from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import START, Position, Window, type_mask
 from vizd.events.catalogue import TYPES
 
-__all__ = ["UnreadBlock", "UnreadHistory"]
+__all__ = ["BlockPlace", "UnreadBlock", "UnreadHistory", "block_places"]
 
-BLOCK_WINDOWS = 20
-BLOCK_EVENTS = 1_000
-BLOCK_WINDOWS_QUIET = 200
 BLOCK_EVENTS_BUSY = 4_000
-"""A block has BLOCK_WINDOWS windows and BLOCK_EVENTS events, or BLOCK_WINDOWS_QUIET windows, or BLOCK_EVENTS_BUSY
-events. Decompressing and sealing it takes some milliseconds.
+"""A block is full with this many events, so that converting it takes only some milliseconds.
+
+This replaces ``base_log.BLOCK_BYTES``, because the size of the windows is not known before they are decompressed.
 """
 _WINDOW_BYTES = 33 + 8 + WINDOW_HEADER_BYTES + 4 * len(TYPES)
-"""A window without its compressed content: a ``bytes`` object, the pointer to it, and its values in the header."""
+"""The memory of a window beside its content: a ``bytes`` object, the pointer to it, and its values in the header."""
 
 
 class _LazyBlock:
@@ -50,10 +50,12 @@ class _LazyBlock:
         windows: list[Window] = []
         position = self.before
         for start_ms, end_ms, origin, packed in zip(self.starts, self.ends, self.origins, self._packed, strict=True):
+            # Making the window needs neither the number nor the counts.
             entry = StoredEntry(position, start_ms, end_ms, origin, number=0, counts=(), packed=packed)
             window = entry.make_window(self._decoder.decode_draft(entry))
             windows.append(window)
             position = window.position
+        # The block is cached, so this memory can be released.
         self._packed.clear()
         return Block(self.before, windows, self._table, latest_before_ms=self.before.end_ms or 0)
 
@@ -109,14 +111,26 @@ class UnreadBlock(BlockHeader):
 
     @property
     def block(self) -> Block:
-        """The ordinary block."""
+        """The same windows as an ordinary block. The first access converts them."""
         return self._lazy_block.block
+
+
+class BlockPlace(NamedTuple):
+    """A block is ``segment.blocks[block_index]``."""
+
+    segment: Segment
+    block_index: int
+
+
+def block_places(segments: Iterable[Segment]) -> list[BlockPlace]:
+    """Return the places of all blocks of these segments, the oldest first."""
+    return [BlockPlace(segment, index) for segment in segments for index in range(len(segment.blocks))]
 
 
 class UnreadHistory:
     """Groups the entries of the stream into unread blocks, and these into segments.
 
-    :ivar segments: of consecutive blocks.
+    :ivar segments: the result, without holes. It is complete after ``finish_block``.
     :ivar end_position: the position after the last window that was added.
     """
 
@@ -163,7 +177,7 @@ class UnreadHistory:
         )
 
     def finish_block(self) -> None:
-        """Make a block of the windows since the last one, and drop the oldest segments if all are too large."""
+        """Make a block of the windows that have none yet. Drop the oldest segments while the history is too large."""
         if not self._block_entries:
             return
         newest = self.segments[-1]

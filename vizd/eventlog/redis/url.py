@@ -14,7 +14,7 @@ _EXPECTED = "use redis://[[user]:password@]host[:port][/database], or rediss:// 
 
 @dataclass(frozen=True, slots=True)
 class RedisAddress:
-    """The address of a Redis server. Its text contains neither the user nor the password.
+    """The address of a Redis server. ``str`` leaves out the user and the password, so it can be logged.
 
     :ivar database: the number of the database.
     :ivar username: ``None`` for the default user of Redis.
@@ -60,6 +60,7 @@ def parse_address(text: str) -> RedisAddress:
 
 
 def _has_valid_parts(url: SplitResult) -> bool:
+    """Return whether the URL has the form of ``_EXPECTED``, apart from its path."""
     if url.scheme not in ("redis", "rediss") or not url.hostname or url.port == 0:
         return False
     if url.username and not url.password:

@@ -14,7 +14,7 @@ from vizd.eventlog.redis.clock import RedisClock
 from vizd.eventlog.redis.connection import RedisConnection, RedisError, RedisRefusal
 from vizd.eventlog.redis.ownership import Claims
 from vizd.eventlog.redis.pending import PendingWindow, PendingWindows
-from vizd.eventlog.redis.reader import LogReplaced
+from vizd.eventlog.redis.reader import PAGE_ENTRIES, LogReplaced
 from vizd.eventlog.redis.scripts import APPEND, LOG, NODES, STREAM, TRIM, daemon_key
 from vizd.eventlog.redis.trimming import StreamLimits
 from vizd.eventlog.window import WindowDraft
@@ -23,7 +23,7 @@ __all__ = ["StreamWriter"]
 
 _logger = Logger("vizd.stream_writer")
 
-MIN_WINDOWS = 240
+MIN_WINDOWS = 2 * PAGE_ENTRIES
 """Windows that stay in the stream when the memory of Redis is full: twice as many as daemons read at once."""
 
 
@@ -107,6 +107,7 @@ class StreamWriter:
             _logger.warn("the memory of Redis is full: the {count} oldest windows were deleted", count=deleted)
 
     async def _send(self, connection: RedisConnection, window: PendingWindow) -> None:
+        """Send ``window`` once, and act on the answer. ``APPEND`` lists the answers."""
         tokens = window.tokens
         sent_ms = self._clock.local_ms()
         match await self._run_append(connection, window, tokens):
@@ -130,6 +131,7 @@ class StreamWriter:
                 raise LogReplaced("there is another log in Redis")
 
     async def _run_append(self, connection: RedisConnection, window: PendingWindow, tokens: Mapping[int, int]) -> Any:
+        """Run ``APPEND``, with the arguments in the order in which it unpacks them."""
         limits = self._stream_limits()
         arguments: list[str | bytes | int] = [
             self._epoch.hex(),

@@ -15,7 +15,7 @@ from vizd.events.facet import Facet
 from vizd.state.nodes import Node
 from vizd.state.snapshots import SnapshotDict
 
-__all__ = ["ShardTerm", "Leadership"]
+__all__ = ["Leadership", "ShardTerm"]
 
 _Reporters = tuple[tuple[int, int | None], ...]
 

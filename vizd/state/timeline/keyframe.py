@@ -21,8 +21,8 @@ __all__ = [
     "RECORD_PARTS",
     "TIMELINE_PART",
     "TimelineHeader",
-    "encode_parts",
     "decode_timeline",
+    "encode_parts",
     "restore_records",
 ]
 

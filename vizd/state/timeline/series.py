@@ -15,7 +15,7 @@ import msgspec
 from vizd.state.codec import pack_column, unpack_column
 from vizd.state.rounding import divide_up
 
-__all__ = ["TIERS", "Columns", "SeriesExtent", "Series", "finest_width_s"]
+__all__ = ["TIERS", "Columns", "Series", "SeriesExtent", "finest_width_s"]
 
 TIERS = ((1, 7 * 60), (5, 21 * 60), (10, 130 * 60), (60, 25 * 3600))
 """For each tier, the width of a record and how long records are kept, in seconds. Each width divides the next one.
