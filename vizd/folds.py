@@ -239,7 +239,9 @@ class Folds:
         if not try_part(STATE, lambda: self._restore_projection(newest)):
             # The old projection may be half restored. The new one tells its readers that it lacks events.
             self.projection = self.new_projection()
-            self.projection.restore_position(position, position.end_ms or 0, lost_forever=True, lost_ms=None)
+            self.projection.restore_position(
+                position, position.end_ms or 0, is_permanently_truncated=True, newest_missing_gauge_ms=None
+            )
         try_part(_COVERAGE, lambda: self.coverage.restore(newest(_COVERAGE)))
         try_part(_TIMELINE, lambda: self.timeline.restore(newest(_TIMELINE)))
         try_part(_INSIGHT, lambda: self._restore_insight(newest))

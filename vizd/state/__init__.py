@@ -7,5 +7,5 @@
     stored_publishers    which seqs of each publisher are stored
 
 Each fold can save its content as a *keyframe* and continue from it, so that a restart need not read the whole log.
-``codec`` defines their common format.
+``codec`` defines their common format. The other modules are parts of these folds.
 """

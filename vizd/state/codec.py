@@ -2,10 +2,10 @@
 
 It is a sequence of small pieces, so that making it never blocks the reactor for long. Each piece has this form:
 
-    version (1 byte)  CRC-32 (4 bytes)  MessagePack of [index, content]
+    version (1 byte)  CRC-32 of the rest (4 bytes)  MessagePack of [index of the piece, content]
 
-The last piece has no content, so a missing end is detected. Pieces are not compressed; callers can compress each one
-separately.
+The last piece has no content, so a missing end is detected. The log compresses the pieces. Beside the codec, this
+module has helpers that make contents: for batches of rows, and for columns of integers.
 """
 
 import struct
@@ -24,7 +24,7 @@ _FRAME = struct.Struct(">BI")
 _encode = msgspec.msgpack.Encoder().encode
 
 T = TypeVar("T")
-P = TypeVar("P")
+Header = TypeVar("Header")
 
 
 def batched(rows: Iterable[T], size: int) -> Iterator[list[T]]:
@@ -45,7 +45,7 @@ class KeyframeCodec(Generic[T]):
     def __init__(self, version: int, content: Any) -> None:
         """
         :param version: must be increased when the format or the meaning of the contents changes.
-        :param content: the type of the contents: a union of tagged structs.
+        :param content: the type of the contents, ``T``: a tagged struct of msgspec, or a union of several.
         """
         self._version = version
         self._decode = msgspec.msgpack.Decoder(tuple[int, content | None]).decode
@@ -67,7 +67,7 @@ class KeyframeCodec(Generic[T]):
     def decode_pieces(self, pieces: Iterable[bytes]) -> Iterator[T]:
         """Yield the content of each piece.
 
-        :raises ValueError: a piece is damaged or missing, or has another version. The text contains its index.
+        :raises ValueError: a piece is damaged, missing or out of order, or has another version.
         """
         has_ended = False
         index = 0
@@ -83,7 +83,7 @@ class KeyframeCodec(Generic[T]):
         if not has_ended:
             raise ValueError(f"keyframe: the last piece is missing after {index} pieces")
 
-    def decode_with_header(self, header: type[P], pieces: Iterable[bytes]) -> tuple[P, list[T]]:
+    def decode_with_header(self, header: type[Header], pieces: Iterable[bytes]) -> tuple[Header, list[T]]:
         """Return the first content, which has the type ``header``, and all others.
 
         :raises ValueError: as ``decode_pieces``; or the first content has another type.
@@ -119,14 +119,16 @@ class KeyframeCodec(Generic[T]):
 def pack_column(column: "array[int]") -> bytes:
     """Return the items as little-endian integers of the column's item size."""
     if sys.byteorder == "big":
+        # A copy, because the bytes are swapped in place.
         column = column[:]
         column.byteswap()
     return column.tobytes()
 
 
 def unpack_column(typecode: str, data: bytes) -> "array[int]":
-    """Return the column for the result of ``pack_column``.
+    """Return the column from which ``pack_column`` has made ``data``.
 
+    :param typecode: that of the original ``array``.
     :raises ValueError: the length is not a multiple of the item size.
     """
     column = array(typecode)

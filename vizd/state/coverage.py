@@ -5,8 +5,8 @@ mark is the start of its window. At any time, a node has one of these statuses:
 
 - *lossy*: the second in which the daemon learned that events were lost. They were lost at an earlier, unknown time.
 - *lossy*, with an unknown number of events: the time of windows that can't be read, for each node that was connected.
-- *disconnected*: from the window in which the node's stream ended to the window in which the next stream began. Events
-  of this time that the node sends later are in later windows.
+- *disconnected*: from the window in which the node's stream ended to the window in which its next stream started. The
+  node may send the events of this time later, and they are then in later windows.
 - *complete*: all other times since the node was first seen. The log can't show which nodes existed before that.
 
 All processes with the same ``Hello.node`` are one node, with the name of the newest process.
@@ -33,7 +33,7 @@ LOSSY = "lossy"
 DISCONNECTED = "disconnected"
 
 UNKNOWN_COUNT = 0
-"""The number of events of a span in which an unknown number was lost."""
+"""``Span.events`` of a loss of unknown size. Merged with a loss of known size, the span has only the known number."""
 _SECOND_MS = 1_000
 _TRIM_EVERY_MS = 10_000
 """Trimming iterates over all nodes, so it is done rarely. Until then, answers leave out what is too old."""
@@ -69,9 +69,11 @@ class NodeCoverage:
     """The coverage of one node. Keyframes contain its fields by name.
 
     :ivar publisher: its newest process.
-    :ivar disconnected_ms: when the node disconnected; ``None``: it is connected.
+    :ivar disconnected_ms: since when the node is disconnected; ``None``: it is connected.
     :ivar skew_ms: its clock minus the daemon's; ``None`` if it has not sent its time.
+    :ivar lost: the lossy times, each with its number of events.
     :ivar disconnected: the disconnections that have ended.
+    :ivar received: how many of its events the log has.
     """
 
     publisher: PublisherId
@@ -96,6 +98,7 @@ def _encode_columns(value: Spans | ReceivedCounts) -> Any:
 
 
 def _decode_columns(field_type: Any, columns: Any) -> Any:
+    """The hook with which msgspec decodes these fields."""
     return field_type.from_columns(*columns)
 
 
@@ -137,6 +140,7 @@ class Coverage:
             tuple[int, NodeCoverage], enc_hook=_encode_columns, dec_hook=_decode_columns, rows=_NODES_PER_PIECE
         )
         self._trimmed_ms = 0
+        """The data before this time is deleted. It follows ``oldest_ms`` in steps of ``_TRIM_EVERY_MS``."""
         self._left_out_ms: int | None = None
         """When a node was last replaced or ignored because of ``max_nodes``."""
         self.newest_ms: int | None = None
@@ -144,7 +148,7 @@ class Coverage:
 
     @property
     def truncated(self) -> bool:
-        """True if there were too many nodes, so that some are left out."""
+        """Whether a node was left out since ``oldest_ms``, because there were too many."""
         return self._left_out_ms is not None and self._left_out_ms >= (self.oldest_ms or 0)
 
     def __contains__(self, node: int) -> bool:
@@ -166,6 +170,7 @@ class Coverage:
             self.oldest_ms = window.start_ms
         self.newest_ms = max(self.newest_ms or 0, window.end_ms)
         for mark in window.marks:
+            # Refused publishers, requests of operators and a watcher's own stream say nothing about a node.
             if not (mark.is_of_stream and mark.is_of_node):
                 continue
             node = self._nodes.get(mark.publisher.node)
@@ -250,7 +255,7 @@ class Coverage:
     # Keyframes.
 
     def keyframe(self) -> Iterator[bytes]:
-        """Yield the pieces of a keyframe with the current content. Windows can be folded in between."""
+        """Return the pieces of a keyframe with the current content. Windows can be folded while they are read."""
         header = _Header(self.newest_ms, self.oldest_ms, self._trimmed_ms, self._left_out_ms)
         nodes = map(_Nodes, self._nodes.copy_in_parts())
         return _codec.encode_contents(chain([header], nodes))
@@ -262,7 +267,7 @@ class Coverage:
         """
         header = _Header(newest_ms=None, oldest_ms=None, trimmed_ms=0, left_out_ms=None)
         nodes: list[tuple[int, NodeCoverage]] = []
-        for content in list(_codec.decode_pieces(pieces)):
+        for content in _codec.decode_pieces(pieces):
             if isinstance(content, _Header):
                 header = content
             else:
@@ -276,9 +281,9 @@ class Coverage:
     # Answers.
 
     def range_coverage(self, node: int, from_ms: int, to_ms: int) -> RangeCoverage | None:
-        """Return the coverage of a node in [from_ms, to_ms); ``None`` if the node had not been seen before ``to_ms``.
+        """Return the coverage of a node in the part of [from_ms, to_ms) that is not before ``oldest_ms``.
 
-        Times before the beginning of the log, and before the node was first seen, are ignored.
+        :returns: ``None`` if that part is empty, or if the node had not been seen before ``to_ms``.
         """
         known = self._nodes.get(node)
         from_ms = max(from_ms, self.oldest_ms or 0)
@@ -293,9 +298,9 @@ class Coverage:
         )
 
     def step_statuses(self, node: int, from_ms: int, step_ms: int, count: int) -> list[str | None]:
-        """Return the ``RangeCoverage.status`` of each of ``count`` steps. As fast as one call of ``range_coverage``.
+        """Return the ``RangeCoverage.status`` of each of ``count`` steps from ``from_ms`` on, in one pass.
 
-        The value is ``None`` before the beginning of the log, and before the node was first seen.
+        The value is ``None`` before ``oldest_ms``, and before the node was first seen.
         """
         statuses: list[str | None] = [None] * count
         known = self._nodes.get(node)
@@ -303,6 +308,7 @@ class Coverage:
             return statuses
 
         def set_status(status: str, start_ms: int, end_ms: int) -> None:
+            """Set the status of all steps that overlap [start_ms, end_ms)."""
             first = max(0, (start_ms - from_ms) // step_ms)
             end = min(count, divide_up(end_ms - from_ms, step_ms))
             statuses[first:end] = [status] * max(0, end - first)
@@ -330,6 +336,7 @@ class Coverage:
         spans = iter(known.disconnected_spans(0, to_ms))
         span = next(spans, None)
         connections: list[bool | None] = []
+        # The last millisecond of each step.
         for last_ms in range(from_ms + step_ms - 1, to_ms, step_ms):
             while span is not None and span.to_ms <= last_ms:
                 span = next(spans, None)
@@ -342,12 +349,12 @@ class Coverage:
     def describe_nodes(self, from_ms: int | None = None, to_ms: int | None = None) -> Iterator[dict[str, Any]]:
         """Yield the nodes of ``/api/coverage`` in the order of their ids: those that had been seen before ``to_ms``.
 
-        ``received`` counts whole slots of ten seconds, also at both ends of the range. ``lost`` consists of whole
+        ``received`` counts whole slots of ``ReceivedCounts``, also at the ends of the range. ``lost`` consists of whole
         seconds; adjacent ones are joined. ``disconnected`` is cut to the range. ``connected`` is the value at
         ``to_ms``; ``name`` and ``skew_ms`` are the newest values.
 
-        :param from_ms: default: the beginning of the log.
-        :param to_ms: default and maximum: the end of the log.
+        :param from_ms: default and minimum: ``oldest_ms``.
+        :param to_ms: default and maximum: ``newest_ms``.
         """
         newest_ms = self.newest_ms or 0
         oldest_ms = self.oldest_ms or 0

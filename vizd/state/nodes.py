@@ -16,8 +16,8 @@ __all__ = ["Node", "Nodes"]
 class Node:
     """A publishing node.
 
-    :ivar name: ``Hello.node_name``.
-    :ivar incarnation: ``Hello.incarnation`` of its newest process.
+    :ivar name: the name that its newest process has sent in its ``Hello``.
+    :ivar incarnation: identifies that process.
     :ivar connected: its stream is open.
     :ivar away_ms: when the stream ended; ``None``: it is open, or not known.
     """
@@ -29,10 +29,9 @@ class Node:
 
 
 class Nodes:
-    """The publishing nodes by ``Hello.node``, in the order of their last change.
+    """The publishing nodes by number, in the order of their last change.
 
-    :cvar MAX_KNOWN: the maximum number of nodes, as in the ingest. Beyond it, the node that has been disconnected for
-        the longest time is deleted.
+    :cvar MAX_KNOWN: limits the memory if publishers invent node numbers. Beyond it, a new node replaces an old one.
     """
 
     MAX_KNOWN = 10_000
@@ -54,16 +53,17 @@ class Nodes:
     def fold_mark(self, mark: PublisherMark, now_ms: int | None = None) -> None:
         """Process the next mark of the log.
 
-        :param now_ms: the time of the log.
+        :param now_ms: the time of the log. It becomes ``Node.away_ms`` if the mark is a disconnect.
         """
         publisher = mark.publisher
         known = self.get(publisher.node)
         if not (mark.is_of_stream and mark.is_of_node):
+            # Of the other marks, only an operator's request to forget a disconnected node has an effect.
             if mark.end == FORGOTTEN and known is not None and not known.connected:
                 self._nodes.delete_key(publisher.node)
             return
 
-        # ``None`` is the mark of a message, which also needs an open stream.
+        # ``connected`` is ``None`` in the mark of a message, which also shows that the stream is open.
         is_open = mark.connected is not False
         if known is not None:
             is_same_process = known.name == publisher.name and known.incarnation == publisher.incarnation
@@ -89,7 +89,7 @@ class Nodes:
         self._nodes.set_last(number, node)
 
     def _node_to_evict(self) -> int:
-        """Return the node that has been disconnected the longest or, if all are connected, the oldest one."""
+        """Return the node that has been disconnected the longest or, if there is none, connected the longest."""
         for number, node in self._nodes.current.items():
             if not node.connected:
                 return number

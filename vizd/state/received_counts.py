@@ -1,7 +1,7 @@
-"""How many events of one node were received in any time range, to the nearest ten seconds. Part of ``coverage``."""
+"""Counts how many events of one node were received in a time range. ``coverage`` reports it beside the lost ones."""
 
 from array import array
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 
 from vizd.state.codec import pack_column, unpack_column
 from vizd.state.rounding import round_down
@@ -13,10 +13,12 @@ SLOT_MS = 10_000
 
 
 class ReceivedCounts:
-    """Counts events in slots of ``SLOT_MS``. Each slot has the running total, so any range needs only two lookups.
+    """Counts events in slots of ``SLOT_MS``.
 
-    :cvar MAX: the maximum number of slots: 4 hours. Beyond it, every second slot of the older half is merged with the
-        one before it.
+    A slot stores the total of all earlier events, so any range needs only two lookups. It also means that the events of
+    a deleted slot count for the slot before it.
+
+    :cvar MAX: the maximum number of slots: 4 hours. Beyond it, every other slot of the older half is deleted.
     """
 
     MAX = 1_440
@@ -32,7 +34,7 @@ class ReceivedCounts:
 
     @classmethod
     def from_columns(cls, total: int, starts_ms: bytes, totals_before: bytes) -> "ReceivedCounts":
-        """Restore the content from ``to_columns``."""
+        """Return the counts for which ``to_columns`` has returned these values."""
         counts = cls()
         counts._total = total
         counts._starts_ms = unpack_column("Q", starts_ms)
@@ -41,24 +43,25 @@ class ReceivedCounts:
 
     def add(self, at_ms: int, events: int) -> None:
         """Add events that were received at ``at_ms``, which is not before that of the previous call."""
+        # ``round_down``, without a call: this runs for each message.
         slot_ms = at_ms - at_ms % SLOT_MS
         if not self._starts_ms or self._starts_ms[-1] != slot_ms:
             self._starts_ms.append(slot_ms)
             self._totals_before.append(self._total)
             if len(self._starts_ms) > self.MAX:
-                every_second_older = slice(1, self.MAX // 2, 2)
-                del self._starts_ms[every_second_older]
-                del self._totals_before[every_second_older]
+                every_other_old_slot = slice(1, self.MAX // 2, 2)
+                del self._starts_ms[every_other_old_slot]
+                del self._totals_before[every_other_old_slot]
         self._total += events
 
     def trim(self, before_ms: int) -> None:
         """Delete the slots that end at or before ``before_ms``."""
-        count = bisect_left(self._starts_ms, before_ms - SLOT_MS + 1)
+        count = bisect_right(self._starts_ms, before_ms - SLOT_MS)
         del self._starts_ms[:count]
         del self._totals_before[:count]
 
     def count_between(self, from_ms: int, to_ms: int) -> int:
-        """Return the number of events in all slots that overlap [from_ms, to_ms)."""
+        """Return the number of events in [from_ms, to_ms), with the whole slots at both ends."""
         if from_ms >= to_ms:
             return 0
         return self._total_before(to_ms) - self._total_before(round_down(from_ms, SLOT_MS))

@@ -35,7 +35,7 @@ _codec: KeyframeCodec[Silence] = KeyframeCodec(1, Silence)
 class Silences:
     """Computes the silences that have not ended from the windows of a log.
 
-    :cvar MAX_SILENCES: each summary lists all of them. A request for one more is ignored.
+    :cvar MAX_SILENCES: keeps the summary small, which lists all silences. A request for one more is ignored.
     """
 
     MAX_SILENCES = 20
@@ -50,7 +50,7 @@ class Silences:
         return self._silences
 
     def holding_at(self, at_ms: int) -> tuple[Silence, ...]:
-        """Return the silences that hold at a time of the log. Those that have ended are not kept."""
+        """Return those of the ``current`` silences that hold at ``at_ms``, a time of the log."""
         return tuple(silence for silence in self._silences if silence.from_ms <= at_ms < silence.until_ms)
 
     def listen(self, listener: Callable[[], object]) -> None:
@@ -87,7 +87,7 @@ class Silences:
     def restore(self, pieces: Iterable[bytes]) -> None:
         """Restore the content from a keyframe, before the first window is folded.
 
-        :param pieces: none if an earlier version has stored the keyframe.
+        :param pieces: empty if a version without silences has stored the keyframe.
         :raises ValueError: the keyframe is invalid; then nothing changes.
         """
         stored = list(pieces)

@@ -1,10 +1,10 @@
 """Dicts whose content at one moment can be read later, while they go on changing.
 
 Keyframes and answers are made in small steps, and windows are processed between these. Copying all data before the
-first step would block the reactor, so both classes copy only when something changes:
+first step would block the reactor, so both classes put it off until it is needed:
 
-- ``CopiedDict`` is for keyframes of large data that changes often. It saves single entries.
-- ``SnapshotDict`` is for data that changes rarely. It copies the whole dict.
+- ``CopiedDict`` is for keyframes of large data that changes often. It saves an entry just before it may change.
+- ``SnapshotDict`` is for data that changes rarely. It copies the whole dict before the next change.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
@@ -18,7 +18,7 @@ Entries = list[msgspec.Raw]
 """A part of a copy. Each item is the MessagePack of [key, value]."""
 
 _ROWS = 128
-"""Entries per part, if they are small. Such a part takes about 0.3 ms."""
+"""The default number of entries in a part. Encoding so many small ones takes about 0.3 ms."""
 
 K = TypeVar("K", bound=Hashable)
 V = TypeVar("V")
@@ -33,6 +33,8 @@ class CopiedDict(dict[K, V]):
     - To change a value, get it by its key, and finish the change before the next copy starts or continues.
     - Values from ``values`` and ``items`` must not be changed.
 
+    Only the methods that are overridden here take part in this. Others, such as ``update``, must not run during a copy.
+
     The accessors are hot, so they check for a running copy before they call anything.
     """
 
@@ -44,8 +46,9 @@ class CopiedDict(dict[K, V]):
         rows: int | None = None,
     ) -> None:
         """
-        :param entry: the type of (key, value) for msgspec. The hooks convert types that msgspec does not support.
-        :param rows: entries per part, if they are large.
+        :param entry: the type ``tuple[K, V]``, for msgspec.
+        :param enc_hook: with ``dec_hook``, converts the types that msgspec does not support.
+        :param rows: the number of entries in a part. Use fewer than the default if they are large.
         """
         super().__init__()
         self._encode = msgspec.msgpack.Encoder(enc_hook=enc_hook).encode
@@ -80,7 +83,8 @@ class CopiedDict(dict[K, V]):
         return super().pop(key, *default)
 
     def copy_in_parts(self) -> Iterator[Entries]:
-        """Return a copy of the current content, in order. If the previous copy is not complete, encode its rest now."""
+        """Start a copy of the current content, and return its parts. Each is encoded when it is requested."""
+        # Only one copy can follow the changes, so the rest of the previous one is encoded now.
         for key in list(self._uncopied_keys):
             self._encode_for_copy(key)
         order = list(self)
@@ -101,6 +105,7 @@ class CopiedDict(dict[K, V]):
             yield [encoded_entries.pop(key) for key in keys]
 
     def _encode_for_copy(self, key: K) -> None:
+        """Encode the entry now, if the running copy still needs it."""
         if key in self._uncopied_keys:
             self._uncopied_keys.discard(key)
             value = super().__getitem__(key)
@@ -120,7 +125,7 @@ class CopiedDict(dict[K, V]):
 class SnapshotDict(Generic[K, V]):
     """A dict with snapshots that cost nothing until it changes: the first change after a snapshot copies the dict.
 
-    :ivar current: the current content. Callers must not change or store it.
+    :ivar current: the current content. Callers must not change it, or keep it across a change.
     """
 
     def __init__(self) -> None:

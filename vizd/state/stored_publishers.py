@@ -1,7 +1,7 @@
 """How far the log has the events of each publisher, so that a restarted daemon answers ``Hello`` as before.
 
-This is computed from the marks of the windows, which say what happened to the stream of each publisher. For each
-incarnation it has the same data as the registry of the ingest, as far as the events are stored.
+This is computed from the marks of the windows, which say what happened to the stream of each publisher. A publisher is
+one *incarnation*: one run of a node's process. After a restart, the ingest fills its registry from this fold.
 """
 
 from collections.abc import Iterable, Iterator
@@ -16,7 +16,7 @@ __all__ = ["StoredPublisher", "StoredPublishers"]
 
 
 class StoredPublisher(msgspec.Struct, array_like=True):
-    """The data of one incarnation.
+    """What the log says about one incarnation. Keyframes store it as an array, so the fields must keep their order.
 
     :ivar stored_through: the log has all events up to this seq, except lost ones.
     :ivar accounted_through: all events up to this seq are stored, or known to be lost.
@@ -44,8 +44,7 @@ _codec: KeyframeCodec[_Known] = KeyframeCodec(1, _Known)
 class StoredPublishers:
     """Computes the data of all incarnations from the windows of a log, from its start or from a keyframe.
 
-    :cvar MAX_KNOWN: the maximum number of incarnations, as in the registry. Beyond it, the first one that connected and
-        is not connected any more is deleted.
+    :cvar MAX_KNOWN: the maximum number of incarnations, as in the registry. Beyond it, a new one replaces an old one.
     """
 
     MAX_KNOWN = 10_000
@@ -92,11 +91,13 @@ class StoredPublishers:
             self._evict_one()
         publisher = mark.publisher
         # In the first mark of an incarnation, ``last_seq`` is ``Hello.acked_through``.
-        stored = StoredPublisher(stored_through=mark.last_seq, accounted_through=mark.last_seq, fenced=True)
+        stored = StoredPublisher(stored_through=mark.last_seq, accounted_through=mark.last_seq)
         self._known[publisher] = stored
-        # Without a connect, this is a late mark of a replaced process, unless the node has no other.
         if mark.connected or (publisher.node, publisher.name) not in self._newest:
             self._set_newest_process(publisher, stored)
+        else:
+            # This is a late mark of a process that another one has replaced.
+            stored.fenced = True
         return stored
 
     def _evict_one(self) -> None:
@@ -121,7 +122,7 @@ class StoredPublishers:
     # Keyframes.
 
     def keyframe(self) -> Iterator[bytes]:
-        """Yield the pieces of a keyframe with the current content. Windows can be folded in between."""
+        """Return the pieces of a keyframe with the current content. Windows can be folded while they are read."""
         return _codec.encode_contents(map(_Known, self._known.copy_in_parts()))
 
     def restore(self, pieces: Iterable[bytes]) -> None:

@@ -1,7 +1,7 @@
 """A bounded list of time spans. ``coverage`` keeps in it when a node has lost events, and when it was disconnected.
 
-If there are too many, neighbouring spans are merged, and the time between them becomes part of the merged span. So the
-coverage can look worse than it was, but never better.
+If there are too many, neighbouring spans are merged, and the time between them becomes part of the merged span. So a
+complete time can be reported as lossy or disconnected, but never the other way round.
 """
 
 from array import array
@@ -15,9 +15,9 @@ from vizd.state.codec import pack_column, unpack_column
 __all__ = ["Span", "Spans", "merge_adjacent"]
 
 _MAX_EVENTS = 2**64 - 1
-"""The most that a column can hold. Nodes choose these numbers, so their sum can be higher."""
+"""The highest count that a span can store. Nodes report their own losses, so a sum can be higher."""
 _FIRST_CELL_MS = 2_000
-"""The narrowest cell that can merge anything: a span of lost events has one second."""
+"""The width of the cells in the first round of merging. Two spans of lost events, of a second each, fit into one."""
 
 
 class Span(NamedTuple):
@@ -53,7 +53,7 @@ class Spans:
 
     @classmethod
     def from_columns(cls, from_ms: bytes, to_ms: bytes, events: bytes) -> "Spans":
-        """Restore the content from ``to_columns``."""
+        """Return the spans for which ``to_columns`` has returned these values."""
         spans = cls()
         spans._from_ms = unpack_column("Q", from_ms)
         spans._to_ms = unpack_column("Q", to_ms)
@@ -79,7 +79,7 @@ class Spans:
         if from_ms >= to_ms:
             return []
         first = bisect_right(self._to_ms, from_ms)
-        end = bisect_left(self._from_ms, to_ms, first)
+        end = bisect_left(self._from_ms, to_ms, lo=first)
         return list(map(Span, self._from_ms[first:end], self._to_ms[first:end], self._events[first:end]))
 
     def _append(self, from_ms: int, to_ms: int, events: int) -> None:

@@ -24,7 +24,7 @@ def view_of(chain: EntryChain, seq: int) -> View:
         latest_ms=seq,
         is_permanently_truncated=False,
         newest_missing_gauge_ms=None,
-        chains=(ChainView(*chain.chunks(), fresh_ms=None),),
+        chains=(ChainView.of(chain),),
     )
 
 
@@ -84,6 +84,6 @@ class Chunks(TestCase):
         for seq in range(2_000):
             keys = [b"rare %d" % seq, *(b"flood %d" % flood for flood in range(50))]
             chain.append_entries(seq, keys, [FACET] * 51, [b""] * 51, [seq] * 51)
-        chunks, _ = chain.chunks()
+        chunks = chain.chunks()
         self.assertLess(sum(map(len, chunks)), 2 * len(chain) + 64)
         self.assertLess(len(chunks), 4 * len(chain) / 64)

@@ -3,7 +3,7 @@
 from twisted.trial.unittest import TestCase
 
 from tests.support.events.decoded import window_event
-from vizd.state.newest.leadership import Leadership, ShardTerm
+from vizd.state.newest.leadership import Election, Leadership, Reporter, ShardTerm
 from vizd.state.nodes import Node
 
 KEY = b"shard 1"
@@ -91,7 +91,8 @@ class LeadershipOfAShard(TestCase):
         self.elected(9)
         shown = self.leadership.snapshot()
         self.elected(1, publisher=2)
-        self.assertEqual(dict(self.leadership.snapshot()), {KEY: ShardTerm(9, (1_001, 1), ((1, 10),))})
+        expected = ShardTerm(9, Election(leader=1_001, publisher=1), (Reporter(node=1, incarnation=10),))
+        self.assertEqual(dict(self.leadership.snapshot()), {KEY: expected})
         self.elected(10)
         self.assertEqual(shown[KEY].term, 9)
 

@@ -3,7 +3,7 @@
     oldest ◀── chunk ── chunk ── chunk ── open chunk ──▶ newest
 
 A replaced entry stays in its chunk and is marked with the window that replaced it, so readers of an earlier version
-still find it. When half of the entries of a chunk are replaced, a new chunk with the other half takes its place.
+still find it. When half of the entries of a closed chunk are replaced, a new chunk with the rest takes its place.
 Readers of the old chunk keep that object, so nothing is copied for them. A version costs nothing until it is read, and
 appending costs the same with and without readers.
 
@@ -22,7 +22,7 @@ from vizd.events.facet import Facet
 __all__ = ["ENTRY_OVERHEAD_BYTES", "EntryChain", "EntryChunk", "entry_bytes"]
 
 ENTRY_OVERHEAD_BYTES = 300
-"""Added to the size of key and event: measured as about 200, and 200 more if no other event has the same facet."""
+"""The memory of an entry beside its key and event: measured as about 200, or 400 if no other entry shares its facet."""
 _NOT_REPLACED = 1 << 64
 """The value of ``EntryChunk.replaced_by_seq`` for the newest entry of a key. It is above the seq of any window."""
 
@@ -33,15 +33,15 @@ def entry_bytes(key: bytes, fragment: bytes) -> int:
 
 
 class EntryChunk:
-    """Consecutive entries, as columns.
+    """Consecutive entries, as columns. An entry is *live* while it is the newest of its key.
 
-    :ivar number: increases from chunk to chunk.
+    :ivar number: increases from chunk to chunk, with holes. Restored chunks have negative numbers.
     :ivar facets: the properties of the event that filters test.
     :ivar fragments: the event as JSON.
     :ivar ends_ms: the latest end of all windows up to that of the entry; never decreases.
     :ivar replaced_by_seq: the seq of the window that replaced or deleted the entry, or ``_NOT_REPLACED``.
-    :ivar live_count: the number of entries that are the newest of their key.
-    :ivar first_live_row: the rows before this one are not the newest of their key.
+    :ivar live_count: the number of live entries.
+    :ivar first_live_row: no row before this one is live. It saves searching these rows again.
     """
 
     __slots__ = ("ends_ms", "facets", "first_live_row", "fragments", "keys", "live_count", "number", "replaced_by_seq")
@@ -61,6 +61,7 @@ class EntryChunk:
 
     def rows_as_of(self, seq: int, rows: slice) -> tuple[list[Facet], list[bytes], list[int]]:
         """Return the facets, fragments and ends of those ``rows`` that no window up to ``seq`` has replaced."""
+        # ``seq < replaced_by_seq`` for each row, without a loop in Python.
         is_live = list(map(seq.__lt__, self.replaced_by_seq[rows]))
         facets = list(compress(self.facets[rows], is_live))
         fragments = list(compress(self.fragments[rows], is_live))
@@ -81,7 +82,7 @@ class EntryChunk:
         self.live_count += added
 
     def append_live_entries(self, other: "EntryChunk") -> None:
-        """Append the live entries of ``other``, which is a later chunk."""
+        """Append the live entries of ``other``. They must not be older than the entries of this chunk."""
         is_live = list(map(_NOT_REPLACED.__eq__, other.replaced_by_seq))
         self.append_rows(
             compress(other.keys, is_live),
@@ -104,7 +105,7 @@ class EntryChain:
         """In order; the last one is open. The others have at least one live row."""
         self._by_number = {0: self._chunks[0]}
         self._places: dict[bytes, int] = {}
-        """For each key, the number of the chunk times ``chunk_rows``, plus the row."""
+        """For each key, its *place*: the number of its chunk times ``chunk_rows``, plus its row."""
         self.memory_bytes = 0
 
     def __len__(self) -> int:
@@ -130,9 +131,9 @@ class EntryChain:
         chunk = self._by_number[number]
         return chunk.facets[row], chunk.ends_ms[row]
 
-    def chunks(self) -> tuple[tuple[EntryChunk, ...], int]:
-        """Return all chunks, and the current number of rows of the last one, which can grow later."""
-        return tuple(self._chunks), len(self._chunks[-1])
+    def chunks(self) -> tuple[EntryChunk, ...]:
+        """Return the current chunks, the oldest first. The last one is open, and can still grow."""
+        return tuple(self._chunks)
 
     def append_entries(
         self,
@@ -206,7 +207,7 @@ class EntryChain:
         self._mark_replaced([place], seq)
 
     def _mark_replaced(self, places: Sequence[int], seq: int) -> None:
-        """Mark entries as replaced. Their chunks are compacted only afterwards, because that changes places."""
+        """Mark the entries at these places as replaced by the window ``seq``, and compact their chunks."""
         rows_by_number: defaultdict[int, list[int]] = defaultdict(list)
         for place in places:
             rows_by_number[place // self._chunk_rows].append(place % self._chunk_rows)
@@ -218,6 +219,7 @@ class EntryChain:
                 released_bytes += len(chunk.keys[row]) + len(chunk.fragments[row])
             chunk.live_count -= len(rows)
             self.memory_bytes -= released_bytes
+        # Only now, because compacting changes places.
         emptiest_first = sorted(rows_by_number, key=lambda number: self._by_number[number].live_count)
         for number in emptiest_first:
             was_merged = number not in self._by_number
@@ -226,7 +228,7 @@ class EntryChain:
                 self._compact_chunk(self._by_number[number])
 
     def _compact_chunk(self, chunk: EntryChunk) -> None:
-        """Replace a full chunk if half of its entries are not live. Merge it with a neighbour if both fit into one."""
+        """Drop the replaced entries of a closed chunk, if they are at least half. It may merge with a neighbour."""
         if chunk.live_count * 2 > len(chunk):
             return
         index = bisect_left(self._chunks, chunk.number, key=attrgetter("number"))
@@ -241,6 +243,7 @@ class EntryChain:
             self._replace_chunk(index, [chunk])
 
     def _can_merge_with_next(self, index: int) -> bool:
+        """Return whether the chunk at ``index`` and the next one are closed, and their live entries fit into one."""
         open_index = len(self._chunks) - 1
         if index < 0 or index + 1 >= open_index:
             return False

@@ -1,4 +1,8 @@
-"""Finds the keys of the state whose event is over, for the kinds that have ``Kind.expires_after_ms``."""
+"""Finds the keys of the state whose events have expired.
+
+Some kinds of events hold only for a limited time, their *lifetime*: ``Kind.expires_after_ms``. It is counted from the
+end of the event's window.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
@@ -14,7 +18,7 @@ class _Queue:
     """The keys whose events expire after the same time.
 
     :ivar ends_ms: for each key, the end of the window with its newest event; the oldest first, if ``is_sorted``.
-    :ivar newest_ms: the latest of these ends.
+    :ivar newest_ms: the latest end that was ever added.
     """
 
     __slots__ = ("ends_ms", "is_sorted", "newest_ms")
@@ -54,14 +58,19 @@ class Expiry:
                 lifetime_ms = self._log_age_ms
             queue = self._queues[lifetime_ms]
             if end_ms < queue.newest_ms:
-                # Classes of events are recorded one after the other, and can share a lifetime.
+                # Classes can share a lifetime and are recorded one after the other; a keyframe has the newest first.
                 queue.is_sorted = False
             else:
                 queue.newest_ms = end_ms
+            # Move the key to the end of the queue.
             queue.ends_ms.pop(key, None)
             queue.ends_ms[key] = end_ms
 
     def pop_expired(self, now_ms: int) -> Iterator[tuple[bytes, int]]:
-        """Remove and yield the expired keys with their ``end_ms``. They can have newer events of other kinds."""
+        """Remove and yield the key and ``end_ms`` of each expired event.
+
+        The caller must check that this event is still the newest of its key: one with another lifetime, or with none,
+        may have replaced it.
+        """
         for lifetime_ms, queue in self._queues.items():
             yield from queue.pop_before(now_ms - lifetime_ms)

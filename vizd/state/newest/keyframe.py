@@ -5,6 +5,8 @@ made and restored one at a time, each in well under 1 ms, so the reactor can do 
 
 The order is: the position, the nodes, the entries, the terms of the shards. As in the view, the newest entries are
 first, so a projection with smaller bounds keeps the newest ones.
+
+The structs below are the stored format: their tags and the order of their fields must stay.
 """
 
 from collections.abc import Iterable, Iterator
@@ -27,18 +29,14 @@ PIECE_ROWS = 256
 
 
 class _Header(msgspec.Struct, array_like=True, tag="place"):
-    """The position of a ``View``, and its other attributes that are not lists.
-
-    :ivar lost_forever: ``View.is_permanently_truncated``.
-    :ivar lost_ms: ``View.newest_missing_gauge_ms``.
-    """
+    """The three fields of ``View.position``, and the attributes of ``View`` with the other names."""
 
     seq: int
     total_events: int
     end_ms: int | None
     latest_ms: int
-    lost_forever: bool
-    lost_ms: int | None
+    is_permanently_truncated: bool
+    newest_missing_gauge_ms: int | None
 
 
 class _Node(msgspec.Struct, array_like=True):
@@ -61,7 +59,8 @@ class _Entries(msgspec.Struct, array_like=True, tag="entries"):
     """Events of one class.
 
     :ivar indexes: the index of each event's facet in ``facets``.
-    :ivar lines: the events, separated by line breaks.
+    :ivar lines: the events as JSON, separated by line breaks.
+    :ivar ends_ms: ``Slice.ends_ms``.
     """
 
     facets: list[FacetRow]
@@ -73,7 +72,7 @@ class _Entries(msgspec.Struct, array_like=True, tag="entries"):
 class _Terms(msgspec.Struct, array_like=True, tag="leads"):
     """The terms of some shards, by key."""
 
-    leads: list[tuple[bytes, ShardTerm]]
+    terms: list[tuple[bytes, ShardTerm]]
 
 
 _Content = _Header | _Nodes | _Entries | _Terms
@@ -81,7 +80,7 @@ _codec: KeyframeCodec[_Content] = KeyframeCodec(VERSION, _Content)
 
 
 def encode_view(view: View) -> Iterator[bytes]:
-    """Yield the pieces that ``restore_projection`` needs. Each is made when it is requested."""
+    """Return the pieces that ``restore_projection`` needs. Each is made when it is requested."""
     return _codec.encode_contents(_contents(view))
 
 
@@ -91,8 +90,8 @@ def _contents(view: View) -> Iterator[_Content]:
         total_events=view.position.total_events,
         end_ms=view.position.end_ms,
         latest_ms=view.latest_ms,
-        lost_forever=view.is_permanently_truncated,
-        lost_ms=view.newest_missing_gauge_ms,
+        is_permanently_truncated=view.is_permanently_truncated,
+        newest_missing_gauge_ms=view.newest_missing_gauge_ms,
     )
     for nodes in batched(view.nodes.items(), PIECE_ROWS):
         rows = [_Node(number, node.name, node.incarnation, node.connected, node.away_ms) for number, node in nodes]
@@ -121,7 +120,7 @@ def restore_projection(projection: Projection, pieces: Iterable[bytes]) -> Itera
     The projection is complete when the iterator ends, and unusable if the iterator raises an error. If it has smaller
     bounds than the original, it contains the entries that it would have kept itself.
 
-    :raises ValueError: a piece is damaged or missing, or has another version.
+    :raises ValueError: a piece is invalid or missing, or has another version; or the projection is not new.
     """
     facets = Facets()
     has_room = True
@@ -131,8 +130,12 @@ def restore_projection(projection: Projection, pieces: Iterable[bytes]) -> Itera
             raise ValueError(f"keyframe, piece {index}: the position must be the first piece, and no other")
         match content:
             case _Header():
-                position = Position(content.seq, content.total_events, content.end_ms)
-                projection.restore_position(position, content.latest_ms, content.lost_forever, content.lost_ms)
+                projection.restore_position(
+                    Position(content.seq, content.total_events, content.end_ms),
+                    content.latest_ms,
+                    is_permanently_truncated=content.is_permanently_truncated,
+                    newest_missing_gauge_ms=content.newest_missing_gauge_ms,
+                )
             case _Nodes():
                 for row in content.nodes:
                     projection.restore_node(row.number, Node(row.name, row.incarnation, row.connected, row.away_ms))
@@ -140,7 +143,7 @@ def restore_projection(projection: Projection, pieces: Iterable[bytes]) -> Itera
                 if has_room:
                     has_room = _restore_entries(projection, index, content, facets)
             case _Terms():
-                for key, shard_term in content.leads:
+                for key, shard_term in content.terms:
                     projection.restore_term(key, shard_term)
         yield
 

@@ -18,26 +18,43 @@ from typing import NamedTuple
 from vizd.events.catalogue import KINDS, EventClass, Kind
 from vizd.events.facet import Facet, kind_table
 
-__all__ = ["KEYED_CLASSES", "KEYS_IN_JSON", "LEADERSHIPS", "Key", "Keys", "term_of", "ts_of"]
+__all__ = [
+    "GAUGES",
+    "KEYED_CLASSES",
+    "KEYS_IN_JSON",
+    "LEADERSHIPS",
+    "PHASES",
+    "TRANSITIONS",
+    "KeyTemplate",
+    "Keys",
+    "term_of",
+    "ts_of",
+]
 
 KEYED_CLASSES = (EventClass.TRANSITION, EventClass.PHASE, EventClass.GAUGE)
 """The classes whose events have keys, the most important first."""
+TRANSITIONS, PHASES, GAUGES = range(len(KEYED_CLASSES))
+"""The *rank* of each class: its index in ``KEYED_CLASSES``."""
 
 _SHORTEST_HEAD = len(b'{"ts":1,"node":1,"event":{"type":"')
-"""A search from here skips the name of the publisher's ``node``, whatever the ``ts``, but no field of ``data``."""
+"""Where a search for the fields of an event starts. This skips the publisher's ``"node":``, which a field can also be
+called, but no field of the event.
+"""
 _STRING = r'"[^"\\]*(?:\\.[^"\\]*)*"'
+"""A JSON string with its quotes. It may contain escaped quotes."""
 _OTHER_VALUE = r"[^,}]+"
+"""Any other plain JSON value: it ends at a comma or a brace."""
 
 Extractor = Callable[[bytes], bytes]
 """Returns the rest of a key from the JSON of an event."""
 
 
-class Key(NamedTuple):
-    """Describes the keys of the events with one facet.
+class KeyTemplate(NamedTuple):
+    """What the facet of an event says about its key.
 
     :ivar rank: the index of the class in ``KEYED_CLASSES``.
     :ivar prefix: the start of the key.
-    :ivar extract_rest: ``None`` if the prefix is the whole key.
+    :ivar extract_rest: returns the rest of the key from the JSON; ``None`` if the prefix is the whole key.
     :ivar is_leadership: ``Leadership`` decides which event is the newest.
     """
 
@@ -47,40 +64,40 @@ class Key(NamedTuple):
     is_leadership: bool
 
 
-class Keys(dict[Facet, Key | None]):
-    """Returns the ``Key`` of a facet, or ``None`` if its events have no keys.
+class Keys(dict[Facet, KeyTemplate | None]):
+    """``keys[facet]`` is the template of a facet, or ``None`` if its events have no keys. It is made at the first use.
 
-    It is a dict because there is a lookup for each event.
+    This cache is a dict because there is a lookup for each event.
 
-    :cvar MAX_KEPT: the dict is cleared when it has this many facets, the same number as ``Facets.MAX_KEPT``.
+    :cvar MAX_KEPT: the dict is cleared when it has this many facets, so that invented ones can't fill the memory.
     """
 
     MAX_KEPT = 65_536
 
-    def __missing__(self, facet: Facet) -> Key | None:
+    def __missing__(self, facet: Facet) -> KeyTemplate | None:
         if len(self) >= self.MAX_KEPT:
             self.clear()
         plan = _PLANS.get(facet.kind)
-        key = None if plan is None else plan.key_for(facet)
-        self[facet] = key
-        return key
+        template = None if plan is None else plan.template_for(facet)
+        self[facet] = template
+        return template
 
     def key_of(self, facet: Facet, fragment: bytes) -> bytes:
         """Return the key of an event.
 
-        :raises ValueError: its kind has no keys, or ``fragment`` is not an event of this kind.
+        :raises ValueError: its kind has no keys, or ``fragment`` lacks a value of the key.
         """
-        key = self[facet]
-        if key is None:
+        template = self[facet]
+        if template is None:
             raise ValueError(f"{facet.kind} is of a class that has no keys")
-        if key.extract_rest is None:
-            return key.prefix
-        return key.prefix + key.extract_rest(fragment)
+        if template.extract_rest is None:
+            return template.prefix
+        return template.prefix + template.extract_rest(fragment)
 
 
 @dataclass(frozen=True, slots=True)
 class _Plan:
-    """How the keys of one kind are made.
+    """How the templates of one kind are made. The fields that are not listed here are those of ``KeyTemplate``.
 
     :ivar lifecycle: ``Kind.lifecycle`` with the name of the type. Kinds with the same one replace each other.
     :ivar has_node: the prefix contains the first node of the facet.
@@ -109,11 +126,11 @@ class _Plan:
             is_leadership=kind.lifecycle == "leadership",
         )
 
-    def key_for(self, facet: Facet) -> Key:
+    def template_for(self, facet: Facet) -> KeyTemplate:
         node = facet.nodes[0] if self.has_node else ""
         shard = facet.shard if self.has_shard and facet.shard is not None else ""
         prefix = f"{self.lifecycle}/{node}/{shard}/".encode()
-        return Key(self.rank, prefix, self.extract_rest, self.is_leadership)
+        return KeyTemplate(self.rank, prefix, self.extract_rest, self.is_leadership)
 
 
 def _make_extractor(kind: Kind, names: list[str]) -> Extractor:
@@ -129,6 +146,7 @@ def _make_extractor(kind: Kind, names: list[str]) -> Extractor:
     json_order = [name for name in patterns if name in names]
     pattern = ".*?".join(patterns[name] for name in json_order)
     search = re.compile(pattern.encode()).search
+    # The key has the values in the order of ``names``. The groups of a pattern count from 1.
     groups = [1 + json_order.index(name) for name in names]
     start = 0 if "publisher" in names else _SHORTEST_HEAD
 
@@ -144,7 +162,7 @@ def _make_extractor(kind: Kind, names: list[str]) -> Extractor:
 
 
 def term_of(fragment: bytes) -> int:
-    """Return the term from the JSON of a Raft event."""
+    """Return the term from the JSON of a LeaderElected or StepDown. It is never the last field."""
     start = fragment.index(b'"term":', _SHORTEST_HEAD) + len(b'"term":')
     end = fragment.index(b",", start)
     return int(fragment[start:end])
@@ -157,6 +175,6 @@ def ts_of(fragment: bytes) -> int:
 
 _PLANS = {kind: _Plan.of(kind) for kind in KINDS if kind.key}
 KEYS_IN_JSON = kind_table(lambda kind: kind in _PLANS and _PLANS[kind].extract_rest is not None)
-"""The kinds with ``Key.extract_rest``."""
+"""For ``Window.indexes_of``: the kinds whose keys have values from the JSON."""
 LEADERSHIPS = kind_table(lambda kind: kind in _PLANS and _PLANS[kind].is_leadership)
-"""The kinds with ``Key.is_leadership``."""
+"""For ``Window.indexes_of``: the kinds about the leader of a shard."""

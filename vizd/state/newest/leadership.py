@@ -3,9 +3,8 @@
 - An event with a higher term is the newest.
 - In the same term, a LeaderElected is the newest. A StepDown is the newest if it is from the node that was elected last
   in this term, or from the publisher of that election.
-- An event with a lower term is late and has no effect. There is one exception: it is the newest if each publisher that
-  reported the higher term has a new incarnation, or had disconnected before the event. Terms start again if a cluster
-  was wiped, or if it does not store them.
+- An event with a lower term is late and has no effect. But terms start again if a cluster is wiped, or does not store
+  them. So the event is the newest if each publisher of the higher term has restarted, or had disconnected before it.
 """
 
 from collections.abc import Callable, Mapping
@@ -15,28 +14,39 @@ from vizd.events.facet import Facet
 from vizd.state.nodes import Node
 from vizd.state.snapshots import SnapshotDict
 
-__all__ = ["Leadership", "ShardTerm"]
+__all__ = ["Election", "Leadership", "Reporter", "ShardTerm"]
 
-_Reporters = tuple[tuple[int, int | None], ...]
+
+class Election(NamedTuple):
+    """The node that was elected, and the node that has published this."""
+
+    leader: int
+    publisher: int
+
+
+class Reporter(NamedTuple):
+    """The process that has published a term. Its incarnation is ``None`` if the node was not known."""
+
+    node: int
+    incarnation: int | None
 
 
 class ShardTerm(NamedTuple):
-    """The term of a shard, with the data that is needed to judge the next event.
+    """The term of a shard, with the data that is needed to judge the next event. Keyframes store it as nested arrays.
 
-    :ivar elected: the leader of the last election in this term, and the publisher of that election; ``None``: no
-        election was reported.
-    :ivar reporters: the publishers that reported this term, each with its incarnation; ``None`` if it is not known.
+    :ivar elected: the last election in this term; ``None``: none was reported.
+    :ivar reporters: the processes that have published this term, at most one of each node.
     """
 
     term: int
-    elected: tuple[int, int] | None
-    reporters: _Reporters
+    elected: Election | None
+    reporters: tuple[Reporter, ...]
 
 
 class Leadership:
     """The terms of all shards.
 
-    :cvar MAX_REPORTERS: the maximum number of publishers that are stored for a term. Fewer nodes hold one shard.
+    :cvar MAX_REPORTERS: further publishers of a term are not stored. A real shard has far fewer replicas.
     """
 
     MAX_REPORTERS = 64
@@ -54,7 +64,7 @@ class Leadership:
         """Process the next LeaderElected or StepDown of the log. Return whether it is the newest of its key.
 
         :param facet: its nodes are the leader and, if it differs, the publisher; for a StepDown, only the publisher.
-        :param ts: the time of the event.
+        :param ts: the time of the event by the clock of its node, in milliseconds since the Unix epoch.
         """
         known = self._shard_terms.current.get(key)
         is_late = known is not None and term < known.term and not self._have_reporters_ended(known, ts)
@@ -65,42 +75,45 @@ class Leadership:
         if known is not None and term == known.term:
             elected = known.elected
             reporters = known.reporters
-            # For a StepDown. That of any other node does not end the leadership.
-            is_newest = elected is not None and publisher in elected
+            # The StepDown of any other node does not end the leadership.
+            is_newest = elected is not None and publisher in (elected.leader, elected.publisher)
         else:
             elected = None
             reporters = ()
             is_newest = True
         if facet.kind.name == "LeaderElected":
-            elected = (facet.nodes[0], publisher)
+            elected = Election(leader=facet.nodes[0], publisher=publisher)
             is_newest = True
 
         updated = ShardTerm(term, elected, self._with_reporter(reporters, publisher))
-        # A change can copy the whole dict.
+        # An equal value is not set, because the first change after a snapshot copies the whole dict.
         if updated != known:
             self._shard_terms.set_last(key, updated)
         return is_newest
 
     def _have_reporters_ended(self, shard_term: ShardTerm, ts: int) -> bool:
         """Return whether all processes that have reported the term are known to have ended before ``ts``."""
-        for number, incarnation in shard_term.reporters:
-            if incarnation is None:
-                return False
-            node = self._node_of(number)
-            if node is None or node.incarnation != incarnation:
-                continue
-            if not node.away_ms or node.away_ms >= ts:
-                return False
-        return True
+        return all(self._has_ended(reporter, ts) for reporter in shard_term.reporters)
 
-    def _with_reporter(self, reporters: _Reporters, publisher: int) -> _Reporters:
+    def _has_ended(self, reporter: Reporter, ts: int) -> bool:
+        if reporter.incarnation is None:
+            return False
+        node = self._node_of(reporter.node)
+        # The node was deleted or has restarted.
+        if node is None or node.incarnation != reporter.incarnation:
+            return True
+        if not node.away_ms:
+            return False
+        return node.away_ms < ts
+
+    def _with_reporter(self, reporters: tuple[Reporter, ...], publisher: int) -> tuple[Reporter, ...]:
         """Return ``reporters`` with the current process of ``publisher``, instead of an earlier one."""
         node = self._node_of(publisher)
         incarnation = node.incarnation if node else None
-        reporter = (publisher, incarnation)
+        reporter = Reporter(publisher, incarnation)
         if reporter in reporters:
             return reporters
-        others = [(number, process) for number, process in reporters if number != publisher]
+        others = [other for other in reporters if other.node != publisher]
         return (*others, reporter)[: self.MAX_REPORTERS]
 
     def restore_term(self, key: bytes, shard_term: ShardTerm) -> None:

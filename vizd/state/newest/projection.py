@@ -1,54 +1,50 @@
 """Computes the state, the newest event of each key, from the windows of the log.
 
-The catalogue defines the keys. For the leadership of a shard, ``Leadership`` decides which event is the newest. For all
-other keys it is the last one in the log, independent of its ts.
+The catalogue defines the keys. The newest event of a key is the last one in the log, whatever its ts. There are two
+exceptions: the leader of a shard (``leadership``), and events that a node sends again (``restated``).
 
-Most events are replaced before anybody reads them. So they are first collected in ``UnwrittenEvents``, and the entries
-are written for many windows at once: when they are read, or when a limit is reached. Readers cannot tell the
-difference.
+    fold ──▶ UnwrittenEvents ──▶ BoundedEntries ──▶ view
+
+Most events are replaced before anybody reads them. So ``fold`` only collects them, and the entries are *written* for
+many windows at once: when they are read, or when a limit is reached. Readers cannot tell the difference.
 """
 
-from bisect import bisect_right
-from collections.abc import Iterable, Sequence
-from itertools import accumulate
+from collections.abc import Iterable
 
 from vizd.eventlog.window import FORGOTTEN, START, Position, PublisherMark, Window
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
-from vizd.state.newest.entries import EntryChain, entry_bytes
-from vizd.state.newest.expiry import Expiry
-from vizd.state.newest.keys import KEYED_CLASSES, LEADERSHIPS, Keys, term_of, ts_of
+from vizd.state.newest.bounded import BoundedEntries
+from vizd.state.newest.keys import GAUGES, KEYED_CLASSES, LEADERSHIPS, TRANSITIONS, Keys, term_of, ts_of
 from vizd.state.newest.leadership import Leadership, ShardTerm
+from vizd.state.newest.restated import has_restated_events, without_outdated
 from vizd.state.newest.unwritten import UnwrittenEvents, max_entry_bytes
 from vizd.state.newest.view import ChainView, Slice, View
 from vizd.state.nodes import Node, Nodes
 
 __all__ = ["Projection"]
 
-_TRANSITIONS, _PHASES, _GAUGES = range(len(KEYED_CLASSES))
-"""The ranks of the classes. Each class has its own chain of entries."""
 _MEMBERSHIP = next(kind for kind in KINDS if kind.lifecycle == "membership")
-"""Any kind of Swim. For one node, all of them have the same key."""
+"""One of the kinds of Swim. It does not matter which: all reports about a node have the same key."""
 
 
 class Projection:
     """Computes the state from the windows of a log, from its start or from a keyframe.
 
-    A gauge expires when its window ended more than ``max_age_ms`` before the newest one. If the clock was set back and
-    a window ends before the previous one, the end of the previous one counts for both.
+    Events leave the state without being replaced in these cases:
 
-    Some kinds are part of the state for a limited time: see ``Kind.expires_after_ms``.
-
-    If there are more than ``max_keys`` keys or ``max_bytes`` bytes, the oldest gauges are deleted, then the oldest
-    phases, then the oldest transitions.
+    - A gauge expires ``max_age_ms`` after its window. Other kinds expire if they have ``Kind.expires_after_ms``.
+    - An operator forgets a node, which deletes the report of Swim about it.
+    - There are more than ``max_keys`` keys or ``max_bytes`` bytes. The state is then ``truncated``.
 
     :ivar position: after the last folded window.
     :cvar MAX_KEYS: with ``MAX_BYTES``, limits the memory even if events invent nodes, shards or names.
-    :cvar CHUNK_ROWS: see ``EntryChain``. Replacing a chunk takes about 0.1 ms.
-    :cvar EXPIRED_PER_FOLD: a fold deletes at most as many expired gauges as it adds, plus this number. This limits the
-        time to about 1 ms if the clock jumps and all gauges expire at once.
-    :cvar UNWRITTEN_EVENTS: with ``UNWRITTEN_KEYS`` and ``UNWRITTEN_MS``, when the entries are written at the latest.
-        These events take 15 MB, and writing these keys takes about 15 ms.
+    :cvar CHUNK_ROWS: the rows of a chunk of entries. Replacing a chunk of this size takes about 0.1 ms.
+    :cvar EXPIRED_PER_FOLD: a write deletes at most as many expired gauges as it adds, plus this number. This limits the
+        time to about 1 ms if the clock jumps and all gauges expire at once. Views skip the others.
+    :cvar UNWRITTEN_EVENTS: the entries are written when this many events wait, which take 15 MB.
+    :cvar UNWRITTEN_KEYS: they are written when the events may have this many keys. Writing these takes about 15 ms.
+    :cvar UNWRITTEN_MS: they are written at least once in this time.
     :cvar TRIM_NODES_EVERY_MS: trimming iterates over all nodes, so it is done rarely.
     """
 
@@ -62,32 +58,35 @@ class Projection:
     TRIM_NODES_EVERY_MS = 30_000
 
     def __init__(self, max_age_ms: int, max_keys: int = MAX_KEYS, max_bytes: int = MAX_BYTES) -> None:
-        """:param max_bytes: the estimated memory size. Recently replaced or expired entries can take as much again."""
+        """
+        :param max_age_ms: how long the log keeps events.
+        :param max_bytes: for the estimated memory size. Recently replaced entries can take as much again.
+        """
         self._max_age_ms = max_age_ms
-        self._max_keys = max_keys
-        self._max_bytes = max_bytes
         self.position: Position = START
         self._latest_ms = 0
-        self._is_permanently_truncated = False
-        self._newest_missing_gauge_ms: int | None = None
+        """The time of the state: the latest end of a window. After a step of the clock, it is not that of the last."""
         self._keys = Keys()
         self._nodes = Nodes()
         self._leadership = Leadership(self._nodes.get)
-        self._chains = tuple(EntryChain(self.CHUNK_ROWS) for _ in KEYED_CLASSES)
-        self._expiry = Expiry(max_age_ms)
-        self._view: View | None = None
         self._unwritten: UnwrittenEvents | None = None
+        self._entries = BoundedEntries(
+            max_age_ms=max_age_ms, max_keys=max_keys, max_bytes=max_bytes, chunk_rows=self.CHUNK_ROWS
+        )
+        self._view: View | None = None
+
+    # Reading. Whatever depends on the entries writes them first.
 
     def __len__(self) -> int:
         """Return the number of keys, including expired gauges that are not deleted yet."""
         self._write_entries()
-        return sum(map(len, self._chains))
+        return len(self._entries)
 
     @property
     def memory_bytes(self) -> int:
         """The approximate memory size of the keys and their events."""
         self._write_entries()
-        return sum(chain.memory_bytes for chain in self._chains)
+        return self._entries.memory_bytes
 
     @property
     def as_of_ms(self) -> int | None:
@@ -96,55 +95,52 @@ class Projection:
 
     @property
     def truncated(self) -> bool:
-        """True if keys are missing because of the bounds, or because windows could not be read.
+        """Whether keys are missing because of the bounds, or because windows could not be read.
 
         A deleted gauge counts as missing until it would have expired.
         """
-        if self._is_permanently_truncated:
+        # No write is needed: ``fold`` does not leave events unwritten that may exceed the bounds.
+        if self._entries.is_permanently_truncated:
             return True
-        return self._newest_missing_gauge_ms is not None and self._newest_missing_gauge_ms >= self._fresh_ms
+        missing_ms = self._entries.newest_missing_gauge_ms
+        return missing_ms is not None and missing_ms >= self._fresh_ms
 
     @property
     def _fresh_ms(self) -> int:
         """Gauges with an earlier end have expired."""
         return self._latest_ms - self._max_age_ms
 
-    # Reading.
-
     def view(self) -> View:
         """Return the current state. No entry is copied; the object is the same until the next fold."""
         if self._view is None:
             self._write_entries()
-            transitions, phases, gauges = self._chains
+            transitions, phases, gauges = self._entries.chains
             self._view = View(
                 position=self.position,
                 truncated=self.truncated,
                 nodes=self._nodes.snapshot(),
                 shard_terms=self._leadership.snapshot(),
                 latest_ms=self._latest_ms,
-                is_permanently_truncated=self._is_permanently_truncated,
-                newest_missing_gauge_ms=self._newest_missing_gauge_ms,
-                chains=(
-                    ChainView(*transitions.chunks(), fresh_ms=None),
-                    ChainView(*phases.chunks(), fresh_ms=None),
-                    ChainView(*gauges.chunks(), fresh_ms=self._fresh_ms),
-                ),
+                is_permanently_truncated=self._entries.is_permanently_truncated,
+                newest_missing_gauge_ms=self._entries.newest_missing_gauge_ms,
+                chains=(ChainView.of(transitions), ChainView.of(phases), ChainView.of(gauges, self._fresh_ms)),
             )
         return self._view
 
     def are_newest(self, facets: Iterable[Facet], fragments: Iterable[bytes]) -> list[bool]:
-        """Return for each event, as JSON, whether it is the newest one of its key."""
+        """Return for each event whether it is the newest one of its key. ``fragments`` has the events as JSON."""
         self._write_entries()
+        chains = self._entries.chains
         answers = []
         for facet, fragment in zip(facets, fragments, strict=True):
-            key = self._keys[facet]
-            if key is None:
+            template = self._keys[facet]
+            if template is None:
                 answers.append(False)
                 continue
-            whole_key = key.prefix
-            if key.extract_rest:
-                whole_key += key.extract_rest(fragment)
-            answers.append(self._chains[key.rank].newest_event(whole_key) == fragment)
+            key = template.prefix
+            if template.extract_rest:
+                key += template.extract_rest(fragment)
+            answers.append(chains[template.rank].newest_event(key) == fragment)
         return answers
 
     # Folding.
@@ -156,9 +152,9 @@ class Projection:
         """
         if self.position.seq and window.seq != self.position.seq + 1:
             raise ValueError(f"window {window.seq} does not follow window {self.position.seq}")
-        is_restated = any(mark.restated for mark in window.marks)
+        is_restated = has_restated_events(window)
         if is_restated or self._may_exceed_bounds(len(window.facets), max_entry_bytes(window)):
-            # Both depend on the exact entries before this window.
+            # Which events are outdated, and which exceed the bounds, depends on the exact entries before this window.
             self._write_entries()
 
         previous_ms = self._latest_ms
@@ -169,27 +165,30 @@ class Projection:
         if _has_passed_multiple(previous_ms, self._latest_ms, self.TRIM_NODES_EVERY_MS):
             self._nodes.trim(self._fresh_ms)
 
-        marks_change_entries = is_restated or any(mark.end == FORGOTTEN for mark in window.marks)
-        is_write_due = (
-            len(unwritten) >= self.UNWRITTEN_EVENTS
+        must_write = (
+            is_restated
+            or any(mark.end == FORGOTTEN for mark in window.marks)
+            or len(unwritten) >= self.UNWRITTEN_EVENTS
             or unwritten.max_keys >= self.UNWRITTEN_KEYS
             or _has_passed_multiple(previous_ms, self._latest_ms, self.UNWRITTEN_MS)
+            or self._entries.has_gauges_before(self._fresh_ms)
+            or self._may_exceed_bounds()
         )
-        if marks_change_entries or is_write_due or self._has_expired_gauges() or self._may_exceed_bounds():
+        if must_write:
             self._write_entries(window)
 
     def skip_unreadable(self, position: Position) -> None:
         """Skip the windows up to ``position``, because they can't be read. The state is truncated from now on."""
         self._view = None
         self.position = position
-        self._is_permanently_truncated = True
+        self._entries.is_permanently_truncated = True
 
     def _add_window(self, window: Window) -> UnwrittenEvents:
-        """Add a window to the unwritten events, and return these. Its marks and its elections take effect at once."""
+        """Add a window to the unwritten events, and return these. Nodes and terms are updated at once."""
         if self._unwritten is None:
             self._unwritten = UnwrittenEvents(self._keys)
         unwritten = self._unwritten
-        offset = len(unwritten)
+        first_index = len(unwritten)
         unwritten.add_window(window, self._latest_ms)
 
         # ``Leadership`` asks which process has sent an event, so marks and events are processed in their order.
@@ -199,190 +198,98 @@ class Projection:
             facet = window.facets[index]
             fragment = window.fragments[index]
             key = self._keys.key_of(facet, fragment)
-            if self._leadership.fold_event(key, facet, term_of(fragment), ts_of(fragment)):
-                unwritten.set_newest(_TRANSITIONS, key, offset + index)
+            is_newest = self._leadership.fold_event(key, facet, term_of(fragment), ts_of(fragment))
+            if is_newest:
+                unwritten.set_newest(TRANSITIONS, key, first_index + index)
         marks.fold_remaining_marks()
         return unwritten
 
     def _may_exceed_bounds(self, more_keys: int = 0, more_bytes: int = 0) -> bool:
-        """Return whether the unwritten events, and this many more, may not fit."""
-        keys = more_keys + sum(map(len, self._chains))
-        memory_bytes = more_bytes + sum(chain.memory_bytes for chain in self._chains)
+        """Return whether the bounds may be too small for the unwritten events, plus this many keys and bytes."""
         if self._unwritten is not None:
-            keys += self._unwritten.max_keys
-            memory_bytes += self._unwritten.max_bytes
-        return keys > self._max_keys or memory_bytes > self._max_bytes
-
-    def _has_expired_gauges(self) -> bool:
-        gauges = self._chains[_GAUGES]
-        if not gauges:
-            return False
-        _, end_ms = gauges.oldest()
-        return end_ms < self._fresh_ms
+            more_keys += self._unwritten.max_keys
+            more_bytes += self._unwritten.max_bytes
+        return not self._entries.has_room_for(more_keys, more_bytes)
 
     # Writing the entries.
 
-    def _write_entries(self, window: Window | None = None) -> None:
-        """Write the unwritten events to the chains, and delete what does not belong to the state any more.
+    def _write_entries(self, last_window: Window | None = None) -> None:
+        """Make entries of the unwritten events, and delete what does not belong to the state any more.
 
-        :param window: the newest one, if its marks may change the entries. If it restates events, it is the only
-            unwritten one.
+        :param last_window: the window that ``fold`` has just added. Only its marks can restate events or forget nodes,
+            because such a window is never left unwritten.
         """
         unwritten = self._unwritten
         if unwritten is None:
             return
         self._unwritten = None
-        newest = unwritten.newest_indexes()
-        if window is not None and any(mark.restated for mark in window.marks):
-            self._order_restated(window, newest[_TRANSITIONS])
-        for chain, indexes_by_key in zip(self._chains, newest, strict=True):
-            if indexes_by_key:
-                self._append_to_chain(chain, unwritten, indexes_by_key)
+        seq = self.position.seq
 
-        if window is not None:
-            self._delete_forgotten(window.marks)
-        self._delete_expired_kinds()
-        self._delete_expired_gauges(len(newest[_GAUGES]) + self.EXPIRED_PER_FOLD)
-        self._enforce_bounds()
+        newest_by_rank = list(unwritten.finish())
+        if last_window is not None and has_restated_events(last_window):
+            # ``fold`` has written all earlier windows, so the indexes are those within this one.
+            transitions = self._entries.chains[TRANSITIONS]
+            newest = newest_by_rank[TRANSITIONS]
+            newest_by_rank[TRANSITIONS] = without_outdated(newest, last_window, self._keys, transitions)
+        for rank, newest in enumerate(newest_by_rank):
+            if newest:
+                keys, events = unwritten.select(newest)
+                self._entries.append_events(seq, rank, keys, events)
 
-    def _append_to_chain(self, chain: EntryChain, unwritten: UnwrittenEvents, indexes_by_key: dict[bytes, int]) -> None:
-        """Append some of the unwritten events, in the order of the log."""
-        keys = sorted(indexes_by_key, key=indexes_by_key.__getitem__)
-        indexes = sorted(indexes_by_key.values())
-        facets = list(map(unwritten.facets.__getitem__, indexes))
-        fragments = list(map(unwritten.fragments.__getitem__, indexes))
-        ends_ms = list(map(unwritten.ends_ms.__getitem__, indexes))
-        self._expiry.record_events(keys, facets, ends_ms)
-        chain.append_entries(self.position.seq, keys, facets, fragments, ends_ms)
-
-    def _order_restated(self, window: Window, newest: dict[bytes, int]) -> None:
-        """Determine the newest transitions again, for a window with restated events.
-
-        Several nodes report the same shard move or member, and each restates the last event that it reported, which can
-        be outdated. A restated event therefore does not replace one with a later ts. For leaders, the terms decide.
-
-        :param newest: the index of the newest transition of each key; it is corrected in place.
-        """
-        restated_indexes = _restated_indexes(window.marks)
-        accepted: dict[bytes, int] = {}
-        for index, facet in enumerate(window.facets):
-            key = self._keys[facet]
-            if key is None or key.rank != _TRANSITIONS or key.is_leadership:
-                continue
-            fragment = window.fragments[index]
-            whole_key = self._keys.key_of(facet, fragment)
-            newest.pop(whole_key, None)
-            current = self._chains[_TRANSITIONS].newest_event(whole_key)
-            if whole_key in accepted:
-                current = window.fragments[accepted[whole_key]]
-            is_outdated = index in restated_indexes and current is not None and ts_of(fragment) < ts_of(current)
-            if not is_outdated:
-                accepted[whole_key] = index
-        newest.update(accepted)
+        if last_window is not None:
+            self._delete_forgotten(last_window.marks)
+        self._entries.delete_expired_kinds(seq, self._latest_ms)
+        max_expired = len(newest_by_rank[GAUGES]) + self.EXPIRED_PER_FOLD
+        self._entries.delete_gauges_before(seq, self._fresh_ms, max_expired)
+        for deleted_key in self._entries.enforce_bounds(seq):
+            self._leadership.delete_term(deleted_key)
 
     def _delete_forgotten(self, marks: Iterable[PublisherMark]) -> None:
-        """Delete the Swim events about the nodes that an operator has removed."""
-        transitions = self._chains[_TRANSITIONS]
+        """Delete the reports of Swim about the nodes that an operator has removed."""
+        transitions = self._entries.chains[TRANSITIONS]
         for mark in marks:
+            # ``Nodes`` has ignored the request if the node is connected.
             if mark.end == FORGOTTEN and mark.publisher.node not in self._nodes:
                 facet = Facet(_MEMBERSHIP, nodes=(mark.publisher.node,), shard=None)
+                # The facet determines this key, so no event is needed.
                 key = self._keys.key_of(facet, fragment=b"")
                 if key in transitions:
                     transitions.delete_key(self.position.seq, key)
 
-    def _delete_expired_kinds(self) -> None:
-        """Delete the events whose ``Kind.expires_after_ms`` is over, unless newer events have replaced them."""
-        for key, expired_end_ms in self._expiry.pop_expired(self._latest_ms):
-            for chain in self._chains:
-                entry = chain.newest_facet_and_end(key)
-                if entry is None:
-                    continue
-                facet, end_ms = entry
-                if end_ms == expired_end_ms and facet.kind.expires_after_ms is not None:
-                    chain.delete_key(self.position.seq, key)
-
-    def _delete_expired_gauges(self, max_count: int) -> None:
-        """Delete at most ``max_count`` expired gauges; views skip the others."""
-        gauges = self._chains[_GAUGES]
-        for _ in range(min(max_count, len(gauges))):
-            key, end_ms = gauges.oldest()
-            if end_ms >= self._fresh_ms:
-                return
-            gauges.delete_key(self.position.seq, key)
-
-    def _enforce_bounds(self) -> None:
-        """Delete the oldest entries until the bounds are met: about as many as the fold has added."""
-        keys = len(self)
-        memory_bytes = self.memory_bytes
-        for rank in (_GAUGES, _PHASES, _TRANSITIONS):
-            chain = self._chains[rank]
-            other_chains_bytes = memory_bytes - chain.memory_bytes
-            while chain and (keys > self._max_keys or memory_bytes > self._max_bytes):
-                key, end_ms = chain.oldest()
-                chain.delete_key(self.position.seq, key)
-                keys -= 1
-                memory_bytes = other_chains_bytes + chain.memory_bytes
-                self._record_missing_entry(rank, end_ms)
-                self._leadership.delete_term(key)
-
-    def _record_missing_entry(self, rank: int, end_ms: int) -> None:
-        """Record that an entry of this class is missing because of the bounds."""
-        if rank == _GAUGES:
-            self._newest_missing_gauge_ms = max(self._newest_missing_gauge_ms or 0, end_ms)
-        else:
-            self._is_permanently_truncated = True
-
     # Restoring a keyframe: in this order, before the first fold.
 
-    def restore_position(self, position: Position, latest_ms: int, lost_forever: bool, lost_ms: int | None) -> None:
-        """Restore these attributes of ``View``.
+    def restore_position(
+        self, position: Position, latest_ms: int, *, is_permanently_truncated: bool, newest_missing_gauge_ms: int | None
+    ) -> None:
+        """Restore the attributes of ``View`` that have these names.
 
-        :param lost_forever: ``View.is_permanently_truncated``.
-        :param lost_ms: ``View.newest_missing_gauge_ms``.
         :raises ValueError: the projection is not new.
         """
         if self.position != START:
             raise ValueError(f"a keyframe needs a new projection, but this one is at window {self.position.seq}")
         self.position = position
         self._latest_ms = latest_ms
-        self._is_permanently_truncated = lost_forever
-        self._newest_missing_gauge_ms = lost_ms
+        self._entries.is_permanently_truncated = is_permanently_truncated
+        self._entries.newest_missing_gauge_ms = newest_missing_gauge_ms
 
     def restore_node(self, number: int, node: Node) -> None:
-        """Restore a node, which changed later than those restored before."""
+        """Restore the next node of ``View.nodes``."""
         self._nodes.store_node(number, node)
 
     def restore_events(self, events: Slice) -> bool:
-        """Restore events of one class, the newest first. They are older than those of this class restored before.
+        """Restore the next slice of ``View.slices``, which must not be empty.
 
-        The classes have the same order as in a view.
-
-        :returns: whether all events fit into the bounds. If not, further events do not fit either.
+        :returns: whether all its events fit into the bounds. If not, no later slice should be restored.
         :raises ValueError: a key occurs twice, or an event has none.
         """
+        # All events of a slice are of one class.
         rank = KEYED_CLASSES.index(events.facets[0].kind.event_class)
-        all_keys = list(map(self._keys.key_of, events.facets, events.fragments))
-        fitting = self._count_fitting(all_keys, events.fragments)
-        keys = all_keys[:fitting]
-        facets = events.facets[:fitting]
-        ends_ms = events.ends_ms[:fitting]
-        self._expiry.record_events(keys, facets, ends_ms)
-        self._chains[rank].prepend_entries(keys, facets, events.fragments[:fitting], ends_ms)
-        if fitting == len(all_keys):
-            return True
-        self._record_missing_entry(rank, events.ends_ms[fitting])
-        return False
-
-    def _count_fitting(self, keys: Sequence[bytes], fragments: Sequence[bytes]) -> int:
-        """Return how many of these entries fit into the bounds."""
-        fitting_by_keys = max(0, self._max_keys - len(self))
-        running_bytes = list(accumulate(map(entry_bytes, keys, fragments)))
-        fitting_by_bytes = bisect_right(running_bytes, self._max_bytes - self.memory_bytes)
-        return min(fitting_by_keys, fitting_by_bytes)
+        keys = list(map(self._keys.key_of, events.facets, events.fragments))
+        return self._entries.prepend_events(rank, keys, events)
 
     def restore_term(self, key: bytes, shard_term: ShardTerm) -> None:
         """Restore the term of a shard, if its event was restored."""
-        if key in self._chains[_TRANSITIONS]:
+        if key in self._entries.chains[TRANSITIONS]:
             self._leadership.restore_term(key, shard_term)
 
 
@@ -410,18 +317,9 @@ class _Marks:
             self._nodes.fold_mark(mark, self._now_ms)
 
 
-def _restated_indexes(marks: Iterable[PublisherMark]) -> set[int]:
-    """Return the indexes of the restated events in a window with these marks."""
-    indexes: set[int] = set()
-    start = 0
-    for mark in marks:
-        end = start + mark.events
-        if mark.restated:
-            indexes.update(range(start, end))
-        start = end
-    return indexes
-
-
 def _has_passed_multiple(previous_ms: int, now_ms: int, period_ms: int) -> bool:
-    """Return whether a periodic task is due. It needs no timer, so it is due at the same windows after a restart."""
+    """Return whether the time has reached a multiple of ``period_ms`` since ``previous_ms``.
+
+    A task that is due then needs no timer, so it runs at the same windows after a restart.
+    """
     return now_ms // period_ms != previous_ms // period_ms

@@ -12,7 +12,7 @@ from itertools import chain
 
 from vizd.eventlog.window import Position
 from vizd.events.facet import Facet
-from vizd.state.newest.entries import EntryChunk
+from vizd.state.newest.entries import EntryChain, EntryChunk
 from vizd.state.newest.leadership import ShardTerm
 from vizd.state.nodes import Node
 
@@ -24,7 +24,7 @@ SLICE_ENTRIES = 512
 
 @dataclass(frozen=True, slots=True)
 class Slice:
-    """Some events of a view, as columns of the same length.
+    """Some events of the state, as columns of the same length.
 
     :ivar facets: for each event, the properties that filters test.
     :ivar fragments: each event as JSON.
@@ -38,7 +38,7 @@ class Slice:
 
 @dataclass(frozen=True, slots=True)
 class ChainView:
-    """The entries of one class.
+    """The entries of one class, as a view has them.
 
     :ivar chunks: all chunks. The last one can have grown since.
     :ivar rows: the number of rows of the last chunk that belong to this view.
@@ -48,6 +48,12 @@ class ChainView:
     chunks: tuple[EntryChunk, ...]
     rows: int
     fresh_ms: int | None
+
+    @classmethod
+    def of(cls, entries: EntryChain, fresh_ms: int | None = None) -> "ChainView":
+        """Return a view of the current entries."""
+        chunks = entries.chunks()
+        return cls(chunks, rows=len(chunks[-1]), fresh_ms=fresh_ms)
 
     @property
     def entry_count(self) -> int:
@@ -61,7 +67,7 @@ class View:
 
     :ivar position: after the last window of the state.
     :ivar truncated: keys are missing because of the bounds, or because windows could not be read.
-    :ivar nodes: the publishing nodes, by id.
+    :ivar nodes: the publishing nodes, by number.
     :ivar chains: the entries of transitions, phases and gauges.
 
     For keyframes:
@@ -89,14 +95,14 @@ class View:
 
     @property
     def max_events(self) -> int:
-        """The number of entries, including those that were replaced. The view has at most as many events."""
+        """An upper bound for the number of events. It also counts entries that are replaced or have expired."""
         return sum(chain_view.entry_count for chain_view in self.chains)
 
     def slices(self, count: int = SLICE_ENTRIES) -> Iterator[Slice]:
-        """Yield the newest event of each key: transitions, then phases, then gauges, the newest first in each class.
+        """Return the newest event of each key: transitions, then phases, then gauges, the newest first in each class.
 
-        Each step reads at most ``count`` entries, which takes about 0.1 us each, and yields those that belong to the
-        view. A slice can be empty. A slice does not extend over several chunks, so their size is a limit, too.
+        Each step reads at most ``count`` entries of one chunk, in about 0.1 us each. Its slice has those that are not
+        replaced, so it can be empty.
 
         If the caller releases the view, the iterator releases each chunk after reading it.
         """
@@ -114,8 +120,10 @@ def _newest_slices(
 ) -> Iterator[Slice]:
     """Yield the slices of one class, the newest first, and remove the chunks from ``chunks``.
 
-    :param row_count: the number of rows of the last chunk.
+    :param row_count: ``ChainView.rows``.
+    :param fresh_ms: ``ChainView.fresh_ms``.
     :param seq: the seq of the view's last window.
+    :param count: the most entries that one step reads.
     """
     end = row_count
     while chunks:
@@ -198,7 +206,7 @@ def slices_oldest_first(view: View, count: int = SLICE_ENTRIES) -> Iterator[Slic
             # The next event of a class is not known yet, and it may be the oldest.
             yield _EMPTY
             continue
-        # Each class has read its events up to this time, except those that its next slice may add at its end.
+        # No class has an unread event before this time, so the events up to it can be sorted.
         until_ms = min(reader.unmerged.ends_ms[-1] for reader in readers)
         yield _merge_by_time([reader.take_until(until_ms) for reader in readers])
 

@@ -7,9 +7,9 @@ Each array has one value per step, and ``null`` where there is no data.
 - ``fsync_p50``, ``fsync_p99``: milliseconds, with a relative error of at most ``histogram.ERROR``.
 - ``fsync_max``: milliseconds, exact below ``fsync_tally.EXACT_MS``.
 - ``pressure``: the highest ratio of all WritePressureUpdates in the step.
-- ``requests``, ``requests_not_leader``, ``requests_failed``: per second; ``request_mean_ms``. A node has these
-  four only if it has reported requests in the range.
-- ``writes_succeeded`` and the other fields of ``Operations``: per second, if they were counted apart.
+- ``requests``, ``requests_not_leader``, ``requests_failed``: per second. ``request_mean_ms``: their mean duration. A
+  node has these four arrays only if it has reported requests in the range.
+- ``writes_succeeded`` and the other counts of ``Operations``: per second, if the node tells writes from reads.
 - ``liveness``: as reported by Swim at the end of the step: ``alive``, ``suspect``, ``confirm`` or ``leave``. Before
   the first report: ``connected`` or ``unknown``, depending on the stream of the node.
 - ``coverage``: the worst in the step, see ``RangeCoverage.status``.
@@ -35,12 +35,12 @@ __all__ = ["REQUEST_COLUMNS", "timeline_json"]
 
 _STORAGE_COLUMNS = ("fsync_p50", "fsync_p99", "fsync_max", "pressure", "fsyncs")
 _TOTAL_COLUMNS = ("requests", "requests_not_leader", "requests_failed", "request_mean_ms")
-REQUEST_COLUMNS = (*_TOTAL_COLUMNS, *Operations._fields[1:])
+_OPERATION_COLUMNS = tuple(name for name in Operations._fields if name != "interval_ms")
+REQUEST_COLUMNS = (*_TOTAL_COLUMNS, *_OPERATION_COLUMNS)
 """The arrays that a node has only if it has reported requests."""
 
-# Work is measured in records that are read.
 _RECORDS_PER_SLICE = 100
-"""A slice takes about 1 ms."""
+"""The work for one slice, about 1 ms. The unit of all work is the reading of one record."""
 _RECORDS_PER_PART = 25
 """Long loops report their work in parts of this size, so that a slice can end within them."""
 _VALUES_PER_RECORD = 25
@@ -56,7 +56,7 @@ _Columns = dict[str, list[Any]]
 
 
 class _Part(NamedTuple):
-    """The next text of the answer, which can be empty, and the work that it took."""
+    """The next text of the answer, which can be empty, and the work that it took, in records."""
 
     text: bytes = b""
     cost: int = 0
@@ -65,7 +65,7 @@ class _Part(NamedTuple):
 def timeline_json(timeline: Timeline, steps: Steps | None, nodes: Collection[int] = ()) -> Iterator[bytes]:
     """Yield the answer in slices; some are empty. Windows can be folded into the timeline between two slices.
 
-    :param steps: from ``timeline.steps``.
+    :param steps: the result of ``timeline.steps``; ``None`` if the log is empty.
     :param nodes: only these nodes are included; empty: all. The counts always include the events of all nodes.
     """
     timeline.flush()
@@ -95,6 +95,7 @@ class _TimelineJson:
         self._counts: list[tuple[int, ...] | None] = [None] * self._steps.count
         """For each step, the number of events by type; ``None`` if the log has no window in it."""
         self._node_separator = b""
+        """Becomes a comma after the first node that is written."""
 
     def _select_nodes(self, wanted_nodes: Collection[int]) -> list[int]:
         if not self._steps.count:
@@ -142,6 +143,7 @@ class _TimelineJson:
                 counts[index] = _NO_EVENTS
 
     def _count_parts(self) -> Iterator[_Part]:
+        """Yield the array of each type, from ``_counts``."""
         rows = [counts or _NO_DATA for counts in self._counts]
         separator = b""
         for event_type in TYPES:
@@ -191,6 +193,7 @@ class _TimelineJson:
             yield _Part(cost=cost)
 
     def _set_step(self, columns: _Columns, index: int, reading: StorageReading) -> None:
+        """Write a reading into the step ``index`` of ``columns``. Those for requests are added when they are needed."""
         if reading.bins:
             p50_ms, p99_ms = reading.percentiles(50, 99)
             columns["fsync_p50"][index] = p50_ms
@@ -198,7 +201,7 @@ class _TimelineJson:
             columns["fsync_max"][index] = reading.longest_ms
             columns["fsyncs"][index] = round(sum(reading.bins.values()) / self._steps.step_s, 2)
         if reading.pressure is not None:
-            # The node has sent an f32, so this writes 0.9 and not 0.8999999761581421.
+            # The node has sent an f32. Its shortest text is 0.9, where Python would write 0.8999999761581421.
             columns["pressure"][index] = float(f32_text(reading.pressure))
         if reading.requests is None:
             return
@@ -222,6 +225,7 @@ class _TimelineJson:
         statuses = self._coverage.step_statuses(number, self._from_ms, self._step_ms, self._steps.count)
         for index, counts in enumerate(self._counts):
             if counts is None:
+                # The log has no window in this step, so nothing is known.
                 statuses[index] = None
         return statuses
 

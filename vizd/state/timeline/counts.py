@@ -1,4 +1,7 @@
-"""The record of the timeline with the number of events of each type, in the order of the catalogue."""
+"""Packs the number of events of each type into a record for a ``Series`` of the timeline.
+
+A record has one integer for each type, in the order of the catalogue. Keyframes store these records.
+"""
 
 import struct
 from collections.abc import Iterable, Sequence
@@ -18,7 +21,7 @@ def pack_counts(counts: Sequence[int]) -> bytes:
     record = _COUNTS.pack(*counts)
     if any(counts[_FIRST_TYPES:]):
         return record
-    # Older daemons of a shared log can read only this form.
+    # The zeros of the later types are left out, because older daemons of a shared log can read only this length.
     return record[: _FIRST_TYPES * _COUNT_BYTES]
 
 

@@ -16,7 +16,7 @@ __all__ = ["DECODED_KINDS", "PressureEvent", "RequestsData", "RequestsEvent", "S
 DECODED_KINDS = kind_table(
     lambda kind: kind.type.name in ("Swim", "Requests") or str(kind) == "Lsm.WritePressureUpdate"
 )
-"""The kinds that ``decode_event`` accepts."""
+"""For ``Window.indexes_of``: the kinds that ``decode_event`` accepts."""
 
 _Unsigned = Annotated[int, msgspec.Meta(ge=0)]
 _MAX_TOTAL_MS = 1e15
@@ -33,7 +33,7 @@ class _PressureData(msgspec.Struct):
 
 
 class PressureEvent(msgspec.Struct, tag="Lsm"):
-    """An ``Lsm.WritePressureUpdate`` whose ratio is a number."""
+    """An ``Lsm.WritePressureUpdate``. It is rejected if its ratio is not a number."""
 
     data: _PressureData
 
@@ -52,6 +52,7 @@ class SwimEvent(msgspec.Struct, tag="Swim"):
 class RequestsData(msgspec.Struct):
     """The requests of a node in one interval.
 
+    :ivar total_ms: the sum of their durations.
     :ivar writes_succeeded: ``None`` in events that an earlier version has stored. These lack the later fields too.
     """
 
@@ -75,7 +76,7 @@ class RequestsData(msgspec.Struct):
         return Requests(self.interval_ms, self.succeeded, self.not_leader, self.failed, self.total_ms)
 
     def operations(self) -> Operations | None:
-        """Return the counts of writes and reads; ``None`` if they were not counted apart."""
+        """Return the counts of writes and reads; ``None`` if the event does not tell them apart."""
         if self.writes_succeeded is None:
             return None
         counts = (
@@ -96,7 +97,7 @@ class RequestsData(msgspec.Struct):
 
 
 class RequestsEvent(msgspec.Struct, tag="Requests"):
-    """A Requests event with an interval and a possible duration."""
+    """A Requests event. It is rejected if its interval is 0, or its duration is impossible."""
 
     data: RequestsData
 
@@ -106,4 +107,7 @@ class _Envelope(msgspec.Struct):
 
 
 decode_event = msgspec.json.Decoder(_Envelope).decode
-"""Returns an object whose ``event`` is one of the three events, or raises ``msgspec.DecodeError``."""
+"""Decodes the JSON of an event. ``event`` of the result is one of the three events above.
+
+:raises msgspec.DecodeError: the event is rejected, or is of another type.
+"""

@@ -1,8 +1,10 @@
 """Computes the timeline from the windows of the log, one window after the other.
 
-For each second, it keeps the number of events of each type, and the readings and the liveness of each node. All events
-of a window count in the second in which the window starts. The newest second is *open*: its values are collected in
-plain objects, and are packed into records when it ends or when somebody reads them.
+For each second, it keeps the number of events of each type. For each node, it keeps a *reading* of its fsyncs, write
+pressure and requests, and its liveness. All events of a window count in the second in which the window starts.
+
+The newest second is *open*: its values are collected in plain objects, and are packed into records when it ends or when
+somebody reads them. Old records are *compacted*: merged into wider ones, and finally deleted.
 """
 
 from collections import defaultdict, deque
@@ -35,7 +37,7 @@ _NO_EVENTS = pack_counts([0] * len(TYPES))
 _MAX_WINDOW_S = 10
 """A window of up to this length shows that nothing happened until its end. In a longer one, the daemon was paused."""
 _WINDOWS_PER_ROUND = 100
-"""The number of windows in which ``_compact_next_nodes`` processes each node once: five seconds, by default."""
+"""Each node is compacted at least once in about this many windows. All at once would delay one of them."""
 _NODE_BYTES = 2_000
 """The approximate memory size of a node without records."""
 
@@ -43,13 +45,14 @@ _NODE_BYTES = 2_000
 class Timeline:
     """Computes the timeline from the windows of a log, from its start or from a keyframe.
 
-    Each window must be folded into ``coverage`` first. ``series.TIERS`` defines the resolution. If there are
-    ``max_nodes`` nodes, a node that publishes replaces one that only occurs in events of others; if there is none, the
-    new node is left out. If a node exceeds its share of ``max_bytes``, its oldest records are deleted.
+    Each window must be folded into ``coverage`` first. ``series.TIERS`` defines the resolution. There are two bounds:
+
+    - Beyond ``max_nodes``, a new node is left out. But one that publishes replaces one that others only report about.
+    - If a node exceeds an equal share of ``max_bytes``, its oldest records are deleted.
 
     :ivar coverage: the coverage of the same log.
-    :ivar members: the nodes of the cluster; ``None``: all nodes. The liveness of another node is kept only while the
-        log contains the report.
+    :ivar members: set by the owner to the nodes of the cluster; ``None``: all nodes. The liveness of any other node is
+        kept only while the log contains the report.
     :ivar counts: the number of events by type, as records for ``unpack_counts``.
     :ivar nodes: the nodes by number.
     :cvar MAX_NODES: as in the coverage. With ``MAX_BYTES``, it limits the memory even if events invent node numbers.
@@ -69,8 +72,10 @@ class Timeline:
 
         self.nodes: dict[int, TimelineNode] = {}
         self._nodes_by_index: dict[int, TimelineNode] = {}
+        """The same nodes, by ``TimelineNode.index``."""
         self._last_index = 0
         self._indexes_to_compact: deque[int] = deque()
+        """The nodes that have not had their turn in the current round."""
         self._left_out_s: int | None = None
         """When a node was last left out because of ``max_nodes``."""
         self._has_left_out_publisher = False
@@ -83,7 +88,7 @@ class Timeline:
 
     @property
     def truncated(self) -> bool:
-        """True if there were too many nodes, so that some are left out."""
+        """Whether a node was left out within the time of the log, because there were too many."""
         if self.coverage.truncated:
             return True
         return self._left_out_s is not None and self._left_out_s >= self._oldest_s
@@ -96,7 +101,7 @@ class Timeline:
 
     @property
     def seconds_without_events(self) -> range:
-        """The seconds after the open one in which nothing happened, according to the newest window."""
+        """The seconds after the open one that the newest window covers. Its events count for the open second."""
         if self._open_second is None:
             return range(0)
         end_s = min(divide_up(self._newest_ms, 1_000), self._open_second + _MAX_WINDOW_S)
@@ -109,7 +114,8 @@ class Timeline:
     def steps(self, from_ms: int | None = None, to_ms: int | None = None, step_ms: int | None = None) -> Steps | None:
         """Return the steps for the part of a range that the log contains; ``None`` before the first window.
 
-        :raises ValueError: there would be too many steps; see ``steps_of``.
+        :param step_ms: the shortest acceptable step; by default, ``steps_of`` chooses one.
+        :raises ValueError: there would be more than ``steps.MAX_STEPS`` steps.
         """
         if self._oldest_ms is None or self._open_second is None:
             return None
@@ -145,7 +151,7 @@ class Timeline:
             self._oldest_ms = max(self._oldest_ms, before_ms)
 
     def flush(self) -> None:
-        """Add the values of the open second to its records, for readers. Cheap if nothing has changed."""
+        """Move the values of the open second into its records. Call this before reading ``counts`` or ``nodes``."""
         second = self._open_second
         if second is None:
             return
@@ -196,6 +202,7 @@ class Timeline:
     # Nodes.
 
     def _index_of(self, number: int) -> int | None:
+        """Return the index of a node, and add the node if it is new. Return ``None`` if there are too many nodes."""
         node = self._get_or_add_node(number)
         return node.index if node else None
 
@@ -207,6 +214,7 @@ class Timeline:
         if len(self.nodes) >= self._max_nodes:
             self._left_out_s = self._open_second
             if number in self.coverage:
+                # Room is made after this window, because removing a node flushes the open second.
                 self._has_left_out_publisher = True
             return None
         self._last_index += 1
@@ -229,7 +237,10 @@ class Timeline:
         del self._nodes_by_index[node.index]
 
     def _compact_next_nodes(self, second: int) -> None:
-        """Create coarse records and delete old ones, for a few nodes with each window. The counts take a turn too."""
+        """Compact the next few nodes. Each round starts with the counts.
+
+        :param second: the open second.
+        """
         for _ in range(1 + len(self.nodes) // _WINDOWS_PER_ROUND):
             if not self._indexes_to_compact:
                 self.counts.compact(second, self._oldest_s)
@@ -240,6 +251,7 @@ class Timeline:
                 self._compact_node(node, second)
 
     def _compact_node(self, node: TimelineNode, second: int) -> None:
+        """Compact the records of a node, and remove the node if nothing is left."""
         oldest_s = self._oldest_s
         node.readings.compact(second, oldest_s)
         node.readings.shrink_to(self._max_bytes // len(self.nodes))
@@ -267,16 +279,19 @@ class Timeline:
     # Keyframes.
 
     def keyframe(self, *, whole: bool = False) -> dict[str, Iterator[bytes]]:
-        """Return the pieces of a keyframe with the current content, by part: see ``keyframe.encode_parts``."""
+        """Return the pieces of a keyframe with the current content, by the name of their part.
+
+        :param whole: include the records that earlier keyframes already have.
+        """
         self.flush()
         header = TimelineHeader(
             oldest_ms=self._oldest_ms,
             newest_ms=self._newest_ms,
-            second=self._open_second,
-            indexes=self._last_index,
+            open_second=self._open_second,
+            last_index=self._last_index,
             left_out_s=self._left_out_s,
-            tended=list(self._indexes_to_compact),
-            counts=self.counts.extent(),
+            indexes_to_compact=list(self._indexes_to_compact),
+            counts_extent=self.counts.extent(),
         )
         return encode_parts(header, self.counts, list(self.nodes.values()), whole=whole)
 
@@ -290,11 +305,11 @@ class Timeline:
         header, nodes = decode_timeline(pieces)
         self._oldest_ms = header.oldest_ms
         self._newest_ms = header.newest_ms
-        self._open_second = header.second
-        self._last_index = header.indexes
+        self._open_second = header.open_second
+        self._last_index = header.last_index
         self._left_out_s = header.left_out_s
-        self._indexes_to_compact.extend(header.tended)
-        self.counts.restore_extent(header.counts, header.second or 0)
+        self._indexes_to_compact.extend(header.indexes_to_compact)
+        self.counts.restore_extent(header.counts_extent, header.open_second or 0)
         self.nodes = {node.number: node for node in nodes}
         self._nodes_by_index = {node.index: node for node in nodes}
 

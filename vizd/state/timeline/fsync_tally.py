@@ -1,4 +1,4 @@
-"""Counts the durations of fsyncs for the timeline, without parsing their JSON.
+"""Reads the durations of fsyncs without parsing their JSON: all of them for the timeline, single ones for other folds.
 
 Most events are fsyncs, so this code is hot. The fsyncs of a node follow each other in a window, and one search in their
 joined text finds all durations. These are counted as text, and converted to numbers once a second.
@@ -16,7 +16,7 @@ from vizd.state.timeline.histogram import bin_of, middle_of
 __all__ = ["EXACT_MS", "FsyncCounts", "FsyncTally", "duration_slice"]
 
 EXACT_MS = 32_768
-"""Below this, the longest duration is exact; above, it is the middle of its bin in the histogram."""
+"""Below this, the longest duration is reported exactly; from here on, as the middle of its bin in the histogram."""
 
 _find_durations = re.compile(rb'Fsync","ms":(\d+)').findall
 _U32_DIGITS = 10
@@ -41,7 +41,7 @@ class FsyncTally:
         self._durations: defaultdict[int, Counter[bytes]] = defaultdict(Counter)
 
     def count_fsyncs(self, facets: Iterable[Facet], fragments: Sequence[bytes]) -> None:
-        """Count these events, which must be fsyncs."""
+        """Count these events, which must be fsyncs. Each run of events about the same node is searched at once."""
         end = 0
         for nodes, run in groupby([facet.nodes for facet in facets]):
             start = end
@@ -61,7 +61,10 @@ class FsyncTally:
 
 
 def _to_histogram(durations: Counter[bytes]) -> FsyncCounts:
-    """:param durations: how often each duration has occurred, by its text."""
+    """Return the histogram of some fsyncs.
+
+    :param durations: how often each duration has occurred, by its text; not empty.
+    """
     shortest_first = sorted(zip(map(int, durations), durations.values(), strict=True))
     bins: dict[int, int] = defaultdict(int)
     for ms, count in shortest_first:
@@ -73,9 +76,9 @@ def _to_histogram(durations: Counter[bytes]) -> FsyncCounts:
 
 
 def duration_slice(facet: Facet) -> slice:
-    """Return the part of an fsync's JSON that ends with its duration, for all fsyncs with this facet.
+    """Return the slice of an fsync's JSON that ends with its duration. It is the same for all fsyncs with this facet.
 
-    The part has room for any u32. A shorter duration is what follows the last colon in it.
+    The slice has the length of the longest u32. A shorter duration is what follows the last colon: ``nc","ms":7``.
     """
     after_duration = "}}}}"
     if facet.shard is not None:

@@ -20,7 +20,7 @@ _EXACT_BITS = 4
 _EXACT_BINS = 1 << _EXACT_BITS
 _BINS_PER_DOUBLING = 8
 BINS = _EXACT_BINS + (32 - _EXACT_BITS) * _BINS_PER_DOUBLING
-"""The number of bins."""
+"""The number of bins for all durations of 32 bits."""
 ERROR = 1 / 16
 """The greatest relative error of a percentile: half the width of a bin, relative to its lower end."""
 
@@ -29,6 +29,7 @@ def bin_of(ms: int) -> int:
     """Return the bin of a duration of 0 to 2**32 - 1 milliseconds."""
     if ms < _EXACT_BINS:
         return ms
+    # Doubling 0 is 16 to 31 ms, with bins of 2 ms.
     doubling = ms.bit_length() - _EXACT_BITS - 1
     width_ms = 2 << doubling
     offset = ms // width_ms - _BINS_PER_DOUBLING

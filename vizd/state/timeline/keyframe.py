@@ -1,10 +1,13 @@
 """Saves a timeline as a keyframe, from which it continues after a restart, and restores it.
 
-An hour of many nodes is large, and complete records do not change. A keyframe of the timeline therefore has several
-parts. ``timeline`` contains the nodes and the extent of their series. Each part of ``RECORD_PARTS`` contains the
-records of one width that are not in earlier keyframes. To restore a timeline, the newest ``timeline`` is required, and
-each part of ``RECORD_PARTS`` from all keyframes that are not too old. If several daemons make keyframes independently,
-each keyframe is *whole*: it contains all records.
+An hour of many nodes is large, but only the record of the newest second still changes. So a keyframe has several parts:
+
+    timeline          the nodes, and the extent of their series. Only that of the newest keyframe is needed
+    timeline/WIDTH    the records of one width that earlier keyframes lack. That of each recent keyframe is needed
+
+If several daemons make keyframes independently, each keyframe is *whole*: it contains all records.
+
+The structs below are the stored format: their tags and the order of their fields must stay.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -28,45 +31,46 @@ __all__ = [
 
 VERSION = 1
 TIMELINE_PART = "timeline"
-RECORD_PARTS = {f"{TIMELINE_PART}/{width_s}": keep_s * 1_000 for width_s, keep_s in TIERS}
-"""For each part, how many milliseconds after its creation it is still required."""
+RECORD_PARTS = {f"{TIMELINE_PART}/{tier.width_s}": tier.keep_s * 1_000 for tier in TIERS}
+"""The names of the parts with records, each with the milliseconds for which it is needed after its keyframe."""
 COUNTS_INDEX = 0
 """The index of the event counts. The indexes of nodes start at 1."""
 
 _TIER_OF_PART = {part: tier for tier, part in enumerate(RECORD_PARTS)}
 _NODES_PER_PIECE = 64
+"""Making a piece of so many nodes takes about 0.2 ms."""
 _SERIES_PER_PIECE = 8
-"""With these sizes, making a piece takes about 0.2 ms."""
+"""Making a piece with the records of so many series takes about as long."""
 
 
 class TimelineHeader(msgspec.Struct, array_like=True, tag="place"):
-    """The attributes of ``Timeline``.
+    """The attributes of ``Timeline``, without its nodes and records.
 
-    :ivar second: the newest second, which is not complete yet.
-    :ivar indexes: the last index that a node has received.
+    :ivar open_second: the newest second, which is not complete yet; ``None`` before the first window.
+    :ivar last_index: the last index that a node has received.
     :ivar left_out_s: when a node was last left out because there were too many.
-    :ivar tended: the indexes of the nodes that are next to be compacted.
+    :ivar indexes_to_compact: the nodes that are next to be compacted.
     """
 
     oldest_ms: int | None
     newest_ms: int
-    second: int | None
-    indexes: int
+    open_second: int | None
+    last_index: int
     left_out_s: int | None
-    tended: list[int]
-    counts: SeriesExtent
+    indexes_to_compact: list[int]
+    counts_extent: SeriesExtent
 
 
 class _Node(msgspec.Struct, array_like=True):
     """A ``TimelineNode`` without its records.
 
-    :ivar outline: the extent of its readings.
+    :ivar liveness: the result of ``LivenessHistory.to_columns``.
     """
 
-    node: int
+    number: int
     index: int
     liveness: tuple[bytes, bytes]
-    outline: SeriesExtent
+    readings_extent: SeriesExtent
 
 
 class _Nodes(msgspec.Struct, array_like=True, tag="subjects"):
@@ -86,7 +90,7 @@ _records_codec: KeyframeCodec[_Records] = KeyframeCodec(VERSION, _Records)
 
 
 class _SavedSeries:
-    """The records of one series that belong into a keyframe.
+    """The records of one series that belong in a keyframe. A ``tier`` is an index of ``TIERS``.
 
     Complete records never change, so they are read only when their piece is made. The record of the newest second can
     still change, so it is copied at once.
@@ -118,6 +122,7 @@ class _SavedSeries:
         self._series.mark_saved(tier, self._complete_to_s(tier))
 
     def _complete_to_s(self, tier: int) -> int:
+        """Return the second before which the records of a tier were complete when the keyframe was started."""
         if tier == 0:
             return self._second
         return self._extent.through_s[tier]
@@ -138,16 +143,18 @@ def encode_parts(
     parts = {TIMELINE_PART: _timeline_codec.encode_contents(chain([header], node_pieces))}
 
     all_series: list[_SavedSeries] = []
-    if header.second is not None:
-        all_series.append(_SavedSeries(COUNTS_INDEX, counts, header.counts, header.second, whole=whole))
+    second = header.open_second
+    if second is not None:
+        all_series.append(_SavedSeries(COUNTS_INDEX, counts, header.counts_extent, second, whole=whole))
         for node, row in zip(nodes, rows, strict=True):
-            all_series.append(_SavedSeries(node.index, node.readings, row.outline, header.second, whole=whole))
+            all_series.append(_SavedSeries(node.index, node.readings, row.readings_extent, second, whole=whole))
     for part, tier in _TIER_OF_PART.items():
         parts[part] = _records_codec.encode_contents(_tier_records(all_series, tier, whole=whole))
     return parts
 
 
 def _tier_records(all_series: Sequence[_SavedSeries], tier: int, *, whole: bool) -> Iterator[_Records]:
+    """Yield the contents of one part. After the last one, its records count as saved, unless the keyframe is whole."""
     for batch in batched(all_series, _SERIES_PER_PIECE):
         rows = [(series.index, series.columns(tier)) for series in batch]
         rows = [(index, columns) for index, columns in rows if columns.starts]
@@ -167,14 +174,14 @@ def decode_timeline(pieces: Iterable[bytes]) -> tuple[TimelineHeader, list[Timel
     nodes = []
     for content in contents:
         if isinstance(content, _Nodes):
-            nodes += [_restore_node(row, header.second or 0) for row in content.rows]
+            nodes += [_restore_node(row, header.open_second or 0) for row in content.rows]
     return header, nodes
 
 
 def _restore_node(row: _Node, second: int) -> TimelineNode:
-    node = TimelineNode(row.node, row.index)
+    node = TimelineNode(row.number, row.index)
     node.liveness = LivenessHistory.from_columns(*row.liveness)
-    node.readings.restore_extent(row.outline, second)
+    node.readings.restore_extent(row.readings_extent, second)
     return node
 
 
@@ -182,9 +189,10 @@ def restore_records(part: str, pieces: Iterable[bytes], series: Mapping[int, Ser
     """Restore the records in one part of a keyframe.
 
     :param part: one of ``RECORD_PARTS``.
-    :param series: by index, see ``_Records``; records of other series are ignored.
+    :param series: by ``TimelineNode.index`` or ``COUNTS_INDEX``. The records of nodes that were removed are ignored.
     :raises ValueError: the part is invalid; then nothing changes.
     """
+    # All pieces are checked before the first one is restored.
     contents = list(_records_codec.decode_pieces(pieces))
     for content in contents:
         for index, columns in content.rows:

@@ -22,10 +22,10 @@ class LivenessChange(NamedTuple):
 
 
 class LivenessHistory:
-    """The last liveness state of each second in which it changed.
+    """The changes of a node's liveness. Of several changes in one second, only the last is kept.
 
-    :cvar MAX: the maximum number of changes. Beyond it, every second change of the older half is deleted, as if the
-        previous state had continued.
+    :cvar MAX: limits the memory of a node whose state keeps changing. Beyond this many changes, every other one of the
+        older half is deleted, as if the previous state had continued.
     """
 
     MAX = 1_000
@@ -40,7 +40,7 @@ class LivenessHistory:
 
     @classmethod
     def from_columns(cls, seconds: bytes, states: bytes) -> "LivenessHistory":
-        """Restore the content from ``to_columns``."""
+        """Return the history for which ``to_columns`` has returned these values."""
         history = cls()
         history._seconds = unpack_column("Q", seconds)
         history._states = bytearray(states)
@@ -57,7 +57,7 @@ class LivenessHistory:
         """Set the state from ``second`` on.
 
         :param second: not before that of the previous call.
-        :param state: 0 to 255.
+        :param state: an index of ``LIVENESS``.
         """
         if self._seconds and self._seconds[-1] == second:
             self._states[-1] = state
@@ -65,9 +65,9 @@ class LivenessHistory:
             self._seconds.append(second)
             self._states.append(state)
             if len(self._states) > self.MAX:
-                every_second_older = slice(1, self.MAX // 2, 2)
-                del self._seconds[every_second_older]
-                del self._states[every_second_older]
+                every_other_old_change = slice(1, self.MAX // 2, 2)
+                del self._seconds[every_other_old_change]
+                del self._states[every_other_old_change]
 
     def trim(self, before_s: int) -> None:
         """Delete the changes that do not affect the state at or after this second."""
@@ -78,11 +78,12 @@ class LivenessHistory:
             del self._states[:count]
 
     def states_at_step_ends(self, from_s: int, step_s: int, count: int) -> list[int | None]:
-        """Return the state at the end of each of ``count`` steps; ``None`` before the first change."""
+        """Return the state at the end of ``count`` steps from ``from_s`` on; ``None`` before the first change."""
         states: list[int | None] = []
         state = None
         index = 0
-        for end_s in range(from_s + step_s, from_s + step_s * (count + 1), step_s):
+        for step in range(count):
+            end_s = from_s + (step + 1) * step_s
             while index < len(self._seconds) and self._seconds[index] < end_s:
                 state = self._states[index]
                 index += 1

@@ -6,7 +6,7 @@ The timeline keeps a reading for each node and second, so they are packed into a
     bins          one byte for each bin of the histogram that is not empty
     counts        the number of fsyncs in each of these bins, in the narrowest format that fits
     requests      only if the node has reported requests
-    operations    only if it has counted writes and reads apart
+    operations    only if these reports tell writes from reads
 """
 
 import math
@@ -21,15 +21,21 @@ from vizd.state.timeline import histogram
 __all__ = ["Operations", "Requests", "StorageReading", "merge_readings"]
 
 _HEADER = struct.Struct("<IfBc")
-"""The pressure is NaN if there is none."""
+"""The header as above. The pressure is NaN if there is none."""
 _COUNT_FORMATS = ((2**8, b"B"), (2**16, b"H"), (2**32, b"I"), (2**64, b"Q"))
 """The formats of ``struct`` for counts, each with the first number that does not fit."""
 _REQUESTS = struct.Struct("<4Qd")
+"""The fields of ``Requests``."""
 _OPERATIONS = struct.Struct("<9Q")
+"""The fields of ``Operations``."""
 
 
 class Requests(NamedTuple):
-    """The sums of some Requests events. Rates refer to the time that was measured, not to that of the period."""
+    """The sums of some Requests events.
+
+    :ivar interval_ms: the time that these events have measured. Rates refer to it, not to the length of the period.
+    :ivar total_ms: the sum of the durations of all requests.
+    """
 
     interval_ms: int
     succeeded: int
@@ -49,7 +55,7 @@ class Requests(NamedTuple):
         return self.succeeded + self.not_leader + self.failed
 
     def per_second(self, count: int) -> float:
-        """Return a number of these requests as a rate."""
+        """Return one of the counts as a number per second."""
         return _per_second(count, self.interval_ms)
 
     @property
@@ -61,7 +67,7 @@ class Requests(NamedTuple):
 
 
 class Operations(NamedTuple):
-    """The sums of the Requests events that count writes and reads apart."""
+    """The sums of those Requests events that tell writes from reads. ``interval_ms`` is their measured time."""
 
     interval_ms: int
     writes_succeeded: int
@@ -98,7 +104,7 @@ class StorageReading:
     :ivar longest_ms: the longest fsync; 0 if there was none.
     :ivar pressure: the highest ratio of a WritePressureUpdate, an f32; ``None`` if there was none.
     :ivar requests: ``None`` if none were reported.
-    :ivar operations: ``None`` if none of them were counted apart.
+    :ivar operations: ``None`` if no report has told writes from reads.
     """
 
     bins: dict[int, int] = field(default_factory=dict)
@@ -127,11 +133,11 @@ class StorageReading:
         count_format = next(code for limit, code in _COUNT_FORMATS if highest_count < limit)
         pressure = math.nan if self.pressure is None else self.pressure
         packed = _HEADER.pack(self.longest_ms, pressure, len(self.bins), count_format)
-        packed += bytes(self.bins)
+        packed += bytes(self.bins.keys())
         packed += struct.pack(f"<{len(self.bins)}{count_format.decode()}", *self.bins.values())
-        if self.requests:
+        if self.requests is not None:
             packed += _REQUESTS.pack(*self.requests)
-        if self.operations:
+        if self.operations is not None:
             packed += _OPERATIONS.pack(*self.operations)
         return packed
 

@@ -17,11 +17,24 @@ from vizd.state.rounding import divide_up
 
 __all__ = ["TIERS", "Columns", "Series", "SeriesExtent", "finest_width_s"]
 
-TIERS = ((1, 7 * 60), (5, 21 * 60), (10, 130 * 60), (60, 25 * 3600))
-"""For each tier, the width of a record and how long records are kept, in seconds. Each width divides the next one.
 
-The built-in page shows 5, 15 and 60 minutes in about 200 steps: these are 300, 180 and 360 records. Records are kept a
-little longer, for steps that start before the range and for answers that take some time.
+class TierLimits(NamedTuple):
+    """The time that one record of a tier covers, and for how long it is kept."""
+
+    width_s: int
+    keep_s: int
+
+
+TIERS = (
+    TierLimits(width_s=1, keep_s=7 * 60),
+    TierLimits(width_s=5, keep_s=21 * 60),
+    TierLimits(width_s=10, keep_s=130 * 60),
+    TierLimits(width_s=60, keep_s=25 * 3600),
+)
+"""The tiers of the timeline, the finest first. Each width divides the next one.
+
+The first three serve the 5, 15 and 60 minutes that the built-in page shows, with a few hundred records each. They reach
+further back than that, for steps that start before the range and for answers that take some time.
 """
 _MARGIN_S = 60
 """A new answer does not use the oldest records of a tier, because these may be deleted before it is complete."""
@@ -50,7 +63,7 @@ class Columns(NamedTuple):
 class SeriesExtent(msgspec.Struct, array_like=True):
     """The extent of a series, without its records.
 
-    :ivar through_s: for each tier, up to which second it is complete.
+    :ivar through_s: for each tier, the second before which it is complete. Not used for the finest tier.
     :ivar from_s: for each tier, the start of its oldest record.
     """
 
@@ -60,18 +73,17 @@ class SeriesExtent(msgspec.Struct, array_like=True):
 
 def finest_width_s(age_s: int) -> int:
     """Return the width in seconds of the finest records that are still available at this age."""
-    for width_s, keep_s in TIERS:
-        if age_s <= keep_s - _MARGIN_S:
-            return width_s
-    widest_s, _ = TIERS[-1]
-    return widest_s
+    for tier in TIERS:
+        if age_s <= tier.keep_s - _MARGIN_S:
+            return tier.width_s
+    return TIERS[-1].width_s
 
 
 class _Tier:
-    """The records of one width.
+    """The records of one width. Their bytes are joined, because an object for each record would take more memory.
 
-    :ivar through_s: the tier is complete up to this second.
-    :ivar saved_s: keyframes are complete up to this second.
+    :ivar through_s: the records of the next finer tier before this second are merged into this one.
+    :ivar saved_s: the records before this second are in keyframes.
     :ivar from_s: older records are not restored from keyframes.
     """
 
@@ -128,14 +140,16 @@ class _Tier:
         return Columns(pack_column(starts), pack_column(sizes), records)
 
     def _copy_range(self, from_s: int, to_s: int) -> tuple["array[int]", "array[int]", bytes]:
+        """Return the starts, the sizes and the joined bytes of the records that start in [from_s, to_s)."""
         first = bisect_left(self._starts, from_s)
-        end = bisect_left(self._starts, to_s, first)
+        end = bisect_left(self._starts, to_s, lo=first)
         sizes = self._sizes[first:end]
         offset = sum(self._sizes[:first])
         records = bytes(self._records[offset : offset + sum(sizes)])
         return self._starts[first:end], sizes, records
 
     def restore_records(self, columns: Columns) -> None:
+        """Append the records of the next keyframe, without those that the tier has already or had deleted."""
         starts = unpack_column("Q", columns.starts)
         sizes = unpack_column("I", columns.sizes)
         offset = 0
@@ -165,7 +179,10 @@ class Series:
     """A time series with records of several widths."""
 
     def __init__(self, merge: Callable[[Iterable[bytes]], bytes], tiers: Sequence[tuple[int, int]] = TIERS) -> None:
-        """:param merge: merges one or more records into one."""
+        """
+        :param merge: merges one or more records into one.
+        :param tiers: the ``TierLimits``, the finest first.
+        """
         self._merge = merge
         self._tiers = [_Tier(width_s, keep_s) for width_s, keep_s in tiers]
 
@@ -180,7 +197,7 @@ class Series:
         return not self.memory_bytes
 
     def add_record(self, second: int, record: bytes) -> None:
-        """Merge a record into that of the newest second, or append it for a later second."""
+        """Add a record for ``second``. If that has a record already, the two are merged."""
         finest = self._tiers[0]
         if finest.newest_s == second:
             record = self._merge((finest.pop_newest(), record))
@@ -218,7 +235,7 @@ class Series:
     def read(self, from_s: int, to_s: int, step_s: int) -> Iterator[tuple[int, bytes]]:
         """Yield the start and the bytes of the records in [from_s, to_s), in order.
 
-        Their widths divide ``step_s``. Wide records are preferred.
+        No record crosses the boundary of a step. Wide records are preferred, because there are fewer of them.
 
         :param from_s: a multiple of ``step_s``.
         """
@@ -234,14 +251,14 @@ class Series:
     # Keyframes. Complete records never change, so each keyframe contains only those that are not in earlier ones.
 
     def extent(self) -> SeriesExtent:
-        """Return the current extent."""
+        """Return which times the tiers cover now."""
         return SeriesExtent(
             through_s=[tier.through_s for tier in self._tiers],
             from_s=[tier.oldest_s for tier in self._tiers],
         )
 
     def newest_record(self, second: int) -> bytes | None:
-        """Return the current record of the newest second; ``None`` if that is not ``second``."""
+        """Return the record of ``second`` if it is the newest one of the series; else ``None``."""
         finest = self._tiers[0]
         if finest.newest_s != second:
             return None
@@ -271,5 +288,5 @@ class Series:
         self._tiers[0].saved_s = second
 
     def restore_records(self, tier: int, columns: Columns) -> None:
-        """Restore records of a tier, starting with the oldest keyframe."""
+        """Restore the records of a tier from one keyframe. Call this for the oldest keyframe first."""
         self._tiers[tier].restore_records(columns)

@@ -8,10 +8,11 @@ from vizd.state.rounding import divide_up, round_down, round_up
 __all__ = ["MAX_STEPS", "Steps", "steps_of"]
 
 MAX_STEPS = 3_600
-"""Limits the size of an answer. It allows an hour in steps of a second."""
+"""Limits the size of an answer, which has a value for each step in each array of each node."""
 _DEFAULT_STEPS = 240
-"""The most steps for a request without ``step_ms``: an hour in steps of 15 s."""
+"""The most full steps for a request without ``step_ms``. More would show finer detail, in a larger answer."""
 _ROUND_STEPS_S = (1, 2, 5, 10, 15, 20, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 14_400, 21_600, 43_200, 86_400)
+"""The steps from which the default is chosen. Each divides a day, so the steps start at round times."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,10 +47,10 @@ def steps_of(from_ms: int, to_ms: int, step_ms: int | None, width_at: Callable[[
     range_ms = to_ms - from_ms
     first_s = from_ms // 1_000
     width_s = width_at(first_s)
+    # The first step can start before the range, where only wider records may be left. The step is then chosen again.
     while True:
         step_s = _choose_step_s(range_ms, step_ms, width_s)
         from_s = round_down(first_s, step_s)
-        # The first step starts before the range, where only wider records may be left.
         width_s = width_at(from_s)
         if step_s % width_s == 0:
             break
@@ -75,4 +76,5 @@ def _choose_step_s(range_ms: int, step_ms: int | None, width_s: int) -> int:
     for step_s in _ROUND_STEPS_S:
         if step_s >= min_step_s and step_s % width_s == 0:
             return step_s
+    # Whole days.
     return round_up(min_step_s, _ROUND_STEPS_S[-1])
