@@ -56,7 +56,7 @@ class LogClockTests(SynchronousTestCase):
         self.assertEqual(self.clock.read(START_MS + 100, 100, START_MS + HOUR_MS), START_MS + HOUR_MS + 50)
 
     @given(st.lists(st.tuples(st.integers(0, 20_000), st.integers(0, 2**64)), min_size=1, max_size=50))
-    def test_it_always_advances(self, steps: list[tuple[int, int]]) -> None:
+    def test_whatever_the_wall_clock_does_it_is_at_most_slowed_down(self, steps: list[tuple[int, int]]) -> None:
         clock = LogClock(START_MS, 0)
         monotonic_ms = 0
         before_ms = START_MS

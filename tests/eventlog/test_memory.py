@@ -178,6 +178,7 @@ class KindFilter(dict[Facet, bool]):
 
 
 def windows_of(log: MemoryLog) -> list[Window]:
+    """Return all windows of a log whose sealed ones fit into one page."""
     page = now(log.read_page(log.oldest, log.tail, lambda _: True))
     windows = list(page.windows)
     position = page.position

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.eventlog.base_log``."""
+"""Tests of ``Retention`` in ``vizd.eventlog.base_log``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -14,4 +14,5 @@ class RetentionTests(SynchronousTestCase):
             (4_000, 501, "size"),
             (3_999, 501, "age"),
         ):
-            self.assertEqual(retention.reason_to_trim(end_ms, 5_000, memory_bytes), reason, (end_ms, memory_bytes))
+            found = retention.reason_to_trim(end_ms, newest_end_ms=5_000, memory_bytes=memory_bytes)
+            self.assertEqual(found, reason, (end_ms, memory_bytes))

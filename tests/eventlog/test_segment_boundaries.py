@@ -1,4 +1,4 @@
-"""Tests of ``vizd.eventlog.segment``."""
+"""Tests of ``SegmentBoundaries`` in ``vizd.eventlog.segment``."""
 
 import math
 from collections.abc import Iterator
@@ -58,7 +58,7 @@ class Case(SynchronousTestCase):
         return [keyframe for keyframe in self.boundaries.pending_keyframes if keyframe.position.seq]
 
     def start_first_segment(self) -> None:
-        """Start the first segment of the log."""
+        """Start the first segment, so that its boundary is not pending any more."""
         segment = self.boundaries.start_segment(START)
         assert segment is not None and segment.keyframe is not None
         self.assertEqual(segment.keyframe.position, START)
@@ -161,7 +161,7 @@ class PieceTests(Case):
 
 
 class SegmentStartTests(Case):
-    """Where segments start."""
+    """Where segments start, in a log with boundaries after the windows 0, 5 and 9."""
 
     def setUp(self) -> None:
         super().setUp()

@@ -38,7 +38,7 @@ class Bench:
         return self.windows[known:]
 
     def spans(self) -> list[tuple[int, int]]:
-        """Return start and end of each window, since the start of the test."""
+        """Return the start and the end of each window, in milliseconds since the start of the test."""
         return [(window.start_ms - WALL_MS, window.end_ms - WALL_MS) for window in self.windows]
 
 
@@ -177,6 +177,7 @@ class WindowBuilderTests(TestCase):
         )
     )
     def test_any_messages_with_any_clock(self, ticks: list[tuple[int, int, list[int]]]) -> None:
+        """All events and marks are stored once and in order, and the time of the log stays near the true time."""
         bench = Bench()
         seq = 0
         sent: list[ReceivedMessage] = []

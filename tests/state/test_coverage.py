@@ -23,7 +23,7 @@ class Model:
         return self.windows[0].start_ms if self.windows else 0
 
     def marks_of(self, node: int) -> list[tuple[int, PublisherMark]]:
-        """Return the marks of a node, each after the start of its window."""
+        """Return each mark of a node, with the start of its window."""
         marks = [(window.start_ms, stored) for window in self.windows for stored in window.marks]
         return [(start_ms, stored) for start_ms, stored in marks if stored.publisher.node == node]
 
@@ -78,6 +78,7 @@ TIMES = st.integers(0, 6_000) | st.integers(0, 6).map(lambda second: second * 1_
 
 
 def folded(log: list[tuple[int, list[PublisherMark]]]) -> tuple[Coverage, Model]:
+    """Return a coverage and a model of a log from ``LOGS``."""
     coverage = Coverage()
     model = Model([])
     windows = Windows()
@@ -182,7 +183,7 @@ class ModelTests(SynchronousTestCase):
 
 
 class CoverageTests(Case):
-    """Examples."""
+    """Single cases, with the expected values written out."""
 
     def test_an_empty_log_has_no_nodes(self) -> None:
         self.assertEqual(self.described(), {})

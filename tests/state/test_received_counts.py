@@ -6,14 +6,13 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.search import given
 from vizd.state.received_counts import SLOT_MS, ReceivedCounts
 
+ARRIVALS = st.lists(st.tuples(st.integers(0, 25_000), st.integers(1, 9)), max_size=30)
+"""For each message, the milliseconds since the previous one, and its number of events."""
+TIMES_MS = st.integers(0, 300_000)
+
 
 class ReceivedTests(SynchronousTestCase):
-    @given(
-        st.lists(st.tuples(st.integers(0, 25_000), st.integers(1, 9)), max_size=30),
-        st.integers(0, 300_000),
-        st.integers(0, 300_000),
-        st.integers(0, 300_000),
-    )
+    @given(ARRIVALS, TIMES_MS, TIMES_MS, TIMES_MS)
     def test_slots_that_overlap_the_range_are_counted_completely(
         self, arrivals: list[tuple[int, int]], from_ms: int, to_ms: int, trimmed_ms: int
     ) -> None:

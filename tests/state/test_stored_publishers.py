@@ -61,6 +61,7 @@ class Daemon:
         return self.registry.connect(publisher, next_seq, acked_through, lambda _: None)[1]
 
     def send(self, node: int, jump: int, events: int, gave_up: int) -> list[PublisherMark]:
+        """Receive a message that skips ``jump`` seqs, has ``events`` events, and reports ``gave_up`` dropped ones."""
         stream = self.registry.streams.get(node)
         if stream is None:
             return []
@@ -115,7 +116,7 @@ class StoredPublishersTests(SynchronousTestCase):
         for method, *arguments in after:
             self.assertEqual(second.do(method, *arguments), first.do(method, *arguments))
 
-    def test_the_positions_contain_which_publishers_are_connected(self) -> None:
+    def test_a_keyframe_says_which_publishers_are_connected(self) -> None:
         daemon = Daemon()
         daemon.do("connect", PUBLISHERS[0], 1, 0)
         daemon.do("connect", PUBLISHERS[-1], 1, 0)

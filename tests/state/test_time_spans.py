@@ -11,10 +11,11 @@ from vizd.state.time_spans import Span, Spans, merge_adjacent
 U64_MAX = 2**64 - 1
 
 SPANS = st.lists(st.tuples(st.integers(0, 5), st.integers(1, 5), st.integers(0, 9)), max_size=40)
-"""The distance to the previous span, the length, and the number of events."""
+"""For each span, its distance to the previous one, its length, and its number of events."""
 
 
 def placed(shapes: list[tuple[int, int, int]]) -> list[Span]:
+    """Return the spans for a value of ``SPANS``, from the time 0 on."""
     spans = []
     to_ms = 0
     for distance, length, events in shapes:

@@ -25,7 +25,10 @@ everything = Wanted(empty=True)
 
 
 class DamageCase(SynchronousTestCase):
-    """A closed log with some blocks, segments and plain windows."""
+    """A closed log with some blocks, segments and plain windows.
+
+    Its first blocks have three windows each. So the row with ``seq = 4``, which most tests damage, is the second block.
+    """
 
     def setUp(self) -> None:
         seal_early(self.patch)
@@ -43,6 +46,7 @@ class DamageCase(SynchronousTestCase):
         return opened_here(self.directory, Clock(), 3_600_000, 1 << 30)
 
     def change(self, statement: str, *values: object) -> None:
+        """Run a statement that changes exactly one row of the database."""
         with closing(sqlite3.connect(self.file)) as connection:
             self.assertEqual(connection.execute(statement, values).rowcount, 1)
             connection.commit()
@@ -204,7 +208,7 @@ class RandomDamageTests(DamageCase):
         self.size_bytes = self.file.stat().st_size
 
     def damage(self, chance: random.Random) -> None:
-        """Overwrite some bytes at random places."""
+        """Restore the sound files. Then overwrite some bytes at random places, and sometimes cut off the end."""
         shutil.rmtree(self.directory)
         shutil.copytree(self.sound, self.directory)
         with self.file.open("r+b") as file:
@@ -240,13 +244,14 @@ class RandomDamageTests(DamageCase):
 
 
 class KilledDuringRepairTests(DamageCase):
-    def test_nothing_is_lost_at_any_line_of_the_code(self) -> None:
+    def test_nothing_is_lost_whenever_the_process_is_killed(self) -> None:
         sound = Path(self.mktemp())
         shutil.copytree(self.directory, sound)
         (sound / "log.sqlite3.suspect").touch()
         lines = 0
         was_killed = True
         while was_killed:
+            # Each attempt needs a process, so the steps get longer.
             lines += 1 + lines // 10
             shutil.rmtree(self.directory)
             shutil.copytree(sound, self.directory)

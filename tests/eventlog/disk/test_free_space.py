@@ -23,6 +23,7 @@ HOUR_MS = 3_600_000
 
 
 def with_random_field(fragment: bytes) -> bytes:
+    """Return the JSON of an event with one more field, which compresses badly."""
     noise = os.urandom(64).hex().encode()
     return fragment.removesuffix(b"}") + b',"x":"%s"}' % noise
 
@@ -64,11 +65,12 @@ class FreeSpaceTests(SynchronousTestCase):
         with (self.mount_point / "ballast").open("wb") as file:
             os.posix_fallocate(file.fileno(), 0, size_bytes)
 
-    def free_space(self) -> None:
+    def release_space(self) -> None:
+        """Delete the file of ``use_space``."""
         (self.mount_point / "ballast").unlink()
 
     def append(self, windows: int) -> None:
-        """Append windows of 25 kB each, which hardly compress."""
+        """Append large windows, one every 50 ms."""
         for _ in range(windows):
             number = self.log._appended.seq
             events = [(facet, with_random_field(fragment)) for facet, fragment in fsyncs(150, 1, number * 150)]
@@ -109,6 +111,6 @@ class FreeSpaceTests(SynchronousTestCase):
         self.append(20)
         self.assertEqual(self.log.head.seq, stored)
         self.assertEqual(self.log.waiting_count, self.log._appended.seq - stored)
-        self.free_space()
+        self.release_space()
         self.clock.advance(RETRY_S)
         self.assertEqual((self.log.stall, self.log.head.seq), (None, 220))

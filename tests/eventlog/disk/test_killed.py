@@ -73,13 +73,17 @@ class KilledTests(SynchronousTestCase):
             stuck.cancel()
             output.close()
         for line in lines:
+            # The kill can cut off the last line.
             if line.endswith("\n"):
                 seq, start_ms = map(int, line.split())
                 self.assertNotIn(seq, reported, "each position is used once")
                 reported[seq] = start_ms
 
     def check(self, log: DiskLog, reported: dict[int, int]) -> None:
-        """Check that the log has no gaps, and has the original content of all reported windows that are not trimmed."""
+        """Check that the log has no gaps, and has the original content of all reported windows that are not trimmed.
+
+        Windows that were committed just before the kill, but not reported any more, are added to ``reported``.
+        """
         newest = max(reported)
         self.assertGreaterEqual(log.head.seq, newest)
         trimming_limit = newest - 200 if newest > 1_000 else 1_000

@@ -51,7 +51,8 @@ class RowTests(SynchronousTestCase):
         many = block([[Facet(KINDS[0], (1,), shard) for shard in range(1_000)]])
         row = encode_row(many)
         self.assertLess(len(row.head), 200)
-        self.patch(rows, "_MAX_SHARDS", 1_000)  # Earlier versions stored all.
+        # The second header lists all shards, as earlier versions did.
+        self.patch(rows, "_MAX_SHARDS", 1_000)
         for head in (row.head, encode_row(many).head):
             summary = decode_header(row.seq, head).everything
             self.assertLess(len(summary.shards), 10)
@@ -118,7 +119,7 @@ class ChecksumTests(SynchronousTestCase):
         with self.assertRaisesRegex(Damaged, "row 7, head: "):
             check_and_decode(add_checksum(b"\xc1", 7, "head"), 7, "head", msgspec.msgpack.decode)
 
-    def test_data_of_another_row_or_column_is_detected(self) -> None:
+    def test_data_of_another_row_or_column_and_missing_data_are_detected(self) -> None:
         stored = add_checksum(b"something", 7, "whole")
         for wrong in (
             (stored, 8, "whole"),

@@ -22,6 +22,8 @@ HOUR_MS = 3_600_000
 
 
 class SlowDiskTests(SynchronousTestCase):
+    """Each transaction waits until the test calls ``writer_thread.go``."""
+
     def setUp(self) -> None:
         self.log = DiskLog(Path(self.mktemp()), "here", HOUR_MS, 1 << 30, Clock())
         self.writer_thread = HeldWorker()
@@ -83,7 +85,7 @@ class SlowDiskTests(SynchronousTestCase):
         self.assertEqual(self.notified_seqs, [1, 2, 3, 4, 5])
         self.assertEqual(len(self.flushLoggedErrors(ValueError)), 1)
 
-    def test_it_waits_until_all_windows_are_committed(self) -> None:
+    def test_a_flush_waits_until_all_windows_are_committed(self) -> None:
         self.log.append(draft(0))
         self.log.append(draft(50))
         done: list[bool] = []
@@ -96,6 +98,8 @@ class SlowDiskTests(SynchronousTestCase):
 
 
 class FullDiskTests(SynchronousTestCase):
+    """A limit for the pages of the database causes the same error as a full disk."""
+
     def setUp(self) -> None:
         self.clock = Clock()
         self.directory = Path(self.mktemp())
@@ -219,6 +223,7 @@ class StallTests(SynchronousTestCase):
         with database.open("r+b") as file:
             file.seek(4_096)
             file.write(b"\xff" * (database.stat().st_size - 4_096))
+        # Drop the cache of SQLite, which still has the sound pages.
         self.log._log_writer._connection.execute("PRAGMA shrink_memory")
         self.wait(1)
         self.writer_thread.go()

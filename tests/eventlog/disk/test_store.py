@@ -26,7 +26,7 @@ class StoreTests(SynchronousTestCase):
         return store
 
     def refusal(self) -> str:
-        """Return the error of opening the directory. It has one line."""
+        """Return the error of opening the directory, and check that it is one line with the path."""
         with self.assertRaises(UnusableDirectory) as raised:
             self.open()
         text = str(raised.exception)

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.eventlog.redis.ownership``. Those with a real Redis server are in ``test_many``."""
+"""Tests of ``Claims`` in ``vizd.eventlog.redis.ownership``. Those with a real Redis server are in ``test_many``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -25,11 +25,12 @@ class ClaimsTests(SynchronousTestCase):
         self.assertFalse(self.claims.was_claimed(1))
 
     def test_a_refused_old_token_does_not_remove_a_newer_claim(self) -> None:
-        self.claims.add_claim(1, Claim(2, 0))
-        self.claims.remove_refused({1: 1}, [1])
+        self.claims.add_claim(1, Claim(token=2, seq=0))
+        self.claims.remove_refused(tokens={1: 1}, nodes=[1])
         self.assertIn(1, self.claims)
-        self.claims.add_claim(1, Claim(1, 0))
-        self.claims.remove_refused({1: 2}, [1])
+        # An older claim that arrives late does not replace it either.
+        self.claims.add_claim(1, Claim(token=1, seq=0))
+        self.claims.remove_refused(tokens={1: 2}, nodes=[1])
         self.assertEqual(self.lost, [1])
 
     def test_windows_before_a_claim_do_not_remove_it(self) -> None:

@@ -21,10 +21,10 @@ class ClockTests(SynchronousTestCase):
             self.assertEqual(self.clock.ahead_ms, 0)
 
     def test_a_large_difference_is_known_until_the_clock_is_set(self) -> None:
-        self.clock.process_time(HOUR_MS + 1_001, 1_000, 1_002)
+        self.clock.process_time(time_ms=HOUR_MS + 1_001, sent_ms=1_000, received_ms=1_002)
         self.assertEqual(self.clock.ahead_ms, HOUR_MS)
         self.clock.process_time(HOUR_MS + 2_050, 2_000, 2_002)
-        self.assertEqual(self.clock.ahead_ms, HOUR_MS, "the change is smaller than the time of an answer")
+        self.assertEqual(self.clock.ahead_ms, HOUR_MS, "a change of 50 ms is ignored")
         self.clock.process_time(3_001, 3_000, 3_004)
         self.assertEqual(self.clock.ahead_ms, 0)
 
@@ -43,7 +43,7 @@ class ClockTests(SynchronousTestCase):
 
 
 class WrongClockTests(Logs):
-    """A daemon whose clock is an hour ahead, and one that is an hour behind."""
+    """Three daemons, whose clocks are an hour ahead, right, and an hour behind."""
 
     async def test_the_log_has_the_time_of_redis(self) -> None:
         url = self.redis().url

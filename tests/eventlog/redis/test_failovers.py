@@ -28,11 +28,13 @@ class FailoverTests(Logs):
         await log.flush()
 
     async def promote(self) -> None:
+        """Wait until the replica has everything, and make it a second primary."""
         self.old.ask("SET", "replicated", "yes")
         await self.until(lambda: self.new.ask("GET", "replicated") == "yes\n")
         self.new.ask("REPLICAOF", "NO", "ONE")
 
     def end_partition(self) -> None:
+        """Kill the old primary, and let the address lead to the new one."""
         self.hosts["primary"] = [self.new.port]
         self.old.kill()
 

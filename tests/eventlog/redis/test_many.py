@@ -27,7 +27,7 @@ def running_clock() -> Clock:
 
 
 class SeveralDaemonsTests(Logs):
-    """Several daemons, without failures."""
+    """The content of the stream: its order, its limits, and entries that can't be read."""
 
     async def test_all_have_the_same_windows_in_the_same_order(self) -> None:
         url = self.redis().url
@@ -52,6 +52,7 @@ class SeveralDaemonsTests(Logs):
         url = self.redis().url
         logs = [await self.opened(url, nodes=(node,)) for node in (1, 2)]
         reader = await self.opened(url, nodes=(), pace_s=1.0)
+        # The number of windows in each iteration of the reactor. A 0 separates two iterations.
         turns: list[int] = []
 
         def hear(window: Window) -> None:
@@ -305,7 +306,7 @@ class MovingNodeTests(Logs):
 
 
 class BrokenConnectionTests(Logs):
-    """Connections that break at any byte."""
+    """Connections that break after some bytes, or stop transferring."""
 
     async def test_a_window_is_stored_once_if_the_answer_is_lost(self) -> None:
         server = self.redis()

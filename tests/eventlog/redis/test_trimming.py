@@ -10,6 +10,7 @@ MINUTE_MS = 60_000
 class TrimPointsTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.points = TrimPoints()
+        # An entry every 10 s, so every sixth one becomes a point.
         for number in range(200):
             self.points.add_entry(10_000 * number, f"{number}-0")
 

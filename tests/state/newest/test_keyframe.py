@@ -18,8 +18,8 @@ from vizd.state.newest.projection import Projection
 def restored(keyframe: Sequence[bytes], max_keys: int = 10**6, max_bytes: int = 1 << 30) -> Projection:
     """Restore a projection from all pieces of a keyframe."""
     projection = SmallProjection(MAX_AGE_MS, max_keys, max_bytes)
-    steps = sum(1 for _ in restore_projection(projection, iter(keyframe)))
-    assert steps == len(keyframe) - 1, "the last piece has no content"
+    restored_pieces = sum(1 for _ in restore_projection(projection, iter(keyframe)))
+    assert restored_pieces == len(keyframe) - 1, "the last piece has no content"
     return projection
 
 
@@ -27,6 +27,7 @@ class RestoredKeyframes(TestCase):
     """A restored projection that folds the later windows has the same state as the original."""
 
     def check(self, given_steps: list[Step], at: int, max_keys: int = 10**6) -> None:
+        """Make a keyframe after ``at`` windows, restore it, and compare the states after each later window."""
         windows = list(WindowWriter().windows(given_steps))
         at = min(at, len(windows))
         model = Model(MAX_AGE_MS, max_keys)
@@ -97,7 +98,7 @@ class RestoredKeyframes(TestCase):
 
 
 class DamagedKeyframes(TestCase):
-    """A damaged keyframe raises an error that names the piece."""
+    """A keyframe that can't be restored raises an error that says why."""
 
     def setUp(self) -> None:
         projection = SmallProjection(MAX_AGE_MS)

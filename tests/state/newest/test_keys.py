@@ -35,7 +35,7 @@ def model_key(fragment: bytes) -> tuple[Any, ...] | None:
 
 class AnyEvent(TestCase):
     @given(good(), good())
-    def test_keys_are_equal_if_those_of_the_model_are_equal(self, one: Sent, other: Sent) -> None:
+    def test_keys_are_equal_exactly_if_those_of_the_model_are(self, one: Sent, other: Sent) -> None:
         keys = Keys()
         found = []
         for facet, fragment in (decoded(one), decoded(other)):

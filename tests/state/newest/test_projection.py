@@ -111,6 +111,7 @@ class Keys(TestCase):
     """Which events have the same key and replace each other."""
 
     def kept(self, *events: WindowEvent) -> list[bytes]:
+        """Return the state after one window with these events."""
         return Log(Projection(MAX_AGE_MS)).add(events)
 
     def test_the_last_event_of_a_key_is_the_newest_whatever_its_ts(self) -> None:
@@ -219,7 +220,7 @@ class Expiry(TestCase):
         self.assertEqual(len(log.add(after_ms=MAX_AGE_MS + 949)), 1)
         self.assertEqual(log.add(after_ms=1), [])
 
-    def test_phases_and_transitions_do_not_expire(self) -> None:
+    def test_phases_and_transitions_without_a_lifetime_do_not_expire(self) -> None:
         log = Log(Projection(MAX_AGE_MS))
         log.add([window_event("Lsm.FlushStart", node=1), window_event("Swim.Alive", node=1)])
         self.assertEqual(len(log.add(after_ms=10**9)), 2)

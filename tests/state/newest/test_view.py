@@ -23,7 +23,7 @@ class SlicesOfAView(TestCase):
         self.assertEqual(sum(sizes), 1_000)
         self.assertLess(len(sizes), 13)
 
-    def test_the_columns_of_a_slice_match(self) -> None:
+    def test_the_columns_of_a_slice_describe_the_same_events(self) -> None:
         for part in view_of_fsyncs(600).slices():
             for facet, fragment, end_ms in zip(part.facets, part.fragments, part.ends_ms, strict=True):
                 self.assertIn(b'"node":%d,' % facet.nodes[0], fragment)

@@ -51,6 +51,7 @@ class Model:
         return any(window.start_ms < end_ms and window.end_ms > start_ms for window in self.windows)
 
     def kinds(self, node: int, name: str, kind: str, from_ms: int, to_ms: int) -> list[dict[str, Any]]:
+        """Return ``data.kind`` of the events about a node in a range that have the type ``name`` and this kind."""
         found = []
         for _, event in self.events_between(from_ms, to_ms):
             data = event["event"]["data"]
@@ -133,6 +134,7 @@ class Case(SynchronousTestCase):
         return answer
 
     def node(self, number: int, **asked: int) -> dict[str, Any]:
+        """Return the object of one node in the answer."""
         [found] = [entry for entry in self.ask(**asked)["nodes"] if entry["node"] == number]
         return dict(found)
 
@@ -212,7 +214,7 @@ class ModelTests(Case):
 
 
 class TimelineTests(Case):
-    """Examples."""
+    """Single cases, with the expected values written out."""
 
     def test_before_the_first_window_the_answer_is_empty(self) -> None:
         empty = {"from": None, "step_ms": 1_000, "counts": {name: [] for name in COUNT_NAMES}, "nodes": []}

@@ -10,7 +10,7 @@ from tests.support.search import examples, given
 from vizd.state.timeline.series import TIERS, Series, finest_width_s
 
 SMALL_TIERS = ((1, 20), (5, 100), (10, 400))
-"""Small tiers, for short tests."""
+"""The width and the lifetime of each tier, in seconds. They are small, for short tests."""
 
 
 def joined(records: Iterable[bytes]) -> bytes:

@@ -18,11 +18,12 @@ def last_minutes(minutes: float, step_ms: int | None = None) -> Steps:
 
 
 class StepsTests(SynchronousTestCase):
-    def test_by_default_there_are_about_200_steps_of_a_round_number_of_seconds(self) -> None:
+    def test_by_default_there_are_up_to_240_full_steps_of_a_round_number_of_seconds(self) -> None:
         for minutes, step_s in ((1, 1), (4, 1), (5, 2), (15, 5), (60, 20), (120, 30), (720, 300), (1_440, 600)):
             steps = last_minutes(minutes)
             self.assertEqual(steps.step_s, step_s, minutes)
-            self.assertLessEqual(steps.count, 242)
+            # The range can start and end within a step.
+            self.assertLessEqual(steps.count, 240 + 2)
 
     @given(st.integers(0, 2**64), st.integers(0, 90_000_000), st.none() | st.integers(1, 100_000_000))
     def test_steps_cover_the_range_and_begin_at_multiples_of_their_width(
