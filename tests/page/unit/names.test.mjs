@@ -62,16 +62,11 @@ test("if nothing fits, only an ellipsis is shown", () => {
 
 test("no character is cut in two", () => assert.equal(cutMiddle("😀😁😂😃😄", 3, width), "😀…😄"));
 
-test("the first six nodes have a colour each, and the next six the same colours with a notch", () => {
+test("the first six nodes have a colour each, and the next six the same colours", () => {
   assert.deepEqual(
     [0, 5, 6, 11].map((index) => nodeColour(index, MOST_COLOURED)),
-    [
-      { index: 0, notch: false },
-      { index: 5, notch: false },
-      { index: 0, notch: true },
-      { index: 5, notch: true },
-    ],
+    [0, 5, 0, 5],
   );
 });
 
-test("with more than twelve nodes, none has a colour", () => assert.equal(nodeColour(0, 13), null));
+test("with more than twelve nodes, none has a colour", () => assert.equal(nodeColour(0, 13), undefined));

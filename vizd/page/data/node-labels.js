@@ -18,17 +18,14 @@ export class NodeLabels {
     if (key === this.#key) return false;
     this.#key = key;
     named.sort((one, other) => compareNatural(one.label, other.label) || one.id - other.id);
-    this.nodes = named.map(({ id, name, label, watched }, index) => {
-      const colour = nodeColour(index, named.length);
-      return {
-        id,
-        name: visible(name ?? "") || label,
-        label,
-        title: atBeginning(label),
-        colour: colour?.index,
-        isWatched: watched ?? false,
-      };
-    });
+    this.nodes = named.map(({ id, name, label, watched }, index) => ({
+      id,
+      name: visible(name ?? "") || label,
+      label,
+      title: atBeginning(label),
+      colour: nodeColour(index, named.length),
+      isWatched: watched ?? false,
+    }));
     this.byId = new Map(this.nodes.map((node) => [node.id, node]));
     return true;
   }

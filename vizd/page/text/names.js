@@ -5,7 +5,7 @@
  * have the same name. The results are plain text, and must not be set as HTML.
  */
 
-/** As many nodes as can be told apart by colour: six colours, plain and with a notch. */
+/** Each of the six colours is used at most twice. With more nodes, a colour would say too little. */
 export const MOST_COLOURED = 12;
 const COLOURS = 6;
 
@@ -65,12 +65,12 @@ export function cutDistinct(texts, width, measure) {
 }
 
 /**
- * The colour of the node at `index` of the order, if the nodes can be told apart by colour at all.
+ * The colour of the node at `index` of the order.
  *
  * @param {number} index from 0
  * @param {number} count of all nodes
- * @returns {?{index: number, notch: boolean}} 0 to 5, with a notch the second time; null: too many nodes for colours
+ * @returns {number | undefined} 0 to 5; undefined if there are too many nodes for colours
  */
 export function nodeColour(index, count) {
-  return count > MOST_COLOURED ? null : { index: index % COLOURS, notch: index >= COLOURS };
+  return count > MOST_COLOURED ? undefined : index % COLOURS;
 }
