@@ -108,7 +108,7 @@ class AddressWatcher:
 
     @property
     def has_node(self) -> bool:
-        """Whether a node has answered here, and has not answered at another address since."""
+        """Whether a node has answered here, and no other address has taken it over since."""
         return self._process is not None
 
     async def run(self) -> None:
@@ -303,7 +303,7 @@ class AddressWatcher:
             raise
 
     def _locate_absent_peers(self, view: View) -> dict[str, str]:
-        """Return the watched address of each peer that has never answered, by name.
+        """Return the watched address of each peer whose address has no node, by name.
 
         Such an address can't tell its node. But the view lists where each peer listens for Swim.
         """

@@ -1,7 +1,7 @@
 """Publishes what the node at one address answers.
 
 The events go to a *stand-in*: a stream with the name and the number of the node, which is silent or closed when the
-node is. It has a new incarnation only after a restart of the node, so the daemon is first asked which process it knows.
+node is. A new incarnation would look like a restart of the node, so the daemon is first asked which process it knows.
 A node that publishes itself gets no stand-in. Only its requests are published then, on the watcher's own stream.
 """
 

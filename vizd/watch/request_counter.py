@@ -14,7 +14,7 @@ from vizd.wire.vizd_pb2 import RequestsEvt, VizEvent
 __all__ = ["RequestCounter"]
 
 _MAX_INTERVAL_MS = 15_000
-"""Longer than any pause between two questions. The requests of a longer interval would be shown at a wrong time."""
+"""Longer than the usual pauses between two questions. The requests of a longer interval would get a wrong time."""
 _MAX_COUNT = 2**31 - 1
 """The sum of the writes and the reads has to fit into a u32."""
 _FLOOR_READINGS = 3

@@ -67,9 +67,11 @@ async def export_file(
     :param incident_id: export this incident; ``None``: the span from ``start`` to ``end``.
     :param force: replace an existing file.
     """
-    is_stream = _is_stream(name)
+    is_stream = False
     progress = _Progress()
     try:
+        # This already fails for a name that is too long, or in a directory that the user may not read.
+        is_stream = _is_stream(name)
         destination = _open_stream(name) if is_stream else new_file(Path(name), force)
         with progress_bar() as update_bar, destination as opened:
             file = _CountedFile(opened)
