@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 __all__ = ["Allowance", "CpuTimes"]
 
-BUSY_SHARE = 0.95
+BUSY_SHARE = 0.91
 """The share of a window that is filled. The rest keeps a tick that takes a little longer from delaying the next."""
 YIELDING_SHARE = 0.08
 """Work that gives way to the nodes counts up to this share, because it still delays a tick while it runs."""
