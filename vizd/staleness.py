@@ -2,7 +2,7 @@
 
 That knowledge is computed only from the windows that the log has stored. Without new ones its time stands still, and
 the code that computes it can't notice that. This module therefore uses a timer and the monotonic clock. A working
-daemon stores a window each second, even an empty one, and whatever prevents that makes it *stale*.
+daemon stores a window each second, even an empty one. A daemon that fails to do so, for any reason, is *stale*.
 """
 
 from collections.abc import Callable
@@ -23,7 +23,7 @@ __all__ = ["STALE_AFTER_CHECKS", "Staleness", "StalenessMonitor"]
 _logger = Logger("vizd.staleness")
 
 CHECK_INTERVAL_S = 1.0
-"""A daemon stores a window this often even if no node sends events."""
+"""The time between two checks. A working daemon stores a window this often, even if no node sends events."""
 STALE_AFTER_CHECKS = 5
 """The daemon is stale after this many checks in a row without progress. A slow commit or a new connection to Redis
 takes less time. Checks are counted instead of seconds, so that a process that was paused is not stale at once."""
@@ -34,9 +34,9 @@ _STALE_AFTER_MS = int(STALE_AFTER_CHECKS * CHECK_INTERVAL_S * 1_000)
 class Staleness:
     """Since when, and why, the log has stored no new events.
 
-    :ivar since_ms: when this started, in milliseconds since the Unix epoch. It does not change while this lasts.
-    :ivar duration_ms: for how long it has lasted.
-    :ivar reason: why, as a clause, with the solution if it is known. It can change while this lasts.
+    :ivar since_ms: when the log last made progress, in milliseconds since the Unix epoch. It is the same in each check.
+    :ivar duration_ms: the time since then.
+    :ivar reason: the cause as a clause, with the solution if one is known. It can differ from one check to the next.
     """
 
     since_ms: int
@@ -56,9 +56,9 @@ class Staleness:
 class StalenessMonitor(Service):
     """Checks regularly whether the windows that this daemon appends are stored.
 
-    The daemon becomes stale after ``STALE_AFTER_CHECKS`` checks in a row that find a window still not stored, or a tick
-    failed. It recovers only when all windows that waited at the previous check are stored. So a log that is always
-    seconds behind stays stale, and does not alternate.
+    A check fails if an awaited window is still not stored, or if a tick of the coalescer has failed. The daemon becomes
+    stale after ``STALE_AFTER_CHECKS`` failed checks in a row. It recovers only when all windows that waited at the
+    previous check are stored. So a log that is always seconds behind stays stale, and does not flap.
 
     Windows of other daemons do not count: they lack the events of the nodes that are connected to this one.
 
@@ -90,10 +90,12 @@ class StalenessMonitor(Service):
         self._loop.clock = reactor
         self._awaited_count = 1
         """The next check sees progress if this many windows are stored."""
-        self._seen_failures = 0
+        self._seen_tick_failures = 0
+        """The coalescer's count of failed ticks, as of the last check."""
         self._failed_checks = 0
+        """The number of checks since the last one that saw progress."""
         self._progress_s = monotonic()
-        """When a check last saw progress."""
+        """When a check last saw progress, by the monotonic clock."""
         self._stalling.listen_stalled(self._check_stall_at_start)
 
     def listen(self, listener: Callable[[], object]) -> None:
@@ -117,8 +119,8 @@ class StalenessMonitor(Service):
 
     def _check(self) -> None:
         # A tick that fails loses its events, even if the next one stores an empty window.
-        has_failed_tick = self._coalescer.failures > self._seen_failures
-        self._seen_failures = self._coalescer.failures
+        has_failed_tick = self._coalescer.failures > self._seen_tick_failures
+        self._seen_tick_failures = self._coalescer.failures
         if self._stored_count >= self._awaited_count and not has_failed_tick:
             self._failed_checks = 0
             self._progress_s = self._monotonic()
@@ -126,7 +128,7 @@ class StalenessMonitor(Service):
             self._report_recovery()
             return
         self._failed_checks += 1
-        # The daemon can be stale after fewer checks, from ``_check_stall_at_start``.
+        # ``_check_stall_at_start`` can have made the daemon stale after fewer checks.
         if self.current is not None or self._failed_checks >= STALE_AFTER_CHECKS:
             self._await_waiting_windows()
             self._report_stale()
@@ -136,7 +138,7 @@ class StalenessMonitor(Service):
         self._awaited_count = max(self._coalescer.appended_count, self._stored_count + 1)
 
     def _check_stall_at_start(self) -> None:
-        """Become stale at once if the log stalls before this daemon has stored anything, and its content is old."""
+        """Become stale at once if the log stalls before this daemon has stored anything, and the log is old."""
         newest_ms = self._log.head.end_ms
         if self.current is not None or self._stored_count > 0 or newest_ms is None:
             return
@@ -146,6 +148,7 @@ class StalenessMonitor(Service):
             self._report_stale()
 
     def _report_stale(self) -> None:
+        """Update ``current`` and call the listeners. Log a warning only when the daemon becomes stale."""
         duration_ms = round((self._monotonic() - self._progress_s) * 1_000)
         reason = self._find_reason()
         if self.current is None:
@@ -157,6 +160,7 @@ class StalenessMonitor(Service):
         self._call_listeners()
 
     def _report_recovery(self) -> None:
+        """If the daemon was stale, clear ``current`` and call the listeners."""
         if self.current is not None:
             _logger.info("events are stored again after {duration}", duration=duration_text(self.current.duration_ms))
             self.current = None

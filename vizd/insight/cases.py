@@ -4,8 +4,8 @@ A *subject* is what a condition is about, such as ``{"node": 2, "shard": 7}``. A
 condition for a subject. When that has held long enough, the case is a *problem*, and gets a finding. The finding closes
 after the condition has not held for some time.
 
-Findings open only in ``Cases.update_findings``, at the end of a window. A subject therefore never gets two in one
-window, and the seq of the window makes the id of a finding unique.
+Findings open only in ``Cases.update_findings``, at the end of a window. A subject therefore never gets two findings in
+one window, and the sequence number of the window makes the id of a finding unique.
 """
 
 from collections.abc import Iterable, Mapping
@@ -23,14 +23,14 @@ __all__ = ["LAPSED", "OVER", "Case", "CaseChange", "Cases"]
 
 # How a problem has ended.
 OVER = "over"
-"""Its rule has seen the end."""
+"""The rule has reported that the condition no longer holds."""
 LAPSED = "lapsed"
-"""It was not reported again in time."""
+"""The rule has not reported the condition again in time."""
 
 _UPDATE_INTERVAL_MS = 1_000
 """A finding changes at most this often, although a rule may report a new value in each window."""
 _MAX_POSITIONS = 4
-"""The evidence of a case has this many of its first positions in the log, and as many of its last ones."""
+"""As its evidence, a case keeps this many of the first positions that show it in the log, and as many of the last."""
 _SETTLING_MS = 5_000
 """Incidents treat a problem as past when its condition has not held for this long, even if its finding is still open.
 They do not do so at once, because a value near its limit crosses it often."""
@@ -39,21 +39,22 @@ They do not do so at once, because a value near its limit crosses it often."""
 class Case(msgspec.Struct, array_like=True, eq=False):
     """A subject for which the condition of a rule holds, or held until recently. It is stored in keyframes.
 
-    :ivar key: identifies the subject within its rule.
+    :ivar key: identifies the subject within its rule, such as ``node-2/shard-7``.
+    :ivar subject: what the condition is about.
     :ivar since_ms: when the condition started to hold.
     :ivar span_ms: from this time on, the log needs all events of the witnesses for the finding to be conclusive.
     :ivar seen_ms: when the rule last reported that the condition holds.
     :ivar detail: the text of the finding.
-    :ivar conclusive: no missing events could contradict the finding. Once it is false, it stays so.
+    :ivar conclusive: no missing events could contradict the finding. Once this is false, it stays false.
     :ivar witnesses: nodes whose events could contradict the finding.
     :ivar lapses_ms: the case ends at this time, unless the rule reports the condition again; ``None``: no limit.
     :ivar ceased_ms: when the condition ceased to hold; ``None``: it holds.
-    :ivar first: positions after the first windows that show the condition.
-    :ivar last: the same for the last windows.
-    :ivar finding: its newest version; ``None``: no finding is open yet.
+    :ivar first: the positions in the log after the first windows that show the condition.
+    :ivar last: the positions after the last such windows; empty until ``first`` is full.
+    :ivar finding: the newest version of the case's finding; ``None``: no finding is open yet.
     :ivar told_ms: when that version was made.
-    :ivar due_ms: when it has to be checked again; ``None``: only when the rule reports a change.
-    :ivar turn: its order among the cases that are due at the same time.
+    :ivar due_ms: when the case has to be checked again; ``None``: only when the rule reports a change.
+    :ivar turn: the place of the case among those that are due at the same time.
     :ivar values: the texts for the placeholders in the ``Wording`` of the rule.
     """
 
@@ -81,7 +82,7 @@ class Case(msgspec.Struct, array_like=True, eq=False):
         return self.finding.id if self.finding else None
 
     def has_ceased(self, now_ms: int) -> bool:
-        """Return whether the condition has not held for ``_SETTLING_MS``."""
+        """Return whether the condition has ceased for good, as incidents see it: at least ``_SETTLING_MS`` ago."""
         return self.ceased_ms is not None and now_ms >= self.ceased_ms + _SETTLING_MS
 
     def add_evidence(self, position: Position) -> None:
@@ -100,6 +101,7 @@ class Case(msgspec.Struct, array_like=True, eq=False):
 class CaseChange(NamedTuple):
     """A problem has started, changed or ended. Incidents are made from these changes.
 
+    :ivar case: the case of the problem. It is no copy, and so shows its newest state.
     :ivar ended_ms: when the problem ended; ``None``: it lasts.
     :ivar end: ``OVER`` or ``LAPSED``. It is empty while the problem lasts, and if the case was closed without a
         recovery, as when its node dies.
@@ -111,11 +113,11 @@ class CaseChange(NamedTuple):
 
 
 class Cases:
-    """The cases of one rule.
+    """The cases of one rule. The rule reports its condition here, and ``update_findings`` turns that into findings.
 
     :ivar of_window: the changes of problems in the current window.
     :cvar MAX_SUBJECTS: the most cases at once: one for each shard that the verdicts keep. Further subjects are ignored.
-    :cvar MAX_OPEN: the number of findings that are open at once; further ones open when others close. A user does not
+    :cvar MAX_OPEN: the most findings that are open at once; further ones open when others close. A user does not
         read more findings of one rule, and no rule can displace the findings of others.
     """
 
@@ -133,10 +135,10 @@ class Cases:
     ) -> None:
         """
         :param rule: the name of the rule.
-        :param severity: that of its findings.
+        :param severity: the severity of its findings.
         :param store: receives each version of its findings.
         :param opens_after_ms: how long the condition must hold before a finding opens.
-        :param closes_after_ms: how long the condition must not hold before a finding closes.
+        :param closes_after_ms: how long after the end of the condition a finding closes.
         """
         self.of_window: list[CaseChange] = []
         self._rule = rule
@@ -154,6 +156,7 @@ class Cases:
         """The problems that wait for a finding, because ``MAX_OPEN`` are open."""
         self._changed: dict[str, Case] = {}
         """The cases that ``update_findings`` has to check at the end of this window."""
+        # The look-up by key is what ``_cases`` requires before a case changes.
         self._schedule = Schedule[Case](before_change=lambda case: self._cases.get(case.key))
 
     def __len__(self) -> int:
@@ -190,7 +193,7 @@ class Cases:
         lapses_after_ms: int | None = None,
         evidence: Iterable[Position] = (),
     ) -> None:
-        """Report that the condition holds for a subject.
+        """Report that the condition holds for a subject. A new subject is ignored if there are ``MAX_SUBJECTS``.
 
         :param detail: the text of the finding. A new text updates the finding, and adds the current window to its
             evidence.
@@ -270,7 +273,7 @@ class Cases:
             self._remove_case(case, self._cluster.time.now_ms)
 
     def close_cases_of_node(self, node: int) -> None:
-        """Remove all cases about a node, and close their findings immediately."""
+        """Do what ``close_case`` does for all cases about a node, including those about its engines."""
         node_cases = [case for case in self._cases.values() if case.subject.get("node") == node]
         for case in node_cases:
             self._remove_case(case, self._cluster.time.now_ms)
@@ -320,13 +323,14 @@ class Cases:
             self._open_finding(longest_waiting, now_ms)
 
     def check_missing_events(self) -> None:
-        """Check whether open findings have become inconclusive because of missing events."""
+        """Find the open findings that missing events have made inconclusive. ``update_findings`` then updates them."""
         for case in self._open.values():
             if case.conclusive and case.witnesses and not self._is_conclusive(case):
                 self._changed[case.key] = case
 
     def _update_case(self, case: Case, now_ms: int) -> None:
-        # It has been removed since it changed, and its subject may have a new case.
+        """Remove a case, or open or update its finding, if that is due. Otherwise schedule its next check."""
+        # Skip a case that has been removed since it changed. Its subject may even have a new case by now.
         if self._cases.get(case.key) is not case:
             return
         if case.ceased_ms is not None:
@@ -350,14 +354,15 @@ class Cases:
         if now_ms >= closes_ms:
             self._remove_case(case, ceased_ms, OVER)
         elif case.has_ceased(now_ms):
-            # Incidents learn of this before the finding closes.
+            # Incidents treat the problem as past from now on, although its finding stays open.
             self.of_window.append(CaseChange(case))
             self._schedule_check(case, closes_ms)
         else:
             self._schedule_check(case, min(closes_ms, ceased_ms + _SETTLING_MS))
 
     def _open_if_due(self, case: Case, now_ms: int) -> None:
-        # Time in which the daemon did not listen does not show that the condition held.
+        """Open the finding of a case if its condition has held for long enough, or else schedule a check."""
+        # Time in which the daemon did not run does not show that the condition held.
         if self._opens_after_ms:
             case.since_ms = max(case.since_ms, self._cluster.time.listening_ms)
         opens_ms = case.since_ms + self._opens_after_ms
@@ -384,14 +389,15 @@ class Cases:
         self._store_version(case, finding_id, now_ms, is_open=True)
 
     def _update_finding(self, case: Case, finding: Finding, now_ms: int) -> None:
+        """Store a new version of a finding that no longer matches its case, as soon as the last one is old enough."""
         is_up_to_date = case.detail == finding.detail and self._is_conclusive(case) == finding.conclusive
         if is_up_to_date:
             return
-        updates_ms = case.told_ms + _UPDATE_INTERVAL_MS
-        if now_ms >= updates_ms:
+        next_update_ms = case.told_ms + _UPDATE_INTERVAL_MS
+        if now_ms >= next_update_ms:
             self._store_version(case, finding.id, now_ms, is_open=True)
         else:
-            self._schedule_check(case, updates_ms)
+            self._schedule_check(case, next_update_ms)
 
     def _remove_case(self, case: Case, last_ms: int, end: str = "") -> None:
         """Remove a case, and close its finding.
@@ -411,8 +417,11 @@ class Cases:
             self._store_version(case, case.finding.id, ended_ms, is_open=False)
 
     def _store_version(self, case: Case, finding_id: str, last_ms: int, *, is_open: bool) -> None:
-        """Make a new version of the finding of a case, and store it in the case and in the store."""
-        # ``_remove_case`` has already recorded the end.
+        """Make a new version of the finding of a case, and store it in the case and in the store.
+
+        :param last_ms: the value of ``Finding.last_ms``.
+        """
+        # For a finding that closes, ``_remove_case`` has already recorded the change.
         if is_open:
             self.of_window.append(CaseChange(case))
         case.conclusive = self._is_conclusive(case)
@@ -438,7 +447,7 @@ class Cases:
 
 
 def _key(subject: Mapping[str, Any]) -> str:
-    """Return a text such as ``node-2/shard-7``. An empty subject stands for the daemon."""
+    """Return a text such as ``node-2/shard-7``. An empty subject stands for the daemon or the whole cluster."""
     if not subject:
         return "daemon"
     return "/".join(f"{name}-{value}" for name, value in subject.items())

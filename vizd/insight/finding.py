@@ -18,16 +18,19 @@ SEVERITIES = ("critical", "warning", "info")
 class Finding:
     """One version of a finding. A later version has the same ``id`` and a higher ``change``.
 
-    :ivar id: identifies the finding within the log: the rule, the subject, and the seq of the window in which it
-        opened, such as ``node-dead/node-2/4711``. It can be part of a URL, and has at most 128 characters.
-    :ivar subject: the node or shard that it is about.
+    :ivar id: identifies the finding within the log, such as ``node-dead/node-2/4711``: the rule, the subject, and the
+        sequence number of the window in which it opened. It can be part of a URL, and has at most 128 characters.
+    :ivar rule: the name of the rule that has found it.
+    :ivar severity: one of ``SEVERITIES``.
+    :ivar subject: what it is about, such as ``{"shard": 7}``; empty for the daemon or the whole cluster.
     :ivar first_ms: when the problem started.
-    :ivar last_ms: while it is open, the time of this version; afterwards, when the problem ended.
+    :ivar last_ms: while the finding is open, the time of this version; afterwards, when the problem ended.
+    :ivar open: the finding has not closed yet.
     :ivar conclusive: the log lacks no events that could contradict it.
     :ivar detail: the problem in words.
     :ivar positions: the places in the log after the first and the last windows that show the problem.
     :ivar change: the number of the change that made this version. All findings share one counter.
-    :ivar changed_ms: when this version was made. It is 0 if an older daemon has stored it, so comparisons ignore it.
+    :ivar changed_ms: when this version was made. Older daemons did not store this, so it can be 0; ``==`` ignores it.
     """
 
     id: str
@@ -45,7 +48,7 @@ class Finding:
 
     @property
     def opened_seq(self) -> int:
-        """The seq of the window in which it opened."""
+        """The sequence number of the window in which the finding opened."""
         _, _, seq = self.id.rpartition("/")
         return int(seq)
 
@@ -66,7 +69,7 @@ class FindingStore:
     """The newest version of each finding of all rules.
 
     :ivar change_count: the number of changes so far.
-    :cvar MAX_CLOSED: the number of closed findings that are kept, since each is part of every keyframe. Beyond it, the
+    :cvar MAX_CLOSED: the most closed findings that are kept, because each is part of every keyframe. Beyond it, the
         one that closed first is removed. ``Cases.MAX_OPEN`` limits the open ones.
     """
 
@@ -121,7 +124,9 @@ class FindingStore:
         self._closed = {finding.id: finding for finding in self._newest.values() if not finding.open}
 
     def rewind(self, position: Position, at_ms: int) -> None:
-        """Return to an earlier position. Old versions are not stored, so each finding keeps its newest ``detail``.
+        """Go back to an earlier position: drop the findings that opened later, and reopen those that closed later.
+
+        Old versions are not stored, so each finding keeps its newest ``detail``.
 
         :param at_ms: the time of the log at ``position``.
         """
@@ -129,14 +134,14 @@ class FindingStore:
         for finding in self._newest.values():
             if finding.opened_seq > position.seq:
                 continue
-            # A finding has closed at ``changed_ms``. Where that is 0, ``last_ms`` is the best estimate.
+            # ``changed_ms`` of a closed finding is when it closed. If that is 0, ``last_ms`` is the best estimate.
             was_open = finding.open or max(finding.last_ms, finding.changed_ms) > at_ms
             positions = tuple(evidence for evidence in finding.positions if evidence.seq <= position.seq)
             kept.append(replace(finding, open=was_open, last_ms=min(finding.last_ms, at_ms), positions=positions))
         self.restore(self.change_count, kept)
 
     def trim(self, before_ms: int) -> None:
-        """Remove the oldest closed findings, as long as they ended before ``before_ms``. Fast if there are none."""
+        """Remove closed findings in the order in which they closed, up to the first that lasted until ``before_ms``."""
         while self._closed:
             oldest = next(iter(self._closed.values()))
             if oldest.last_ms >= before_ms:
@@ -157,7 +162,7 @@ class FindingStore:
         return reversed(changed)
 
     def sorted_by_severity(self, *, only_open: bool = False) -> list[Finding]:
-        """Return the open findings before the closed ones, each by severity, and the newest first within a severity."""
+        """Return the open findings, then the closed ones. Each group is sorted by severity, then by latest change."""
         findings = [finding for finding in self._newest.values() if finding.open or not only_open]
         return sorted(findings, key=_display_order)
 

@@ -1,6 +1,6 @@
 """The fold that makes the findings: it passes each window of the log, in order, to the rules.
 
-A fold computes its result from the windows alone, so every daemon that reads them has the same findings.
+A fold computes its result from the windows alone. So daemons with the same log and thresholds have the same findings.
 
 Only the events that a rule needs are decoded. They are selected by kind, so a flood of other events costs little.
 """
@@ -23,7 +23,7 @@ __all__ = ["Insight"]
 _NEWEST_ONLY_KINDS = frozenset(kind for kind in KINDS if str(kind) in ("Lsm.L0Stall", "Lsm.WritePressureUpdate"))
 """A node may report thousands of these a second. Only the newest of each node and shard in a window is processed."""
 _KIND_NAMES = tuple(str(kind) for kind in KINDS)
-"""Such as ``Raft.LeaderElected``, by the index of a kind."""
+"""The full name of each kind of event, such as ``Raft.LeaderElected``, by the index of the kind."""
 _KIND_TABLE_BYTES = 256
 """``Window.indexes_of`` takes a table with a byte for each possible index of a kind: 1 if it is to be selected."""
 _DEFAULTS = Thresholds()
@@ -40,14 +40,15 @@ class Insight:
             for rule in RULES
             if thresholds.is_enabled(rule)
         ]
-        # Marks and statuses of shards are many, and few rules need them.
+        # There are many marks and statuses of shards, so they are passed only to the few rules that use them.
         self._mark_rules = self._rules_that_override(Rule.process_mark)
         self._shard_rules = self._rules_that_override(Rule.process_shard_status)
         self._rules_by_kind = {kind: [rule for rule in self._rules if str(kind) in rule.kinds] for kind in KINDS}
-        self._seen: set[str] = set()
+        self._seen_inputs: set[str] = set()
         """The ``Rule.inputs`` that have occurred: kinds and types of events, ``Hello`` and ``sent_ms``."""
 
     def _rules_that_override(self, method: Callable[..., None]) -> list[Rule]:
+        """Return the enabled rules that have their own version of a method of ``Rule``."""
         return [rule for rule in self._rules if getattr(type(rule), method.__name__) is not method]
 
     # Folding.
@@ -87,13 +88,13 @@ class Insight:
 
     def _record_inputs(self, kind_indexes: Iterable[int]) -> None:
         for kind_index in kind_indexes:
-            self._seen.add(_KIND_NAMES[kind_index])
-            self._seen.add(KINDS[kind_index].type.name)
+            self._seen_inputs.add(_KIND_NAMES[kind_index])
+            self._seen_inputs.add(KINDS[kind_index].type.name)
 
     def _select_events(self, window: Window, kind_indexes: set[int]) -> Sequence[int]:
         """Return the indexes of the events that the rules need, in order.
 
-        :param kind_indexes: the kinds that occur in the window.
+        :param kind_indexes: the indexes in ``KINDS`` of the kinds that occur in the window.
         """
         kind_names = {_KIND_NAMES[kind_index] for kind_index in kind_indexes}
         all_needed = bytearray(_KIND_TABLE_BYTES)
@@ -112,13 +113,13 @@ class Insight:
         return sorted([*window.indexes_of(bytes(all_needed)), *newest_by_facet.values()])
 
     def _process_mark(self, mark: PublisherMark, process_change: str | None) -> None:
-        """Pass a mark to the rules.
+        """Pass a mark, which is the log's note on the stream of a node, to the rules. Record it as an input, too.
 
         :param process_change: ``restarted`` or ``disconnected``, if the mark shows this of the node's process.
         """
-        self._seen.add("Hello")
+        self._seen_inputs.add("Hello")
         if mark.skew_ms is not None:
-            self._seen.add("sent_ms")
+            self._seen_inputs.add("sent_ms")
         if process_change is not None:
             for rule in self._rules:
                 rule.process_node_end(mark.publisher.node, process_change)
@@ -166,14 +167,14 @@ class Insight:
 
     def keyframe(self) -> Iterator[bytes]:
         """Return the current state as the pieces of a keyframe. ``fold`` may be called before all of them are read."""
-        return keyframe_pieces(self._cluster, self._finding_store, self._rules, self._seen)
+        return keyframe_pieces(self._cluster, self._finding_store, self._rules, self._seen_inputs)
 
     def restore(self, pieces: Iterable[bytes]) -> None:
         """Restore the state from a keyframe.
 
-        The state of rules that are disabled now is ignored. Rules that were disabled then start without state.
+        The state of a rule that is disabled now is ignored. A rule that the keyframe lacks starts without state.
 
-        :raises ValueError: the keyframe cannot be read. The state has not changed then.
+        :raises ValueError: the keyframe cannot be read. In that case, nothing has changed.
         """
         self._load(read_keyframe(pieces, self._cluster))
         self._cluster.clear_changes()
@@ -182,19 +183,19 @@ class Insight:
     def restore_converted(self, stored: StoredInsight) -> None:
         """As ``restore``, for a keyframe that ``vizd.legacy`` has converted.
 
-        Its verdicts and findings were made in another way, so all nodes and shards are judged again.
+        The earlier version of the daemon judged differently, so all nodes and shards are judged again.
         """
         cluster = self._cluster
         self._load(stored)
-        cluster.members.reconsider()
-        cluster.shards.reconsider()
+        cluster.members.reconsider_all()
+        cluster.shards.reconsider_all()
         cluster.settle()
         # An earlier version may have opened a finding for a leader that only sends no data.
         for shard, status in cluster.statuses.shards.items():
             if status.writes_reason == "leader-unseen":
                 for rule in self._shard_rules:
                     rule.cases.close_case({"shard": shard})
-        # The rules see each status again. It is its own predecessor, so that no node seems to have just ended.
+        # The rules see each status again. It is also passed as the previous one, so that no node seems to end just now.
         self._process_statuses((status, status) for status in cluster.statuses.newest())
         self._update_findings()
         cluster.clear_changes()
@@ -202,10 +203,10 @@ class Insight:
 
     def _load(self, stored: StoredInsight) -> None:
         restore_stored(stored, self._cluster, self._finding_store, self._rules)
-        self._seen |= stored.header.seen
+        self._seen_inputs |= stored.header.seen
 
     def rewind(self, position: Position, at_ms: int) -> None:
-        """Make the findings those of an earlier position. The rules are not rewound, so no ``fold`` may follow.
+        """Take the findings back to an earlier position. The rules are not rewound, so no ``fold`` may follow.
 
         :param at_ms: the time of the log at ``position``.
         """
@@ -227,7 +228,7 @@ class Insight:
         return self._finding_store.changed_since(change)
 
     def open_findings(self) -> list[Finding]:
-        """Return the open findings by severity, and the newest first within a severity."""
+        """Return the open findings by severity. Within a severity, the one that has changed last is the first."""
         return self._finding_store.sorted_by_severity(only_open=True)
 
     def findings(self) -> list[Finding]:
@@ -241,8 +242,8 @@ class Insight:
 
     @property
     def no_data(self) -> list[str]:
-        """The rules that have not received any input yet, and so cannot find anything; in the order of ``RULES``."""
-        return [rule.name for rule in self._rules if self._seen.isdisjoint(rule.inputs)]
+        """The names of the rules that have had no input yet, and so cannot find anything; in the order of ``RULES``."""
+        return [rule.name for rule in self._rules if self._seen_inputs.isdisjoint(rule.inputs)]
 
     @property
     def truncated(self) -> bool:

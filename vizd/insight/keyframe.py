@@ -43,7 +43,8 @@ __all__ = [
 ]
 
 VERSION = 2
-"""Must be increased with each change of the format, also of what a rule stores. ``vizd.legacy`` reads version 1."""
+"""The version of the format. Increase it with each change of the format, including a change of what a rule stores.
+Keyframes of version 1 are read by ``vizd.legacy``."""
 _ROWS = 256
 """The number of rows in a piece, so that making a piece takes about 0.3 ms."""
 
@@ -51,6 +52,7 @@ _ROWS = 256
 class InsightHeader(msgspec.Struct, array_like=True, tag="place"):
     """The first piece.
 
+    :ivar time: the time of the log at the keyframe.
     :ivar findings: the number of changes of findings so far.
     :ivar statuses: the number of changes of statuses so far.
     :ivar seen: the inputs of rules that have occurred.
@@ -65,7 +67,8 @@ class InsightHeader(msgspec.Struct, array_like=True, tag="place"):
 class Evidence(msgspec.Struct, omit_defaults=True):
     """Rows of the tables of ``Cluster``, in order. In a piece, only one table has rows.
 
-    A pair starts with the number of its node. The rows of ``shards`` are still encoded.
+    A row that is a pair has the number of a node, and the evidence about that node. The rows of ``shards`` are encoded
+    separately. ``statuses_before`` and ``statuses`` are the two results of ``Statuses.stored_statuses``.
     """
 
     members: list[tuple[int, Member]] = []
@@ -112,7 +115,7 @@ class _Cases(msgspec.Struct, array_like=True, tag="cases"):
 
 
 class RuleMemory(msgspec.Struct, array_like=True, tag="memory"):
-    """Some of the subjects that a rule stores under a name."""
+    """Some of the entries of one ``Subjects`` of a rule, encoded. ``name`` is the name given to ``create_subjects``."""
 
     rule: str
     name: str
@@ -120,7 +123,7 @@ class RuleMemory(msgspec.Struct, array_like=True, tag="memory"):
 
 
 RuleContent = _Findings | _Queues | _Cases | RuleMemory
-"""The pieces about the rules. They are the same in version 1 of the format."""
+"""The content of the pieces about the rules. Version 1 of the format has the same."""
 _Content = InsightHeader | _Rows | RuleContent
 _codec: KeyframeCodec[_Content] = KeyframeCodec(VERSION, _Content)
 
@@ -132,7 +135,7 @@ def keyframe_pieces(cluster: Cluster, store: FindingStore, rules: Sequence[Rule]
     """Return the pieces of a keyframe of the current state.
 
     The state is copied now, and each piece is encoded when it is read. So the state may change in between. For this
-    reason, neither this function nor its helpers are generators: those would copy it too late.
+    reason, neither this function nor its helpers are generators: a generator would copy the state too late.
 
     :param seen: the inputs of rules that have occurred.
     """
@@ -183,10 +186,12 @@ def _evidence_contents(cluster: Cluster) -> Iterator[_Rows]:
 
 @dataclass(frozen=True, slots=True)
 class StoredInsight:
-    """The decoded content of the part.
+    """The decoded content of the part ``insight`` of a keyframe.
 
+    :ivar header: the first piece.
     :ivar evidence: all rows of each table.
     :ivar shards: the decoded rows of the table ``shards``.
+    :ivar rule_contents: the findings, and the cases and the memory of all rules, in the order of the pieces.
     """
 
     header: InsightHeader
@@ -206,7 +211,7 @@ class _RuleState:
 
 
 def read_keyframe(pieces: Iterable[bytes], cluster: Cluster) -> StoredInsight:
-    """Return the content of the part. ``cluster`` only decodes the shards, and does not change.
+    """Decode the pieces of a keyframe. ``cluster`` is used only to decode the shards, and does not change.
 
     :raises ValueError: the pieces cannot be read.
     """
@@ -226,7 +231,7 @@ def read_keyframe(pieces: Iterable[bytes], cluster: Cluster) -> StoredInsight:
 def restore_stored(stored: StoredInsight, cluster: Cluster, store: FindingStore, rules: Sequence[Rule]) -> None:
     """Restore the verdicts, the findings and the rules. The state of a rule that is not in ``rules`` is ignored.
 
-    :raises ValueError: the content does not fit a rule. Nothing has changed then.
+    :raises ValueError: the content does not fit a rule. In that case, nothing has changed.
     """
     contents = stored.rule_contents
     # This can fail, so it is done before anything changes.
@@ -236,8 +241,8 @@ def restore_stored(stored: StoredInsight, cluster: Cluster, store: FindingStore,
     stored_rules = {content.rule for content in contents if isinstance(content, _Queues)}
     # A keyframe that lacks a rule may be from a daemon with other verdicts. The next window judges all subjects again.
     if not stored_rules.issuperset(rule_states):
-        cluster.members.reconsider()
-        cluster.shards.reconsider()
+        cluster.members.reconsider_all()
+        cluster.shards.reconsider_all()
 
     findings = chain.from_iterable(content.newest for content in contents if isinstance(content, _Findings))
     store.restore(stored.header.findings, (finding for finding in findings if finding.rule in rule_states))
@@ -249,6 +254,7 @@ def restore_stored(stored: StoredInsight, cluster: Cluster, store: FindingStore,
 
 
 def _restore_cluster(cluster: Cluster, stored: StoredInsight) -> None:
+    """Restore the evidence and the statuses. The order matters: members need the statuses, and shards the members."""
     evidence = stored.evidence
     cluster.time.restore(stored.header.time)
     cluster.statuses.restore(stored.header.statuses, evidence.statuses_before, evidence.statuses)
@@ -259,9 +265,9 @@ def _restore_cluster(cluster: Cluster, stored: StoredInsight) -> None:
 
 
 def _read_rule(rule: Rule, contents: Iterable[RuleContent]) -> _RuleState:
-    """Return the state of a rule.
+    """Collect and decode the state of one rule from the content about all rules.
 
-    :raises ValueError: it does not match the rule, or is inconsistent.
+    :raises ValueError: the state does not match the rule, or is inconsistent.
     """
     state = _RuleState()
     for content in contents:

@@ -47,8 +47,11 @@ class Subjects(CopiedDict[K, V]):
 class Threshold:
     """A number of a rule that users can configure.
 
-    :ivar name: its key in the file of ``--insight-config``. That of a time ends with its unit.
-    :ivar meaning: its meaning, for the table in ``docs/reference/insight.md``.
+    :ivar name: its key in the file of ``--insight-config``. The name of a duration ends with its unit.
+    :ivar default: its value if the file does not set it.
+    :ivar minimum: the lowest value that the file may set.
+    :ivar maximum: the highest value that the file may set.
+    :ivar meaning: a short description, for the table in ``docs/reference/insight.md``.
     """
 
     name: str
@@ -69,10 +72,10 @@ class Wording:
     - ``<in {time}|>`` has two forms. The first uses the ``values`` that the rule has reported with its condition. The
       second, here empty, is for problems without values, or with different ones.
 
-    :ivar title: what the problem is.
-    :ivar ended: the same after it has ended.
-    :ivar rest: the sentence after the title; empty: none.
-    :ivar ended_rest: the same after the problem has ended.
+    :ivar title: the title of the incident while the problem lasts.
+    :ivar ended: the title after the problem has ended.
+    :ivar rest: the sentence after ``title``; empty: none.
+    :ivar ended_rest: the sentence after ``ended``; empty: none.
     :ivar began: the line in the history of an incident for the start of the problem; empty: the same as ``ended``.
     :ivar over: the line for an end that the rule has reported with ``Cases.end_condition``; empty: none.
     :ivar lapsed: the line for the last report of a problem that was not reported again; empty: none.
@@ -95,8 +98,8 @@ class Guidance:
 
     :ivar action: what to do while the problem lasts.
     :ivar check: where to look for the cause. It is also shown after the end, so it must be true then.
-    :ivar event_types: such as ``lsm,compaction``. The incident shows ``check`` with a command that lists the events of
-        these types around ``{since}``.
+    :ivar event_types: types of events, such as ``lsm,compaction``. The incident shows ``check`` with a command that
+        lists the events of these types around ``{since}``.
     """
 
     action: str
@@ -125,16 +128,17 @@ class Rule:
     :cvar inputs: the rule is reported as having no data until one of these has occurred: a kind or type of events,
         ``Hello`` for any stream of a node, or ``sent_ms`` for a message with the node's time.
     :cvar thresholds: what users can configure. ``after_s`` is how long the condition must hold before a finding opens.
-    :cvar closes_after_ms: how long the condition must not hold before a finding closes.
+    :cvar closes_after_ms: how long after the end of the condition a finding closes.
     :cvar named_after_ms: the summary of the cluster names a case that has lasted this long, before its finding opens;
         ``None``: it waits for the finding.
-    :cvar may_lose_data: acknowledged writes may be lost in its problems.
-    :cvar stops_engine: while it has a finding about an engine, that replica does not count for a majority.
+    :cvar may_lose_data: its problems may lose writes that were already acknowledged.
+    :cvar stops_engine: while the rule has a finding about an engine, that replica does not count for a majority.
     :ivar cluster: the time of the log, and the verdicts about nodes and shards.
+    :ivar threshold_values: the configured or default value of each of its ``thresholds``, by name.
     :ivar cases: receives the reports of the rule.
     :ivar subjects_by_name: all results of ``create_subjects``, for the keyframes.
 
-    These decide how its problems become incidents:
+    The following attributes decide how the problems of a rule become incidents:
 
     :cvar precedence: its problems explain those of rules with a higher number, and so give an incident its name.
     :cvar is_absence: its problems are nodes that are away. The incident takes its title from their verdicts.
@@ -145,10 +149,10 @@ class Rule:
     :cvar writes_reason: the ``ShardStatus.writes_reason`` of its problems, if they have only one.
     :cvar explains_shards: a problem of a node can be the reason for problems of its shards that start later.
     :cvar shows_outage: a problem of a node can be the result of an earlier problem of its shards.
-    :cvar stops_node: the node of a problem stores no writes.
-    :cvar fails_writes: writes to the shards of the node of a problem fail.
-    :cvar delays_engine: writes to the engine of a problem wait.
-    :cvar delays_leader: writes to the shards that the node of a problem leads may be slow.
+    :cvar stops_node: a node with this problem stores no writes.
+    :cvar fails_writes: if a node has this problem, writes to its shards fail.
+    :cvar delays_engine: if an engine has this problem, writes to it have to wait.
+    :cvar delays_leader: if a node has this problem, writes to the shards that it leads may be slow.
     """
 
     name: ClassVar[str]
@@ -183,7 +187,7 @@ class Rule:
 
     def __init__(self, cluster: Cluster, store: FindingStore, threshold_values: Mapping[str, int]) -> None:
         """
-        :param threshold_values: the values of its ``thresholds``, by name.
+        :param store: receives each version of the rule's findings.
         """
         self.cluster = cluster
         self.threshold_values = threshold_values
@@ -201,27 +205,29 @@ class Rule:
     def prepare_subjects(self) -> None:
         """Create what the rule remembers between windows, with ``create_subjects``. Nothing else survives a restart."""
 
-    def create_subjects(self, name: str, entry: Any) -> Subjects[Any, Any]:
+    def create_subjects(self, name: str, entry_type: Any) -> Subjects[Any, Any]:
         """Return an empty ``Subjects``, and register it for the keyframes.
 
-        :param name: identifies them within the rule. Keyframes contain it, so it must never change.
-        :param entry: the type of (key, value), for msgspec.
+        :param name: identifies the result within the rule. Keyframes contain the name, so it must never change.
+        :param entry_type: the type of a key with its value, such as ``tuple[int, str]``, for decoding keyframes.
         """
-        subjects: Subjects[Any, Any] = Subjects(entry)
+        subjects: Subjects[Any, Any] = Subjects(entry_type)
         self.subjects_by_name[name] = subjects
         return subjects
 
     def is_idle(self, kinds: Container[str]) -> bool:
         """Return whether the rule needs none of its events in this window, so that they need not be decoded.
 
-        :param kinds: the kinds that occur in the window.
+        The rule may still get events that another rule needs.
+
+        :param kinds: the full names of the kinds that occur in the window, such as ``Lsm.L0Stall``.
         """
         return False
 
     def process_event(self, event: Event) -> None:
         """Process an event of one of ``kinds``.
 
-        Of ``Lsm.L0Stall`` and ``Lsm.WritePressureUpdate``, it gets only the newest of each engine in a window.
+        Of ``Lsm.L0Stall`` and ``Lsm.WritePressureUpdate``, a rule gets only the newest of each engine in a window.
         """
 
     def process_mark(self, mark: PublisherMark) -> None:
@@ -233,11 +239,11 @@ class Rule:
     def process_shard_status(self, status: ShardStatus) -> None:
         """Process a new status of a shard, at the end of a window."""
 
-    def process_node_end(self, node: int, why: str) -> None:
-        """Process the end of a node or of its process.
+    def process_node_end(self, node: int, reason: str) -> None:
+        """Process that the stream, the process or the membership of a node has ended.
 
-        :param why: the process has ``disconnected`` or was ``restarted``; or the node is ``dead``, has ``left`` or is
-            ``forgotten``.
+        :param reason: ``disconnected``, ``restarted``, ``dead``, ``left`` or ``forgotten``. After ``disconnected``, the
+            process may still run.
         """
 
     def process_second(self) -> None:
@@ -245,7 +251,7 @@ class Rule:
 
 
 class NodeRule(Rule):
-    """A rule about the inside of a node. Its findings close when the node disconnects, restarts, leaves or dies."""
+    """A rule about what a running node does. Its findings close when the node disconnects, restarts, leaves or dies."""
 
-    def process_node_end(self, node: int, why: str) -> None:
+    def process_node_end(self, node: int, reason: str) -> None:
         self.cases.close_cases_of_node(node)

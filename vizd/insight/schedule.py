@@ -1,6 +1,7 @@
-"""Timers in the time of the log, for code that has no clock: at the end of a window, it asks which items are due.
+"""Timers that run on the time of the log, for code that has no clock.
 
-Each item stores its own time. So the schedule need not be saved: it can be restored from the saved items.
+Nothing is called back: at the end of each window, the owner of a schedule asks which items are due. Each item stores
+when it is due, so the schedule need not be saved. It can be rebuilt from the saved items.
 """
 
 import heapq
@@ -44,13 +45,13 @@ class _Entry(NamedTuple, Generic[Item]):
 class Schedule(Generic[Item]):
     """The items that will be due, in a heap.
 
-    A heap can't remove an entry quickly. So if an item is cancelled or gets an earlier time, its old entry stays. It is
-    outdated, and is skipped when its time comes.
+    A heap can't remove an entry quickly. So if an item is cancelled or gets an earlier time, its old entry stays. Such
+    an entry is *outdated*, and is skipped when its time comes.
     """
 
     def __init__(self, before_change: Callable[[Item], object] = lambda item: None) -> None:
         """
-        :param before_change: is called with each due item before its ``due_ms`` is cleared.
+        :param before_change: ``pop_due`` calls it with each due item, just before it clears the item's ``due_ms``.
         """
         self._before_change = before_change
         self._heap: list[_Entry[Item]] = []
@@ -63,7 +64,7 @@ class Schedule(Generic[Item]):
     def add_item(self, item: Item, at_ms: int, item_count: int) -> None:
         """Schedule an item, unless it is already scheduled for this time or an earlier one.
 
-        :param item_count: the number of items that the caller has. It limits the size of the heap.
+        :param item_count: the number of all items of the caller. It decides when outdated entries are removed.
         """
         if item.due_ms is not None and item.due_ms <= at_ms:
             return

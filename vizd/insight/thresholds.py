@@ -19,19 +19,19 @@ __all__ = ["Thresholds", "parse_thresholds"]
 _ENABLED = "enabled"
 """The key that every rule has beside its thresholds."""
 _MAX_QUOTED_CHARACTERS = 60
-"""An error quotes at most this much of a wrong value, so that it stays one short line."""
+"""An error message quotes at most this many characters of a wrong value, so that the message stays short."""
 
 
 @dataclass(frozen=True, slots=True)
 class Thresholds:
     """What the operator has configured for the rules and the verdicts.
 
-    The first two fields come from the file, the others from options of the daemon.
+    ``values_by_rule`` and ``disabled`` come from the file. The other fields come from options of the daemon.
 
     :ivar values_by_rule: the configured values by rule, then by name. All other thresholds have their defaults.
     :ivar disabled: the names of the disabled rules.
     :ivar replication_factor: the number of replicas of each shard; ``None``: it is inferred.
-    :ivar forget_after_ms: a node that is away for this time is not a member any more; by default, a day.
+    :ivar forget_after_ms: a node that is away for this time is forgotten, unless it is still needed; by default, a day.
     """
 
     values_by_rule: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
@@ -50,9 +50,9 @@ class Thresholds:
 
 
 def parse_thresholds(text: str) -> Thresholds:
-    """Parse the content of the file.
+    """Parse the content of the file. The fields that come from options have their defaults in the result.
 
-    :raises ValueError: one line that names the error and the values that are allowed.
+    :raises ValueError: the content is invalid. The message is one line that says what is wrong, and what is allowed.
     """
     from vizd.insight.rules import RULES  # Only now: see the comment at the imports.
 
@@ -75,6 +75,7 @@ def parse_thresholds(text: str) -> Thresholds:
 
 
 def _decode_object(text: str) -> dict[str, Any]:
+    """Return the JSON object in a text. Raise ``ValueError`` with a message in which "it" is the file."""
     try:
         decoded = json.loads(text, object_pairs_hook=_object_with_unique_keys)
     except json.JSONDecodeError as why:
@@ -95,6 +96,7 @@ def _parse_enabled(rule: "type[Rule]", value: Any) -> bool:
 
 
 def _parse_threshold(rule: "type[Rule]", key: str, value: Any) -> int:
+    """Return the value of a threshold. Raise ``ValueError`` if the rule lacks the key or does not allow the value."""
     thresholds_by_name = {threshold.name: threshold for threshold in rule.thresholds}
     threshold = thresholds_by_name.get(key)
     if threshold is None:
@@ -113,7 +115,7 @@ def _parse_threshold(rule: "type[Rule]", key: str, value: Any) -> int:
 
 
 def _object_with_unique_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    """Make a JSON object. ``json`` itself would silently keep only the last value of a repeated key."""
+    """Make a JSON object, and raise ``ValueError`` for a repeated key. ``json`` would silently keep its last value."""
     decoded: dict[str, Any] = {}
     for key, value in pairs:
         if key in decoded:
@@ -123,5 +125,5 @@ def _object_with_unique_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 
 def _json_text(value: Any) -> str:
-    """Return a value as the file has it, shortened for an error message."""
+    """Return a value as JSON, shortened for an error message."""
     return json.dumps(value)[:_MAX_QUOTED_CHARACTERS]

@@ -1,12 +1,14 @@
 """The verdicts: whether each node is up, and whether each shard takes writes. Nothing else decides this.
 
-``cluster`` reads each window of the log. It passes the evidence on, and has first the nodes and then the shards judged:
+Start reading at ``cluster``. It turns each window of the log into evidence, and then the nodes and the shards are
+judged, in this order:
 
-- ``members`` has the evidence about nodes, which comes from ``stream_marks``, ``swim_events`` and ``watch_events``.
-  ``node_verdict`` and ``absent_nodes`` judge it.
-- ``shards`` collects the evidence about shards, with ``leaders``, ``replicas`` and ``disks``. ``quorum`` counts their
-  replicas, and ``shard_verdict`` judges them, with ``shard_writes`` and ``shard_risk``.
-- ``status`` stores the results.
+- ``members`` keeps the evidence about nodes, which comes from ``stream_marks``, ``swim_events`` and ``watch_events``.
+  ``node_verdict`` and ``absent_nodes`` judge the nodes.
+- ``shards`` keeps the evidence about shards, with the help of ``leaders``, ``replicas``, ``disks`` and
+  ``client_writes``. ``quorum`` counts the replicas of a shard. ``shard_verdict``, ``shard_writes`` and ``shard_risk``
+  judge the shards.
+- ``status`` stores the verdicts and their history.
 
 ``docs/reference/verdicts.md`` has the tables of all verdicts, and the reasons for them.
 """

@@ -1,8 +1,8 @@
 """Whether a node that sends no data has probably failed, or has only lost its connection to the daemon.
 
 The daemon sees the same in both cases, but the other nodes do not. They probe each other with the protocol Swim, and
-suspect a node that fails. So an absent node is probably alive if nobody suspects it. That needs a witness: a node that
-is there to probe it, and to tell the daemon.
+suspect a node that fails. So an absent node is probably alive if nobody suspects it. This conclusion needs a *witness*:
+another node that probes the absent one, and that would tell the daemon of a failure.
 
 The result changes no verdict about a node. It decides whether the shards that need the node are at risk.
 """
@@ -26,9 +26,9 @@ _REPORTED_STATES = ("suspect", "dead", "left")
 class AbsentNodes:
     """Decides which members are ``probably_down``, and which are ``Member.is_still_reached``.
 
-    An absent node is neither of the two while Swim may yet notice its failure, or while it may yet connect again.
+    An absent node is neither of the two while Swim may yet notice its failure, or while the node may yet reconnect.
 
-    :ivar probably_down: the members that send no data, and for which nothing speaks.
+    :ivar probably_down: the members that send no data, and that Swim either reports as missing or does not probe.
     """
 
     def __init__(self, time: LogTime, statuses: Statuses, members: Mapping[int, Member], reports: Reports) -> None:
@@ -38,10 +38,13 @@ class AbsentNodes:
         self._members = members
         self._reports = reports
         self._probed_since_ms: dict[int, int] = {}
-        """For each absent node that a witness would report if it failed: since when that is so."""
+        """The absent nodes that a witness probes, each with the time since which a failure would have been noticed."""
 
     def judge(self) -> set[int]:
-        """Judge all members, after their statuses are updated. Return those for which the result has changed."""
+        """Update ``probably_down``, and ``is_still_reached`` of each member. Call it after the statuses are updated.
+
+        Return the members for which either has changed.
+        """
         down_before = self.probably_down
         self._classify()
         changed = down_before ^ self.probably_down
@@ -57,13 +60,13 @@ class AbsentNodes:
         return self._members[node].is_still_reached != self._is_still_reached(node)
 
     def restore(self) -> None:
-        """Restore the result from the members of a keyframe."""
+        """Compute ``probably_down`` again, after the members were restored from a keyframe."""
         # ``is_still_reached`` stays as it was stored. It changes with time, and the shards of the node must be judged
         # at the same instant as without the keyframe.
         self._classify()
 
     def _classify(self) -> None:
-        """Find the absent nodes that Swim probes, and those that are probably down."""
+        """Sort the absent nodes into ``probably_down`` and ``_probed_since_ms``."""
         witness = self._oldest_witness()
         self.probably_down = set()
         self._probed_since_ms = {}
@@ -74,8 +77,9 @@ class AbsentNodes:
             if status is not None and status.state in _REPORTED_STATES:
                 self.probably_down.add(node)
             elif witness is not None and self._is_probed(member, witness):
+                # The wait starts again with each change of either stream, and with each report that the node is alive.
                 self._probed_since_ms[node] = max(member.stream_ms, member.vouched_ms or 0, witness.stream_ms)
-            # A node whose stream the daemon has ended first gets the time to connect again.
+            # If the daemon itself has ended the stream, the node first gets some time to connect again.
             elif member.stream != INTERRUPTED:
                 self.probably_down.add(node)
 
@@ -92,25 +96,26 @@ class AbsentNodes:
 
     def _is_probed(self, member: Member, witness: Member) -> bool:
         """Return whether the Swim of a witness would notice the failure of a member."""
-        # Without any report that it is alive, the nodes probably do not publish the events of Swim.
+        # If the member was never reported as alive, the nodes probably do not publish the events of Swim.
         if member.vouched_ms is None and not member.is_alive:
             return False
         # The Swim of NoriKV does not probe a node again that it has confirmed.
         if self._is_confirmed_by_running_process(member):
             return False
-        # A member from an older keyframe can be alive without having this time.
+        # In a keyframe of an older version, a member can be alive and yet have no ``vouched_ms``.
         vouched_ms = member.vouched_ms or 0
-        # The witness knows the member if that was alive during the witness's process.
+        # The witness knows the member if the member was alive at some time since the witness started.
         if member.away_ms is None or vouched_ms >= witness.process_ms:
             return True
-        # A process that has restarted knows only the nodes that have run for some seconds since. So after all nodes
-        # have died, the first one that starts again misses none of the others.
+        # A witness that has restarted knows only the nodes that have run for some seconds beside its new process. So
+        # after all nodes have died, the first one that starts again suspects none of the others.
         joined_ms = witness.process_ms
         if witness.is_restart:
             joined_ms += _SWIM_NOTICES_MS
         return member.away_ms >= joined_ms
 
     def _is_confirmed_by_running_process(self, member: Member) -> bool:
+        """Return whether a talking node has confirmed the member as dead, and has not restarted since."""
         for node, confirmed_ms in member.confirmed_ms.items():
             reporter = self._members.get(node)
             if reporter is not None and reporter.stream == TALKING and reporter.process_ms <= confirmed_ms:
@@ -118,10 +123,11 @@ class AbsentNodes:
         return False
 
     def _is_still_reached(self, node: int) -> bool:
+        """Return whether Swim has had the time to notice a failure of an absent node, and reports nothing."""
         probed_since_ms = self._probed_since_ms.get(node)
         if probed_since_ms is None:
             return False
-        # Here every report counts, also that of a node that is partitioned or away.
+        # Unlike in the verdict about the node, a report counts here even if its reporter is partitioned or away.
         if self._reports.about(node):
             return False
         observed_ms = self._time.now_ms - max(probed_since_ms, self._time.listening_ms)

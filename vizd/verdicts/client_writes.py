@@ -3,8 +3,9 @@
 These counters are the best evidence of what users notice, so they outrank a node's claim to lead a shard. They do not
 say to which shards the writes went.
 
-A watcher reads the counters and publishes them as Requests events, here called reports. A report with failed writes
-starts a series of ``Failures``. A node is failing if such a series lasts.
+A watcher reads the counters and publishes them as Requests events. In this module, a *report* is the content of one
+such event, and has nothing to do with Swim. A report with unsuccessful writes starts a series of ``Failures``. A node
+is *failing* if such a series lasts for several seconds.
 """
 
 from collections.abc import Iterable
@@ -26,12 +27,14 @@ UNANSWERED = "unanswered"
 NOT_LEADER = "not-leader"
 
 _FAILING_PERCENT = 10
-"""A series of failures needs this share of the writes. It is low because a client that waits for a timeout sends few
-of those that hang: in a recording they were 20 % while half of the shards took no writes."""
+"""A series starts only if at least this share of the writes fails. The limit is low because a client sends nothing
+while it waits for a timeout: in a recording, only 20 % of the writes failed while half of the shards took none."""
+_STRAY_FAILURE_RATIO = 100
+"""The failures in a report are stray ones if it has more than this many successes for each of them."""
 _MIN_REPORTS = 3
-"""A series lasts only with this many reports of failures. Fewer are single events, however far they are apart."""
+"""A series counts as lasting only with this many reports of failures, however far apart they are."""
 _MIN_DURATION_MS = 5_000
-"""Failures for a shorter time belong to an election."""
+"""A series counts as lasting only after this time. An ordinary election can cause a shorter one."""
 _RECOVERED_MS = 7_000
 """A series ends after only successes for this time. A client with a timeout of 5 s would have failed again by then."""
 _MIN_RECOVERED_MS = 3_000
@@ -39,20 +42,20 @@ _MIN_RECOVERED_MS = 3_000
 _MOVED_MS = 12_000
 """A series also ends if the node has no write for this time, while others have. Timeouts of 10 s are usual."""
 _IDLE_MS = 60_000
-"""The same if no other node has successful writes, so that nothing shows that the clients have moved on."""
+"""Replaces ``_MOVED_MS`` if no other node has successful writes, because then the clients may not have moved on."""
 _KEPT_MS = 20_000
-"""The share of failed writes is computed from the reports of this time."""
+"""A series keeps its reports for this time. The share of unsuccessful writes is computed from them."""
 _MAX_REPORTS = 40
 """At most this many reports are kept beside the newest. A watcher, which sends one a second, stays below that."""
 _SETTLING_MS = 3_000
 """The answer "not leader" is judged after this time. By then the other nodes have reported the repeated request, and
 the node has reported a shard that the request has opened."""
 _SERVED_MS = 2 * _SETTLING_MS
-"""The successes of other nodes in this time may be those repeated requests: as long before the answer as after it."""
+"""Successes of other nodes in a period of this length may be the repeated requests. The answer is in its middle."""
 
 
 class _Report(msgspec.Struct, array_like=True, frozen=True):
-    """The writes in one Requests event."""
+    """The numbers of writes in one Requests event, by outcome. ``at_ms`` is when the event reached the log."""
 
     at_ms: int
     succeeded: int
@@ -61,7 +64,7 @@ class _Report(msgspec.Struct, array_like=True, frozen=True):
     not_leader: int
 
     @property
-    def lost(self) -> int:
+    def unsuccessful(self) -> int:
         """The number of writes that have not succeeded."""
         return self.failed + self.unanswered + self.not_leader
 
@@ -69,9 +72,9 @@ class _Report(msgspec.Struct, array_like=True, frozen=True):
 class Failures(msgspec.Struct, array_like=True, frozen=True):
     """A series of reports with failed writes.
 
-    :ivar since_ms: the time of the first one.
-    :ivar last_ms: the time of the last one.
-    :ivar count: their number.
+    :ivar since_ms: the time of the first report with failures.
+    :ivar last_ms: the time of the last report with failures.
+    :ivar count: the number of reports with failures.
     :ivar succeeding_ms: since when writes have only succeeded; ``None`` if none has since the last failure.
     :ivar reports: the reports of the last ``_KEPT_MS``, also those without failures. Their ``not_leader`` counts only
         the writes that no other node can have served.
@@ -91,21 +94,21 @@ class Failures(msgspec.Struct, array_like=True, frozen=True):
     @property
     def percent(self) -> int:
         """The share of the writes in ``reports`` that have not succeeded."""
-        return self._percent_of(sum(report.lost for report in self.reports))
+        return self._percent_of(sum(report.unsuccessful for report in self.reports))
 
     @property
     def outcome(self) -> str:
-        """What has happened to most of these: ``FAILED``, ``UNANSWERED`` or ``NOT_LEADER``."""
+        """The most common outcome of the unsuccessful writes: ``FAILED``, ``UNANSWERED`` or ``NOT_LEADER``."""
         counts = self._count_outcomes()
         return max(counts, key=lambda outcome: counts[outcome])
 
     @property
     def outcome_percent(self) -> int:
-        """The share of the recent writes with that outcome."""
+        """The share of the writes in ``reports`` that had this ``outcome``."""
         return self._percent_of(max(self._count_outcomes().values()))
 
     def _percent_of(self, write_count: int) -> int:
-        total = sum(report.lost + report.succeeded for report in self.reports)
+        total = sum(report.unsuccessful + report.succeeded for report in self.reports)
         return 100 * write_count // max(1, total)
 
     def _count_outcomes(self) -> dict[str, int]:
@@ -117,8 +120,8 @@ class Failures(msgspec.Struct, array_like=True, frozen=True):
 
     @property
     def recovery_ms(self) -> int:
-        """The time of successes that ends it: twice the longest pause between its failures, within fixed limits."""
-        times_ms = [report.at_ms for report in self.reports if report.lost]
+        """For how long writes must succeed to end the series: twice its longest pause, within fixed limits."""
+        times_ms = [report.at_ms for report in self.reports if report.unsuccessful]
         if not self.is_lasting or len(times_ms) < _MIN_REPORTS:
             return _RECOVERED_MS
         longest_ms = max(later_ms - earlier_ms for earlier_ms, later_ms in pairwise(times_ms))
@@ -126,16 +129,16 @@ class Failures(msgspec.Struct, array_like=True, frozen=True):
 
     @property
     def is_lasting(self) -> bool:
-        """Whether it is more than an election or a few single failures."""
+        """Whether the series is too long for an election, and has more than a few stray failures."""
         return self.count >= _MIN_REPORTS and self.duration_ms >= _MIN_DURATION_MS
 
 
 class NodeWrites(msgspec.Struct, array_like=True):
     """The evidence about the writes of one node.
 
-    :ivar recent: its reports of the last ``_SERVED_MS``.
-    :ivar waiting: its reports that are not judged yet.
-    :ivar changed_ms: when it last opened a shard, or started or ceased to lead one.
+    :ivar recent: the reports of the last ``_SERVED_MS``.
+    :ivar waiting: the reports that are not judged yet, the oldest first.
+    :ivar changed_ms: when the node last opened a shard, or started or ceased to lead one.
     :ivar failures: the current series; ``None`` if there is none.
     """
 
@@ -151,10 +154,10 @@ class NodeWrites(msgspec.Struct, array_like=True):
 
 
 class ClientWrites:
-    """The writes of the nodes that report requests.
+    """Collects the reports of all nodes, and decides which nodes are failing.
 
     :ivar failing: the nodes on which many writes have failed for some seconds; as of the last ``settle``.
-    :ivar recovered: the nodes that the last ``settle`` has removed from these, because their writes succeed.
+    :ivar recovered: the nodes that the last ``settle`` has removed from ``failing`` because their writes succeed.
     """
 
     def __init__(self, time: LogTime, members: Members) -> None:
@@ -167,7 +170,7 @@ class ClientWrites:
     # Evidence.
 
     def process_requests(self, event: Event) -> None:
-        """Process a Requests event."""
+        """Store the report in a Requests event, unless its node is not talking or it does not count writes apart."""
         if not self._members.is_talking(event.subject_node) or not has_operations(event):
             return
         report = _Report(
@@ -233,7 +236,7 @@ class ClientWrites:
                 self.failing[node] = writes.failures
 
     def _have_all_reported(self) -> bool:
-        """Return whether each node that may run has just reported its writes."""
+        """Return whether as many nodes have recently reported their writes as may be running."""
         reporting_count = sum(1 for writes in self._nodes.values() if writes.recent)
         running_count = len(self._members) - self._members.liveness_counts[GONE]
         return reporting_count >= running_count
@@ -241,7 +244,9 @@ class ClientWrites:
     def _judge_reports(self, node: int, writes: NodeWrites, served_by_others: int | None) -> None:
         """Add the waiting reports of a node to its series of failures, in order and as far as they can be judged.
 
-        :param served_by_others: the recent successful writes of the other nodes; ``None`` if these are not known.
+        If they end the series of a failing node, add the node to ``recovered``.
+
+        :param served_by_others: the number of recent successful writes on other nodes; ``None`` if it is not known.
         """
         now_ms = self._time.now_ms
         while writes.waiting:
@@ -263,7 +268,7 @@ class ClientWrites:
         if not have_others_writes:
             limit_ms = _IDLE_MS
         elif failures.outcome == NOT_LEADER:
-            # That answer comes at once, so no client still waits for it.
+            # The answer "not leader" comes at once, so no client is still waiting for a timeout.
             limit_ms = _RECOVERED_MS
         else:
             limit_ms = _MOVED_MS
@@ -288,20 +293,24 @@ def has_operations(event: Event) -> bool:
     data = event.data
     if "writes_succeeded" not in data:
         return False
-    # The daemon may also have stored the missing fields as 0. Then they do not add up to the totals.
+    # The daemon may also have stored the missing fields as 0. Then writes and reads do not add up to the totals.
     outcomes = ("succeeded", "not_leader", "failed")
     return all(data[outcome] == data[f"writes_{outcome}"] + data[f"reads_{outcome}"] for outcome in outcomes)
 
 
 def _count_unserved(writes: NodeWrites, report: _Report, served_by_others: int | None) -> int:
-    """Return how many of the writes that a node has answered with "not leader" no other node can have served.
+    """Return how many of the answers "not leader" in a report count as failures.
 
-    Only these are failures, because a client that gets this answer asks the leader instead.
+    A client that gets this answer asks the leader instead. So a write has failed only if no other node can have served
+    it.
+
+    :param writes: the evidence about the node of the report.
+    :param served_by_others: the number of recent successful writes on other nodes; ``None`` if it is not known.
     """
     # A node that has not reported may have served them all.
     if served_by_others is None:
         return 0
-    # The first request to a shard opens it, and is refused.
+    # The answer is to be expected around a change of role. For example, the request that opens a shard gets it.
     if writes.changed_ms >= report.at_ms - _SETTLING_MS:
         return 0
     return max(0, report.not_leader - served_by_others)
@@ -310,27 +319,27 @@ def _count_unserved(writes: NodeWrites, report: _Report, served_by_others: int |
 def _continue_series(failures: Failures | None, report: _Report) -> Failures | None:
     """Return a series of failures after the next report; ``None`` if there is none, or it has ended."""
     # A report without writes shows nothing.
-    if not report.lost and not report.succeeded:
+    if not report.unsuccessful and not report.succeeded:
         return failures
     if failures is None:
-        if not report.lost:
+        if not report.unsuccessful:
             return None
         failures = Failures(since_ms=report.at_ms, last_ms=report.at_ms)
     was_lasting = failures.is_lasting
 
     kept = [earlier for earlier in failures.reports[-_MAX_REPORTS:] if report.at_ms - earlier.at_ms < _KEPT_MS]
     failures = replace(failures, reports=(*kept, report))
-    if report.lost:
+    if report.unsuccessful:
         failures = replace(failures, last_ms=report.at_ms, count=failures.count + 1, succeeding_ms=None)
     elif failures.succeeding_ms is None:
         failures = replace(failures, succeeding_ms=report.at_ms)
     elif report.at_ms - failures.succeeding_ms >= failures.recovery_ms:
         return None
 
-    if report.lost and not was_lasting:
-        # Single failures, fewer than one in 100 successes, must not prolong a series that a burst has started.
-        are_single = 100 * report.lost < report.succeeded
-        has_ended = are_single or failures.percent < _FAILING_PERCENT
+    if report.unsuccessful and not was_lasting:
+        # Stray failures must not prolong a series that a short burst has started.
+        are_stray = _STRAY_FAILURE_RATIO * report.unsuccessful < report.succeeded
+        has_ended = are_stray or failures.percent < _FAILING_PERCENT
     else:
         # Half the limit, so that a series does not end and start again and again at a share near it.
         has_ended = failures.percent < _FAILING_PERCENT // 2

@@ -35,11 +35,16 @@ class Cluster:
 
     Its state is stored in the keyframes of ``Insight``.
 
+    :ivar coverage: for which times the log has the events of each node.
+    :ivar timeline: the event counts and the measurements of the nodes.
+    :ivar time: the time of the log.
+    :ivar members: the evidence about the nodes.
+    :ivar shards: the evidence about the shards.
     :ivar statuses: the verdicts about nodes and shards, which ``members`` and ``shards`` make.
     :ivar client_writes: on which nodes the writes of clients fail.
     :ivar events: the events of the current window that were decoded, by their index.
     :ivar process_changes: the restarts and disconnects in that window, by the index of the mark that shows each.
-    :ivar replaced_marks: the indexes of its marks whose process a newer one had replaced.
+    :ivar replaced_marks: the indexes of the marks in that window that are not from the newest process of a member.
     """
 
     def __init__(
@@ -51,8 +56,8 @@ class Cluster:
         replication_factor: int | None,
     ) -> None:
         """
-        :param election_ms: the longest time that an election takes.
-        :param forget_after_ms: a node that is away for this time is not a member any more, unless it is missed.
+        :param election_ms: a shard that has had no leader for this time takes no writes.
+        :param forget_after_ms: a node that is away for this time is not a member any more, unless it is still needed.
         :param replication_factor: the number of replicas of each shard; ``None``: it is inferred.
         """
         self.coverage = coverage
@@ -134,16 +139,16 @@ class Cluster:
         self.replaced_marks.clear()
 
     def trim(self, before_ms: int) -> None:
-        """Remove the history before ``before_ms``, where the log starts. No verdict changes. Fast if there is none."""
+        """Remove the history before ``before_ms``, where the log starts. This changes no current verdict."""
         self.statuses.trim(before_ms)
         self.members.reports.trim(before_ms)
 
     def rewind(self, position: Position, at_ms: int) -> None:
-        """Make an earlier position the present, as an incident file needs it.
+        """Go back to an earlier position, for an incident file that ends there.
 
         Only the time and the statuses go back, not the evidence. So no window may be folded afterwards.
 
-        :param at_ms: the latest end of a window before ``position``.
+        :param at_ms: the time of the log at ``position``.
         """
         self.time.now_ms = at_ms
         self.time.position = position
@@ -152,7 +157,7 @@ class Cluster:
     # Answers.
 
     def node_text(self, node: int) -> str:
-        """Return the full name of a node; a text with its number if it has none, or another member has the same."""
+        """Return how a finding names a node: by its full name, or by its number if the name is missing or ambiguous."""
         label = self.members.labels[node]
         # Only a label that would equal another one ends with "#" and the number of its node.
         if "#" in label:
@@ -172,7 +177,7 @@ class Cluster:
         return member.name if member else self.coverage.name_of(node)
 
     def subject_with_name(self, subject: Mapping[str, Any]) -> dict[str, Any]:
-        """Return a copy of the subject of a finding, with the key ``name`` after ``node`` if it has that key."""
+        """Return a copy of the subject of a finding. If it has the key ``node``, the key ``name`` follows that."""
         named: dict[str, Any] = {}
         for key, value in subject.items():
             named[key] = value

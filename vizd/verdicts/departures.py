@@ -1,7 +1,7 @@
 """Finds replicas that have moved away, and shards that were deleted.
 
-No event reports either. They show only in that something is no longer reported, which a failure causes, too. So this
-module waits for minutes, and concludes nothing while a failure can explain the silence.
+No event reports either. The only sign is that the events of the replica or the shard stop, and a failure looks the
+same. So this module waits for minutes or longer, and concludes nothing while a failure can explain the silence.
 """
 
 from collections.abc import Iterable, Mapping
@@ -14,7 +14,7 @@ from vizd.verdicts.status import Statuses
 __all__ = ["Departures", "last_reports_s"]
 
 _MOVED_S = 300
-"""A node that reports other shards, and this one not for so long, has no replica of it any more."""
+"""A replica has moved away if its node has reported only other shards for longer than this."""
 
 
 def last_reports_s(shards: Iterable[Shard]) -> dict[int, int]:
@@ -27,7 +27,7 @@ def last_reports_s(shards: Iterable[Shard]) -> dict[int, int]:
 
 
 class Departures:
-    """Decides what has departed. It changes nothing; ``Shards`` removes what it finds."""
+    """Decides which shards were deleted and which replicas have moved. It changes nothing: ``Shards`` removes them."""
 
     def __init__(self, time: LogTime, statuses: Statuses, members: Members) -> None:
         self._time = time
@@ -35,7 +35,10 @@ class Departures:
         self._members = members
 
     def is_deleted(self, number: int, shard: Shard) -> bool:
-        """Return whether a shard has no leader, and has not occurred for as long as it takes to forget a node."""
+        """Return whether a shard has no leader, no event for ``forget_after_ms``, and no failed node to explain this.
+
+        :param number: the number of the shard.
+        """
         members = self._members
         status = self._statuses.shards.get(number)
         if status is None or status.leader is not None:
@@ -45,10 +48,14 @@ class Departures:
         if missing_since_s >= oldest_s:
             return False
         # A shard that waits for a failed node can't occur in the log, and has not been deleted.
-        return not any(node in members.absent.probably_down and not members[node].has_left for node in shard.nodes)
+        down_nodes = shard.nodes & members.absent.probably_down
+        has_failed_node = any(not members[node].has_left for node in down_nodes)
+        return not has_failed_node
 
     def moved_replicas(self, shard: Shard, node_reports_s: Mapping[int, int]) -> list[int]:
-        """Return the nodes that have long not reported a shard, while they report others and others report the shard.
+        """Return the nodes whose replicas of a shard have moved away.
+
+        Such a node has long reported only other shards, while other nodes have gone on reporting this shard.
 
         :param node_reports_s: the result of ``last_reports_s`` for all shards.
         """
@@ -57,15 +64,19 @@ class Departures:
         return [node for node in silent if self._has_moved(shard, node, node_reports_s[node])]
 
     def _has_moved(self, shard: Shard, node: int, last_report_s: int) -> bool:
+        """Return whether only a move explains the silence of a replica.
+
+        :param last_report_s: the second in which its node last reported any shard.
+        """
         members = self._members
         replicas = shard.group.replicas
         # A replica that can't reach its leader stores nothing, and has not moved.
         if not all(members.is_up(other) for other in replicas):
             return False
-        # Nor has one whose new process has not opened the shard yet.
+        # After a restart, the node may only not have opened the shard yet.
         if not members.has_open(node, replicas[node].seen_s):
             return False
-        # Only the time counts in which the node was up, the daemon ran, and both the node and the shard were reported.
+        # The silence counts only while the node was up, the daemon ran, and both the node and the shard had events.
         up_since_s = max(self._statuses.nodes[node].changed_ms, self._time.listening_ms) // 1_000
         silent_from_s = max(replicas[node].seen_s, up_since_s)
         silent_until_s = min(last_report_s, shard.seen_s)

@@ -18,15 +18,15 @@ from vizd.state.timeline.readings import StorageReading
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.members import Members
 
-__all__ = ["IDLE", "QUIET", "Disks", "NodeFsyncs", "Surroundings"]
+__all__ = ["IDLE", "QUIET", "Disks", "NodeFsyncs", "PauseQueries"]
 
 # The states of a node whose steady fsyncs have ended.
 QUIET = "quiet"
 """The reason is not known."""
 BLOCKED = "blocked"
-"""A failure started at the same time."""
+"""A node or a shard failed at about the same time, so the clients are probably not the reason."""
 IDLE = "idle"
-"""It has been quiet for so long that its clients are taken to have stopped."""
+"""The node has been quiet for so long that its clients are taken to have stopped."""
 
 _NODE_MISSED_SECONDS = 6
 """The fsyncs of a node have stopped if it has none in this many seconds in which its leaders have some. A node that
@@ -36,10 +36,11 @@ _MAX_PAUSE_MS = 4_000
 _STEADY_MS = 8_000
 """The end of a shorter run means nothing. Clients that write in bursts have many of them."""
 _QUIET_AFTER_MS = 5_500
-"""The shortest pause. It is above ``SILENCE_MS``, so that a node that sends nothing at all is silent first."""
+"""The shortest time without fsyncs that counts as a pause. It is above ``members.SILENCE_MS``, so that a node that
+sends nothing at all is marked as silent first."""
 _MISSING_FSYNCS = 20
 """A pause also has to be so long that the earlier rate would have brought this many fsyncs. Writes that arrive at
-random leave such a pause once in 500 million."""
+random leave such a pause only once in 500 million fsyncs."""
 _RATE_S = 30
 """The earlier rate is measured over this time at the end of the run, or over the whole run if that is shorter."""
 _MAX_FSYNC_LAG_MS = 30_000
@@ -47,18 +48,18 @@ _MAX_FSYNC_LAG_MS = 30_000
 like a lag, too."""
 _IDLE_AFTER_MS = 60_000
 """A ``QUIET`` node becomes ``IDLE`` this long after its last fsync, and its shards count as taking writes again. So a
-cluster without clients does not stay in doubt, but neither does one whose disks have all hung at once."""
+cluster without clients does not stay in doubt. The price is the same verdict if all disks have hung at once."""
 _TOGETHER_MS = 15_000
-"""A failure that starts within this time of the last fsync may be its reason. Some are noticed only after 10 s."""
+"""A failure that starts within this time of the last fsync may explain a pause. Some are noticed only after 10 s."""
 
 
 class NodeFsyncs(msgspec.Struct, array_like=True):
     """The fsyncs of one node.
 
-    :ivar fsync_ms: when it last had one.
-    :ivar counted_s: the last second in which it had one, or missed one.
+    :ivar fsync_ms: when the node last had an fsync.
+    :ivar counted_s: the last second in which it had an fsync, or missed one.
     :ivar missed: in how many seconds since its last fsync the leader of one of its shards had one.
-    :ivar run_ms: when its last run of fsyncs started; ``None`` if it is not known how that run has ended.
+    :ivar run_ms: when its last run of fsyncs started; ``None`` if the node has gone away or restarted since.
     :ivar rate: the fsyncs per second in that run; ``None`` until the run has ended.
     :ivar pause: ``QUIET``, ``BLOCKED`` or ``IDLE``; empty while its fsyncs are as usual.
     """
@@ -71,11 +72,12 @@ class NodeFsyncs(msgspec.Struct, array_like=True):
     pause: str = ""
 
 
-class Surroundings(NamedTuple):
-    """What ``Shards`` knows about the reasons of a pause. It is costly, so these are functions, called only then.
+class PauseQueries(NamedTuple):
+    """The functions of ``Shards`` that help to explain a pause. They are costly, and are called only if there is one.
 
-    :ivar failures_ms: returns when each ongoing failure of a node or a shard started.
-    :ivar peers: takes a node and the start of its run, and returns the replicas of the shards that it wrote in the run.
+    :ivar failures_ms: returns a new list of the times at which the ongoing failures of nodes and shards started.
+    :ivar peers: takes a node and a time in milliseconds, and returns the replicas of the shards for which the node has
+        had fsyncs since then.
     """
 
     failures_ms: Callable[[], list[int]]
@@ -83,7 +85,7 @@ class Surroundings(NamedTuple):
 
 
 class Disks(dict[int, NodeFsyncs]):
-    """The fsyncs of each node that has reported some, by the number of the node."""
+    """The fsyncs of each node that has reported some, by the number of the node, and what they say about its disk."""
 
     def __init__(self, time: LogTime, members: Members, timeline: Timeline) -> None:
         super().__init__()
@@ -121,7 +123,7 @@ class Disks(dict[int, NodeFsyncs]):
     # Evidence.
 
     def count_fsync(self, node: int) -> bool:
-        """Count an fsync, which ends all doubts about the disk. Return whether it had stopped or was ``QUIET``."""
+        """Record an fsync, which ends all doubts about a disk. Return whether the node had stopped or was ``QUIET``."""
         now_ms = self._time.now_ms
         before = self.get(node)
         was_doubted = before is not None and (self.has_stopped(node) or before.pause == QUIET)
@@ -150,10 +152,10 @@ class Disks(dict[int, NodeFsyncs]):
     def can_compare(self, leader: int, follower: int) -> bool:
         """Return whether the follower's fsync would have arrived by now, if it had stored what the leader just has.
 
-        Both must have reported fsyncs.
+        Both nodes must have reported an fsync at some time.
         """
         members = self._members
-        if not (members.is_in_step(leader) and members.is_in_step(follower)):
+        if not (members.has_current_fsyncs(leader) and members.has_current_fsyncs(follower)):
             return False
         now_ms = self._time.now_ms
         leader_lag_ms = min(members[leader].lag_ms, _MAX_FSYNC_LAG_MS)
@@ -171,7 +173,7 @@ class Disks(dict[int, NodeFsyncs]):
         if disk is None or member is None:
             self.pop(node, None)
             return
-        # It may not get the writes of its leaders.
+        # A node that is away or partitioned may not get the writes of its leaders, so its disk is not to blame.
         if not self._members.is_up(node):
             disk.missed = 0
         # Its run has ended with its stream or its process, which says nothing about its disk.
@@ -182,39 +184,43 @@ class Disks(dict[int, NodeFsyncs]):
 
     # Verdicts.
 
-    def judge_pauses(self, surroundings: Surroundings) -> list[int]:
+    def judge_pauses(self, queries: PauseQueries) -> list[int]:
         """Judge the nodes without recent fsyncs. Call it once a second. Return those whose state has changed."""
         paused = {node for node, disk in self.items() if disk.pause or self._has_paused(node, disk)}
-        # The usual case is that no node has paused. An idle one stays so until its next fsync.
+        # Usually there is nothing to judge: no node has paused, or only idle ones, which stay idle until an fsync.
         if all(self[node].pause == IDLE for node in paused):
             return []
         before = {node: self._state(node) for node in paused}
 
-        failures_ms = surroundings.failures_ms()
+        failures_ms = queries.failures_ms()
         failures_ms += [disk.fsync_ms for node, disk in self.items() if self.has_missed_writes(node)]
         failures_ms.sort()
         for node in paused:
             self[node].pause = self._judge_pause(self[node], failures_ms)
 
         quiet = [node for node in paused if self[node].pause == QUIET]
-        if quiet and self._have_stopped_alone(quiet, surroundings):
-            # They count as if their leaders had shown it.
+        if quiet and self._have_stopped_alone(quiet, queries):
+            # From now on they count as stopped, just as if they had missed the writes of their leaders.
             for node in quiet:
                 self[node].missed = _NODE_MISSED_SECONDS
         return sorted(node for node in paused if self._state(node) != before[node])
 
     def _state(self, node: int) -> tuple[str, bool]:
-        """Return all about a paused node that the verdicts of its shards depend on."""
+        """Return the two facts about a paused node on which the verdicts of its shards depend."""
         return self[node].pause, self.has_stopped(node)
 
     def _has_paused(self, node: int, disk: NodeFsyncs) -> bool:
-        """Return whether a node had steady fsyncs, and has had none for much longer than chance explains."""
-        if disk.run_ms is None or disk.fsync_ms - disk.run_ms < _STEADY_MS or not self._members.is_talking(node):
+        """Return whether a node had steady fsyncs, and has had none for much longer than chance explains.
+
+        The rate of the run is cached in ``disk.rate``, because computing it reads the timeline.
+        """
+        if disk.run_ms is None or disk.fsync_ms - disk.run_ms < _STEADY_MS:
+            return False
+        if not self._members.is_talking(node):
             return False
         pause_ms = self._observed_pause_ms(node, disk)
         if pause_ms < _QUIET_AFTER_MS:
             return False
-        # Computed once for each run, because it reads the timeline.
         if disk.rate is None:
             disk.rate = self._rate(node, disk.run_ms, disk.fsync_ms)
         # The rate is per second, and the pause in milliseconds.
@@ -227,7 +233,7 @@ class Disks(dict[int, NodeFsyncs]):
         return self._time.now_ms - observed_from_ms
 
     def _rate(self, node: int, from_ms: int, to_ms: int) -> float:
-        """Return the fsyncs per second at the end of a run."""
+        """Return the fsyncs per second at the end of a run. The run must have lasted for at least a second."""
         to_s = to_ms // 1_000
         from_s = max(from_ms // 1_000, to_s - _RATE_S)
         reading = StorageReading()
@@ -245,7 +251,7 @@ class Disks(dict[int, NodeFsyncs]):
         """
         if disk.pause == IDLE:
             return IDLE
-        # The node has gone on writing after earlier failures, so they are not the reason.
+        # Skip the failures that started long before the last fsync: the node went on writing after them.
         first_index = bisect_left(failures_ms, disk.fsync_ms - _TOGETHER_MS)
         if first_index < len(failures_ms):
             has_started_together = failures_ms[first_index] <= disk.fsync_ms + _TOGETHER_MS
@@ -256,18 +262,18 @@ class Disks(dict[int, NodeFsyncs]):
             return IDLE
         return QUIET
 
-    def _have_stopped_alone(self, quiet: Collection[int], surroundings: Surroundings) -> bool:
+    def _have_stopped_alone(self, quiet: Collection[int], queries: PauseQueries) -> bool:
         """Return whether the quiet nodes are a part of the cluster that has stopped while another part continues.
 
-        No leader can show that their disks hang, because they share no shard with a node that continues. If they did
-        share one, that node would have stopped its writes to the shard as well, which points to the clients.
+        The two parts must share no shard. Then no leader can show that the disks of the quiet nodes hang. If a node
+        that continues did share a shard, its writes to that shard would have ended too, which points to the clients.
         """
         writing = self.writing_nodes()
-        # Old fsyncs show nothing about now.
-        if not any(self._members.is_in_step(node) for node in writing):
+        # Fsyncs that arrive late do not show that a node is still writing.
+        if not any(self._members.has_current_fsyncs(node) for node in writing):
             return False
         for node in quiet:
-            peers = surroundings.peers(node, self[node].run_ms or 0)
+            peers = queries.peers(node, self[node].run_ms or 0)
             if not writing.isdisjoint(peers):
                 return False
         return True

@@ -25,12 +25,12 @@ _decode = msgspec.json.Decoder().decode
 class LogTime(msgspec.Struct, array_like=True):
     """The time of the log as of the current window, and whether the daemon keeps up. Its users share one object.
 
-    :ivar now_ms: the latest end of a window.
+    :ivar now_ms: the current time, in milliseconds since the Unix epoch: the latest end of any window so far.
     :ivar window_start_ms: the start of the current window.
     :ivar position: the position after the current window.
     :ivar second: the second of Unix time in which the current window starts.
-    :ivar previous_second: that of the previous window.
-    :ivar listening_ms: since when the daemon has run without a pause. Earlier time is not evidence about the cluster.
+    :ivar previous_second: the second in which the previous window started.
+    :ivar listening_ms: when the daemon's last pause ended; 0 if it had none. Earlier time is no evidence about nodes.
     :ivar late_ms: how late the daemon reads the messages of most nodes; 0 if it is in time.
     :ivar overload: above 0 while the daemon makes nodes wait, and briefly after it has done so for several seconds.
     """
@@ -50,7 +50,7 @@ class LogTime(msgspec.Struct, array_like=True):
         return self.second != self.previous_second
 
     def advance(self, window: Window) -> None:
-        """Start the next window."""
+        """Move the time on to the next window."""
         if self.now_ms and window.end_ms - self.now_ms > _PAUSE_MS:
             self.listening_ms = window.end_ms
         # The clock of a daemon can be set back, but the time of the log never decreases.
@@ -67,15 +67,15 @@ class LogTime(msgspec.Struct, array_like=True):
 
 
 class Event(NamedTuple):
-    """An event as rules receive it.
+    """A decoded event, as verdicts and rules receive it.
 
     :ivar ts: the time of the event by the clock of its publisher, in milliseconds since the Unix epoch.
-    :ivar kind: such as ``LeaderElected``.
-    :ivar node: the publisher.
-    :ivar shard: the shard of the event, or the shard whose engine produced it.
+    :ivar kind: the name of the kind without its type, such as ``LeaderElected``.
+    :ivar node: the number of the node that published the event.
+    :ivar shard: the shard of the event, or the shard whose engine produced it; ``None`` if there is none.
     :ivar facet: what the log knows about the event without decoding it: its kind, its nodes and its shard.
     :ivar data: the fields of the type and of the kind.
-    :ivar restated: the event repeats known state.
+    :ivar restated: the publisher has sent the event again, for a daemon that may have lost it. It can be of any age.
     :ivar is_from_replaced_process: a newer process has replaced the process that sent the event.
     """
 
@@ -90,7 +90,7 @@ class Event(NamedTuple):
 
     @property
     def subject_node(self) -> int:
-        """The node that the event is about. A Raft or Shard event is about a shard, so it is its publisher."""
+        """The node that the event is about. For Raft and Shard events, which are about shards, it is the publisher."""
         return self.facet.nodes[0]
 
     @property
@@ -105,7 +105,7 @@ def read_event(window: Window, index: int, mark: PublisherMark | None, *, is_rep
     """Decode an event of a window.
 
     :param mark: the mark that accounts for the event; ``None``: no mark does.
-    :param is_replaced: a newer process has replaced its publisher.
+    :param is_replaced: a newer process has replaced the process that sent the event.
     """
     facet = window.facets[index]
     decoded = _decode(window.fragments[index])
@@ -123,7 +123,7 @@ def read_event(window: Window, index: int, mark: PublisherMark | None, *, is_rep
 def group_by_mark(
     window: Window, event_indexes: Sequence[int]
 ) -> Iterator[tuple[int, PublisherMark | None, Sequence[int]]]:
-    """Yield the index of each mark of a window, the mark, and those of ``event_indexes`` that are its events.
+    """For each mark of a window, yield its index, the mark, and the part of ``event_indexes`` that it accounts for.
 
     Events that no mark accounts for come last, with ``None`` and an index that no mark has.
 

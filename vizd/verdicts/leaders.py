@@ -1,7 +1,8 @@
 """The elections of a shard: reads them from events, and decides which one counts.
 
-A higher term outranks a lower one, but a term belongs to the process that won it. Terms start again if a cluster was
-wiped or does not store them. So a later election in a lower term counts as soon as that process is not talking.
+A higher Raft term outranks a lower one, but only while the process that won the higher term is talking to the daemon.
+After that, a later election in a lower term counts, because terms start again if a cluster was wiped or does not store
+them.
 
 A watcher sees only that a node claims a shard. A former leader goes on claiming it for a while, so the newest claim
 counts.
@@ -15,7 +16,9 @@ from vizd.verdicts.members import Members
 __all__ = ["ENDED_PROCESS", "MAX_CANDIDATES", "Election", "RaftEvidence", "read_claim", "read_election"]
 
 MAX_CANDIDATES = 8
-"""A shard keeps this many candidates, and as many claims beside the newest. Raft groups have up to seven replicas."""
+"""A shard keeps at most this many candidates. Raft groups have up to seven replicas."""
+_MAX_EARLIER_CLAIMS = MAX_CANDIDATES
+"""A shard keeps at most this many claims beside the newest one, for the same reason."""
 ENDED_PROCESS = -1
 """Stands for the incarnation of a process that a newer one has replaced. It equals no real incarnation."""
 
@@ -23,7 +26,7 @@ ENDED_PROCESS = -1
 class Election(msgspec.Struct, array_like=True, frozen=True):
     """An election, or the end of a leadership.
 
-    :ivar term: ``None`` if a watcher has seen it, and does not know the term.
+    :ivar term: the Raft term; ``None`` for a claim that a watcher has seen.
     :ivar at_ms: when it happened, in the time of the log.
     :ivar node: the leader, or the node that has stepped down.
     :ivar incarnation: identifies the process of that node; ``None`` if the node had not published.
@@ -39,12 +42,12 @@ class Election(msgspec.Struct, array_like=True, frozen=True):
     is_step_down: bool = False
 
     def is_won_by(self, node: int, incarnation: int | None) -> bool:
-        """Return whether this election has made a process the leader."""
+        """Return whether this election has made the given process of a node the leader."""
         return not self.is_step_down and self.node == node and self.incarnation == incarnation
 
-    def has_process_ended(self, members: Members) -> bool:
-        """Return whether the process that it is about may have ended."""
-        return members.have_ended({self.node: self.incarnation})
+    def is_process_absent(self, members: Members) -> bool:
+        """Return whether the process that has won or stepped down is not talking, and so may have ended."""
+        return members.may_have_ended({self.node: self.incarnation})
 
 
 def read_election(event: Event, members: Members, known: Election | None) -> Election:
@@ -54,7 +57,8 @@ def read_election(event: Event, members: Members, known: Election | None) -> Ele
     """
     term = event.data["term"]
     is_step_down = event.kind == "StepDown"
-    # Real nodes send a hash instead of the number of the leader, and only report their own elections.
+    # NoriKV sends a hash instead of the number of the leader. But its nodes report only their own elections, so the
+    # publisher is the leader if the event names no member.
     names_leader = not is_step_down and event.data["node"] in members
     node = event.data["node"] if names_leader else event.node
     is_about_ended_process = event.is_from_replaced_process and node == event.node
@@ -63,8 +67,10 @@ def read_election(event: Event, members: Members, known: Election | None) -> Ele
     at_ms = members.event_time_ms(event)
     # A watcher sees a term some time after the claim, and each new watcher sees it again. That is no new election.
     is_watched_election = not is_step_down and members.is_watched(node)
-    if is_watched_election and known and known.is_won_by(node, incarnation) and known.term in (None, term):
-        at_ms = known.at_ms
+    if is_watched_election and known is not None:
+        is_same_election = known.is_won_by(node, incarnation) and known.term in (None, term)
+        if is_same_election:
+            at_ms = known.at_ms
 
     return Election(
         term=term, at_ms=at_ms, node=node, incarnation=incarnation, reporter=event.node, is_step_down=is_step_down
@@ -84,9 +90,9 @@ def read_claim(event: Event, members: Members) -> Election:
 
 
 class RaftEvidence(msgspec.Struct, array_like=True):
-    """The Raft events of one shard.
+    """What Raft events and watchers have reported about the leadership of one shard.
 
-    :ivar election: the one that counts; ``None`` if none was reported.
+    :ivar election: the election or step down that counts; ``None`` if none was reported.
     :ivar rival: a later election in a lower term. It takes over if the process of ``election`` stops talking.
     :ivar candidates: the nodes that have requested or granted votes while the shard had no leader.
     :ivar voted_ms: when a vote was last requested or granted.
@@ -121,17 +127,18 @@ class RaftEvidence(msgspec.Struct, array_like=True):
             self._set_election(new)
 
     def _set_election(self, election: Election) -> None:
+        """Make an election the one that counts. The rival and the candidates belonged to the previous one."""
         self.election = election
         self.rival = None
         self.candidates = frozenset()
 
     def add_claim(self, new: Election) -> None:
-        """Process that a watched node leads the shard, or does not."""
+        """Process that a watched node says that it leads the shard or, with ``is_step_down``, that it follows."""
         # A new stream of the watcher repeats what is known. That must not make an old claim the newest one.
         if not new.is_step_down and any(claim.is_won_by(new.node, new.incarnation) for claim in self.claims):
             return
         other_claims = tuple(claim for claim in self.claims if claim.node != new.node)
-        self.claims = other_claims[-MAX_CANDIDATES:]
+        self.claims = other_claims[-_MAX_EARLIER_CLAIMS:]
         if not new.is_step_down:
             self.claims += (new,)
             self.add_election(new)
@@ -140,7 +147,7 @@ class RaftEvidence(msgspec.Struct, array_like=True):
             self.add_election(new)
 
     def add_commit_index(self, node: int, index: int, second: int) -> None:
-        """Process the commit index of a watched node. That of a leader rises only with a majority."""
+        """Process the commit index of a watched node, if it is the leader. Its index rises only with a majority."""
         election = self.election
         if election is None or election.is_step_down or election.node != node:
             return
@@ -151,7 +158,10 @@ class RaftEvidence(msgspec.Struct, array_like=True):
         self.commit = (node, index)
 
     def add_vote(self, candidate: int, at_ms: int, *, is_led: bool) -> None:
-        """Process a VoteReq or a VoteGranted. It does not end a leadership: an isolated node asks in vain."""
+        """Process a VoteReq or a VoteGranted. A vote ends no leadership, because an isolated node asks in vain.
+
+        :param is_led: the shard has a leader. Then the node is not recorded as a candidate.
+        """
         self.voted_ms = max(self.voted_ms, at_ms)
         if not is_led and len(self.candidates) < MAX_CANDIDATES:
             self.candidates |= {candidate}
@@ -161,20 +171,20 @@ class RaftEvidence(msgspec.Struct, array_like=True):
         known = self.election
         if known is None:
             return None
-        if self.rival is not None and known.has_process_ended(members):
+        if self.rival is not None and known.is_process_absent(members):
             self._set_election(self.rival)
         elif known.is_step_down:
             # Several nodes may have claimed the shard. The newest claim that still holds counts.
             for claim in reversed(self.claims):
-                if not claim.has_process_ended(members):
+                if not claim.is_process_absent(members):
                     self.election = claim
                     break
         return self.election
 
 
 def _may_replace(new: Election, known: Election | None) -> bool:
-    """Return whether ``new`` may replace ``known``, where their terms do not decide. An election always may."""
+    """Return whether ``new`` may replace ``known``, if their terms do not decide. Only a step down can be refused."""
     if not new.is_step_down:
         return True
-    # Only a leader, or the node that has reported its election, ends its leadership.
+    # A step down counts only if it comes from the leader, or from the node that has reported the leader's election.
     return known is not None and new.node in (known.node, known.reporter)

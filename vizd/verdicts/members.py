@@ -1,7 +1,7 @@
 """The members of the cluster: keeps the evidence about each node, and answers questions about it.
 
 During a window, ``stream_marks``, ``swim_events`` and ``watch_events`` change the evidence. At its end, ``settle`` adds
-what the passing of time shows, and has the nodes judged whose evidence has changed.
+what the passing of time shows, and makes new verdicts about the nodes whose evidence has changed.
 """
 
 from collections import Counter
@@ -32,7 +32,7 @@ GONE = "gone"
 """Its process has ended."""
 
 SILENCE_MS = 5_000
-"""A stream is marked as silent after this time. The same as ``SILENT_AFTER_S`` of the ingest."""
+"""A stream is marked as silent after this time without a message. It must equal ``SILENT_AFTER_S`` of the ingest."""
 _RECONNECT_MS = 10_000
 """The time for a node to connect again after the daemon has ended its stream: twice the longest delay of publishers."""
 _HEALING_MS = 6_000
@@ -41,32 +41,35 @@ _CATCHING_UP_MS = 20_000
 """A watched node that has restarted counts for majorities after this time. In a recording, its shards took writes again
 after up to 15 s."""
 _LATE_MS = 1_000
-"""Messages that take longer than this are late. The rule ``clock-skew`` would take that for a wrong clock."""
-_IN_STEP_AFTER_MS = 2_000
+"""The daemon is late if the messages of most nodes lag by more than this. From here on, the rule ``clock-skew`` would
+by default mistake the lag for wrong clocks."""
+_CURRENT_AFTER_MS = 2_000
 """After a loss or a wait, the events of a node count as complete again after this time. A node reports further losses
 within a second."""
+_OVERLOAD_DECAY = 2
+"""``LogTime.overload`` rises by 1 in each second in which a node waits, and falls by this much in each other second.
+It falls faster than it rises, so that single bursts do not add up."""
 _MAX_OVERLOAD = 5
-"""The limit of ``LogTime.overload``, which rises by 1 in each second in which a node waits, and falls by 2 in others.
-So a long overload continues over a pause of 2 s, and single bursts do not add up."""
+"""The limit of ``LogTime.overload``. From here, an overload outlasts a pause of 2 s."""
 _MAX_EVENT_AGE_MS = 10_000
-"""If a node does not send its time, an older event is taken to come from a wrong clock."""
+"""If the skew of a node is not known, an event that seems older than this is taken to come from a wrong clock."""
 
 
 class Members:
     """The nodes that have published, or that another node has reported or listed, until they are forgotten.
 
-    :ivar evidence: by the number of the node.
+    :ivar evidence: what is known about each member, by the number of its node.
     :ivar reports: which nodes can't reach which others, according to Swim.
     :ivar labels: the short names of the nodes in sentences.
-    :ivar forget_after_ms: a node that is away for this time is removed, unless it is missed.
+    :ivar forget_after_ms: a node that is away for this time is removed, unless it is still needed.
     :ivar former: the nodes that were removed in the last ``forget_after_ms``, the oldest first.
     :ivar unpublished: the members that have never published.
     :ivar liveness_counts: the number of members by ``liveness``.
     :ivar absent: which members have probably failed; as of the last ``settle``.
-    :ivar has_replicas: returns whether shards need a node, which is then missed. ``Shards`` sets it.
+    :ivar has_replicas: returns whether any shard needs a node, so that the node must stay a member. ``Shards`` sets it.
     :ivar have_changed: the last ``settle`` has found changed evidence about a node.
-    :cvar MAX_MEMBERS: as many as the ingest knows; also the size of ``former``. Beyond it, the node that has been away
-        for the longest time is forgotten.
+    :cvar MAX_MEMBERS: the most members, as many as the ingest has room for. Beyond it, the node that has been away for
+        the longest time is forgotten. ``former`` has the same limit.
     """
 
     MAX_MEMBERS = 10_000
@@ -114,7 +117,7 @@ class Members:
         return self._liveness.get(node, UNSEEN)
 
     def is_replaced(self, publisher: PublisherId) -> bool:
-        """Return whether this is not the newest process of a member: a newer one runs, or its node was removed."""
+        """Return whether a newer process of the node has replaced a publisher, or the node is no member any more."""
         return self.incarnation(publisher.node) != publisher.incarnation
 
     def is_up(self, node: int) -> bool:
@@ -138,7 +141,7 @@ class Members:
         return member is not None and member.is_still_reached
 
     def has_open(self, node: int, seen_s: int) -> bool:
-        """Return whether a node still has a shard open. Only a restart closes it.
+        """Return whether a node still has a shard open that it once reported. Only a restart closes a shard.
 
         :param seen_s: the second in which the node last reported the shard.
         """
@@ -148,18 +151,18 @@ class Members:
         return seen_s >= member.process_ms // 1_000
 
     def complete_since_ms(self, node: int) -> int:
-        """Return since when a member has lost no events and has not had to wait; now, if it waits."""
+        """Return since when a member has neither lost events nor waited for the daemon. While it waits, that is now."""
         member = self.evidence[node]
         if member.is_waiting:
             return self._time.now_ms
         return max(member.lost_ms, member.waited_ms)
 
-    def is_in_step(self, node: int) -> bool:
+    def has_current_fsyncs(self, node: int) -> bool:
         """Return whether the fsyncs of a node show what it does now, so that they can be compared with others.
 
-        Those of a node that waits may be old. A node that loses events drops its fsyncs first.
+        The events of a node that waits for the daemon may be old. A node that loses events drops its fsyncs first.
         """
-        return node in self.evidence and self._time.now_ms - self.complete_since_ms(node) >= _IN_STEP_AFTER_MS
+        return node in self.evidence and self._time.now_ms - self.complete_since_ms(node) >= _CURRENT_AFTER_MS
 
     def event_time_ms(self, event: Event) -> int:
         """Return when an event happened, by the clock of the log. A future or implausibly old time becomes now."""
@@ -169,8 +172,9 @@ class Members:
             at_ms = event.ts
             max_age_ms = _MAX_EVENT_AGE_MS
         else:
-            # The clock of the node is ahead by its skew, and ``skew_ms`` is too low by the lag of the last message.
-            at_ms = event.ts - (member.skew_ms + member.lag_ms)
+            # ``skew_ms`` is measured on the last message, so it is too low by the lag of that message.
+            clock_ahead_ms = member.skew_ms + member.lag_ms
+            at_ms = event.ts - clock_ahead_ms
             max_age_ms = self.forget_after_ms
         # A restated event repeats what happened at any earlier time.
         if at_ms < now_ms - max_age_ms and not event.restated:
@@ -186,7 +190,7 @@ class Members:
 
     @property
     def unwatched(self) -> set[int]:
-        """The members that watched nodes list, and that no watcher is known to have an address of."""
+        """The members that are known only from the lists of watched nodes, and whose address is not known."""
         # A node that has never published gets its name only from such a list.
         listed = [node for node in self.unpublished if self.evidence[node].name is not None]
         return {node for node in listed if self.evidence[node].address is None}
@@ -199,7 +203,7 @@ class Members:
         return None
 
     def last_away_ms(self, nodes: Iterable[int] | None = None) -> int:
-        """Return when the last of these nodes went away; 0 if none is away. By default, of all members."""
+        """Return when the last of these nodes went away; 0 if none is away. ``None`` stands for all members."""
         if nodes is None:
             nodes = self.evidence
         return max((self.evidence[node].away_ms or 0 for node in nodes if node in self.evidence), default=0)
@@ -208,10 +212,10 @@ class Members:
         """Return when each of these nodes last started talking, without those that are not talking now."""
         return [self.evidence[node].stream_ms for node in nodes if self.is_talking(node)]
 
-    def have_ended(self, processes: Mapping[int, int | None]) -> bool:
+    def may_have_ended(self, processes: Mapping[int, int | None]) -> bool:
         """Return whether none of these processes is talking. They may have ended, so their terms prove nothing.
 
-        :param processes: the incarnation of each, by node.
+        :param processes: the incarnation of each process, by node.
         """
         for node, incarnation in processes.items():
             if self.is_talking(node) and self.incarnation(node) == incarnation:
@@ -221,21 +225,21 @@ class Members:
     def may_be_reset(self, processes: Mapping[int, int | None], reported_ms: int, reporter: int) -> bool:
         """Return whether the terms of a shard may have started again since some processes reported one.
 
-        :param processes: the incarnation of each, by node.
+        :param processes: the incarnation of each process, by node.
         :param reported_ms: when they reported the term.
         :param reporter: the node that now contradicts them.
         """
         member = self.evidence.get(reporter)
         # A reporter that has started since may belong to a new cluster, unless one of the old processes still runs.
         if member is not None and member.process_ms > reported_ms:
-            return self.have_ended(processes)
-        # Otherwise each of them must be known to be replaced.
+            return self.may_have_ended(processes)
+        # Otherwise each of the old processes must be known to be replaced.
         return all(
             incarnation is not None and incarnation != self.incarnation(node) for node, incarnation in processes.items()
         )
 
     def reachability(self, at_ms: int | None = None) -> Reachability:
-        """Return who can't reach whom at an instant; ``None``: now."""
+        """Return who can't reach whom at an instant, by default now. Nodes that have left are omitted."""
         reports: Iterable[Report]
         if at_ms is None:
             statuses = list(self._statuses.nodes.values())
@@ -259,7 +263,7 @@ class Members:
         self._to_judge.add(node)
 
     def set_process(self, node: int, member: Member) -> None:
-        """Replace the evidence about a member by that about a process of it that publishes."""
+        """Replace the evidence about a member, because a new process of its node has started to publish."""
         self.evidence[node] = member
         self.unpublished.discard(node)
         self._to_judge |= self.labels.set_name(node, member.name)
@@ -270,7 +274,7 @@ class Members:
         self._to_judge |= self.labels.set_name(node, name)
 
     def set_stream(self, node: int, stream: str) -> None:
-        """Set the state of a member's stream, one of ``status.STREAMS``, and with it since when the node is away."""
+        """Set the state of a member's stream to one of ``status.STREAMS``, and update its ``away_ms``."""
         now_ms = self._time.now_ms
         member = self.evidence[node]
         member.stream = stream
@@ -278,6 +282,7 @@ class Members:
         if stream == TALKING:
             member.away_ms = None
         elif stream == SILENT:
+            # The node went away with its last message, and the silence is noticed only now.
             member.away_ms = now_ms - SILENCE_MS
         else:
             member.away_ms = now_ms
@@ -295,6 +300,7 @@ class Members:
     # Evidence from the passing of time.
 
     def _process_second(self) -> None:
+        # A copy, because the loop may forget members.
         for node, member in list(self.evidence.items()):
             self._end_waits(node, member)
             if member.stream == TALKING:
@@ -319,10 +325,10 @@ class Members:
         if any(member.is_waiting for member in members):
             time.overload = min(time.overload + 1, _MAX_OVERLOAD)
         else:
-            time.overload = max(time.overload - 2, 0)
+            time.overload = max(time.overload - _OVERLOAD_DECAY, 0)
 
     def _end_waits(self, node: int, member: Member) -> None:
-        """End the healing of a member and the doubts from its restart, or declare it dead, when their time is up."""
+        """End the waits of a member whose time is up: for Swim to agree, for catching up, and for a closed port."""
         now_ms = self._time.now_ms
         if member.healed_ms is not None and now_ms - member.healed_ms >= _HEALING_MS:
             member.healed_ms = None
@@ -366,12 +372,15 @@ class Members:
             return False
         if member.has_left:
             return True
-        # The time alone is no recovery. A node that is missed stays a problem until an operator removes it.
-        is_missed = member.is_watched or bool(member.address) or self.has_replicas(node) or self.are_all_down
-        return not is_missed
+        # Time alone is no recovery. A node that is still needed stays a problem until an operator removes it.
+        is_needed = member.is_watched or bool(member.address) or self.has_replicas(node) or self.are_all_down
+        return not is_needed
 
     def forget(self, node: int, *, by_operator: bool) -> None:
-        """Make a member a former one."""
+        """Move a member to ``former``, and end the reports by and about it.
+
+        :param by_operator: an operator has asked for this.
+        """
         now_ms = self._time.now_ms
         self.end_reports(node)
         member = self.evidence.pop(node)
@@ -413,7 +422,7 @@ class Members:
         changed_absences = self.absent.judge()
         return changed | changed_absences
 
-    def reconsider(self) -> None:
+    def reconsider_all(self) -> None:
         """Make the next ``settle`` judge all nodes."""
         self._to_judge.update(self.evidence, self._statuses.nodes)
 
@@ -450,11 +459,12 @@ class Members:
 
 
 def _liveness_of(status: NodeStatus) -> str:
+    """Return ``SEEN``, ``VOUCHED``, ``UNSEEN`` or ``GONE`` for a node with this status."""
     if status.stream == TALKING:
         return SEEN
     if status.verdict in (DEAD, LEFT):
         return GONE
-    # A process that ends closes its stream. If the other nodes also miss it, shards need not wait for the confirmation.
+    # A process that ends closes its stream. If it is also suspected, its shards need not wait for the confirmation.
     if status.stream == CLOSED and status.state == "suspect":
         return GONE
     if status.state == "alive":

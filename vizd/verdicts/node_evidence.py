@@ -12,8 +12,8 @@ from vizd.verdicts.status import NEVER_OPENED
 __all__ = ["FormerMember", "Member"]
 
 _REFUSING_MS = 5_000
-"""A watched node whose port has been closed for this time is dead. Swim takes as long, but a single node has no Swim,
-and the last nodes have no other one to confirm them."""
+"""A watched node whose port has been closed for this time is dead. Swim needs as long to confirm a node, but it can't
+if no other node is left, as in a cluster of one."""
 
 
 class Member(msgspec.Struct, array_like=True):
@@ -21,20 +21,21 @@ class Member(msgspec.Struct, array_like=True):
 
     Its process and its stream:
 
-    :ivar name: ``None`` if it is not known.
-    :ivar incarnation: ``None`` if the node has never published.
+    :ivar name: the full name of the node; ``None`` if it is not known.
+    :ivar incarnation: identifies the process; ``None`` if the node has never published.
     :ivar process_ms: when its process first connected.
     :ivar is_restart: this process has replaced another one.
     :ivar is_new: this process had never published before ``process_ms``.
     :ivar stream: one of ``status.STREAMS``.
     :ivar stream_ms: when ``stream`` last changed.
     :ivar heard_ms: when the daemon last heard from it. A disconnect does not count.
-    :ivar away_ms: since when the node is away; ``None``: it is talking, or it has never published and nobody misses it.
+    :ivar away_ms: when the node went away; ``None`` if it is talking, or has never published and is not suspected.
 
     How late and how complete its events are:
 
-    :ivar skew_ms: its clock minus the daemon's, less the time that its last message took.
-    :ivar max_skew_ms: the highest ``skew_ms`` of its process: that of the fastest message.
+    :ivar skew_ms: when its last message was sent by the node's clock, minus when it arrived by the daemon's clock;
+        ``None`` if the node does not send its time.
+    :ivar max_skew_ms: the highest ``skew_ms`` of this process, which belongs to its fastest message.
     :ivar lost_ms: when some of its events were last lost.
     :ivar is_waiting: the daemon is overloaded and makes it wait, so its events may be old, and its gauges held back.
     :ivar waited_ms: when it last stopped waiting.
@@ -43,14 +44,16 @@ class Member(msgspec.Struct, array_like=True):
 
     :ivar is_alive: Swim has reported it as alive, and nothing else since.
     :ivar vouched_ms: when Swim last reported it as alive, or a watched node listed it; ``None``: never.
-    :ivar is_dead: Swim has confirmed it and its stream is closed, or its watched port stays closed. This stays true
-        when the reporter ends, too.
-    :ivar confirmed_ms: by reporter, when it confirmed this or an earlier process, unless it has withdrawn that.
-    :ivar healed_ms: when it came back after Swim had confirmed it; ``None`` once Swim has had the time to agree.
+    :ivar is_dead: Swim has confirmed it and its stream is closed, or its watched port stays closed. The node stays dead
+        even if the nodes that have confirmed it go away.
+    :ivar confirmed_ms: for each reporter, when it confirmed this or an earlier process of the node as dead. A report
+        that the node is alive removes the entry.
+    :ivar healed_ms: when the node came back after a confirmation; ``None`` once Swim has had the time to agree.
     :ivar left_ms: when it was reported to leave; ``None`` if it has not left.
     :ivar is_unproven: it was reported as unreachable before its restart, and not as alive since.
-    :ivar missed_by: the nodes that had confirmed an earlier process of it, each until one of the two reports the other
-        as alive. It may still be cut off from them: a node that restarts in a partition is not reported again.
+    :ivar missed_by: the nodes that had confirmed an earlier process as dead. This process may still be cut off from
+        them, because a node that restarts in a partition is not reported again. An entry is removed when one of the two
+        nodes reports the other as alive.
     :ivar is_still_reached: it sends no data, but the others seem to reach it: Swim would have suspected it by now.
 
     What watchers report about it:
@@ -92,12 +95,12 @@ class Member(msgspec.Struct, array_like=True):
 
     @property
     def is_seen_from_outside(self) -> bool:
-        """Whether it does not publish itself."""
+        """Whether the node publishes nothing itself, and is known only through a watcher or through other nodes."""
         return self.incarnation is None or self.is_watched
 
     @property
     def is_away(self) -> bool:
-        """Whether it is missing. A stream that the daemon has ended is no evidence about the node."""
+        """Whether the node is missing. A stream that the daemon itself has ended is no evidence of that."""
         return self.away_ms is not None and self.stream != INTERRUPTED
 
     @property
@@ -110,7 +113,8 @@ class Member(msgspec.Struct, array_like=True):
         """How much longer its last message took than its fastest one."""
         if self.skew_ms is None:
             return 0
-        # A slower message has a lower skew. So has a clock that was ahead and is corrected, which must not count.
+        # A slower message has a lower skew. But the skew also falls when a clock that was ahead is corrected, and that
+        # is no lag. So only the part of the fall below zero counts.
         usual_skew_ms = min(self.max_skew_ms or 0, 0)
         return max(0, usual_skew_ms - self.skew_ms)
 

@@ -1,7 +1,8 @@
 """The status of one node, from its stream and from what the other nodes report about it.
 
-A status has a ``verdict``, such as ``up`` or ``unreachable``, and a ``state`` in the words of Swim, which follows from
-it. ``docs/reference/verdicts.md`` has the table of both, and the reasons for it.
+A status has a ``verdict``, such as ``up`` or ``unreachable``. It also has a ``state``, such as ``alive`` or
+``suspect``, which puts the verdict in the words of Swim, the failure detector of the nodes.
+``docs/reference/verdicts.md`` lists and explains the values of both.
 """
 
 from collections.abc import Mapping
@@ -34,7 +35,7 @@ _STATE_BY_VERDICT = {PARTITIONED: "suspect", UNREACHABLE: "dead", DEAD: "dead", 
 
 
 class NodeJudge:
-    """Makes the statuses of nodes."""
+    """Judges nodes from their evidence, and appends each status that has changed to ``Statuses``."""
 
     def __init__(
         self, time: LogTime, statuses: Statuses, members: Mapping[int, Member], reports: Reports, labels: Labels
@@ -85,6 +86,7 @@ class NodeJudge:
         before = self._statuses.nodes.get(node)
         if node in self._members:
             status = self._judge(node, before)
+            # The time of the change is left out of the comparison.
             has_changed = before is None or replace(before, changed_ms=now_ms) != status
             if has_changed:
                 self._statuses.append_status(status)
@@ -92,10 +94,10 @@ class NodeJudge:
             self._statuses.append_status(replace(before, state=FORGOTTEN, since_ms=now_ms, changed_ms=now_ms))
 
     def _judge(self, node: int, before: NodeStatus | None) -> NodeStatus:
-        """Return the status of a member as of now, and note in its evidence if it is dead."""
+        """Return the current status of a member. If the member has turned out dead, also set its ``is_dead``."""
         member = self._members[node]
         reported = self._reported_states(node)
-        # This is stored, so that the node stays dead when the nodes that have confirmed it end, too.
+        # The death is stored, so that the node stays dead even if the nodes that have confirmed it go away.
         if member.stream in (CLOSED, ENDED) and CONFIRMED in reported:
             member.is_dead = True
         verdict = self._verdict(node, member, reported)
@@ -118,25 +120,26 @@ class NodeJudge:
         for report in self._reports.about(node).values():
             reporter = self._members.get(report.reporter)
             is_talking = reporter is not None and reporter.stream == TALKING
-            # An isolated node misses all others, so its reports do not show that one of them is down.
+            # An isolated node suspects all others, so its reports do not show that one of them is down.
             if is_talking and report.reporter not in self._isolated:
                 states.add(report.state)
         return states
 
     def _verdict(self, node: int, member: Member, reported: set[str]) -> str:
+        """Return the first verdict that applies to a member. ``reported`` is the result of ``_reported_states``."""
         if member.has_left:
             return LEFT
         if member.stream == TALKING:
             return PARTITIONED if node in self._isolated else UP
         if member.is_dead:
             return DEAD
-        # Without a closed stream, the node may also be frozen or cut off.
+        # A confirmation without a closed stream does not prove a death: the node may be frozen or cut off.
         if CONFIRMED in reported:
             return UNREACHABLE
         return NOT_REPORTING
 
     def _since_ms(self, node: int, state: str, before: NodeStatus | None) -> int:
-        """Return since when a member is in a state: the time of the first report that shows it, or else now."""
+        """Return when a member entered a state. A new state dates from the first report that shows it, or from now."""
         left_ms = self._members[node].left_ms
         if left_ms:
             since_ms = left_ms
@@ -151,11 +154,12 @@ class NodeJudge:
 
 
 def _state(verdict: str, member: Member, reported: set[str]) -> str:
-    """Return ``NodeStatus.state``."""
+    """Return the ``NodeStatus.state`` for a verdict. ``reported`` has the states of the reports that count."""
     if verdict == UP:
         return "alive" if member.is_alive else "connected"
     if verdict in _STATE_BY_VERDICT:
         return _STATE_BY_VERDICT[verdict]
+    # Only the verdict ``not-reporting`` is left, so any report is a suspicion.
     if reported:
         return "suspect"
     # A node that has never published is known only through Swim.

@@ -3,7 +3,8 @@
 A node chooses its own name. The text around it must stay readable whatever the name contains, so a name becomes one
 word: without spaces, quotes, markup, and characters that are invisible or change the direction of the text.
 
-In a template, ``[is|are]`` has the forms for one subject and for several. ``{node}`` or ``{shards}`` stands for them.
+In a template, ``{node}`` or ``{shards}`` stands for the subjects, and ``[is|are]`` gives a word in the singular and in
+the plural.
 """
 
 import re
@@ -27,9 +28,9 @@ __all__ = [
 MAX_NAME = 24
 """A name with more characters is shortened. It loses its middle, because names often differ only at the end."""
 _MAX_LONG_NAME = 64
-"""The same for names that would otherwise be equal."""
+"""Replaces ``MAX_NAME`` for nodes whose shortened names would be equal."""
 _MAX_READ_NAME = 16 * MAX_NAME
-"""Further characters of a name are ignored, which limits the work for each name."""
+"""Only this many characters at the start of a name are read, which limits the work for each name."""
 MAX_LISTED = 8
 """A sentence lists at most this many nodes or shards. If there are more, it only gives their number."""
 
@@ -40,6 +41,7 @@ _PUNCTUATION = "-_.:"
 _INVISIBLE_LETTERS = "\u115f\u1160\u3164\uffa0"
 """The Hangul fillers. Unicode counts them as letters."""
 _RIGHT_TO_LEFT = ("R", "AL")
+"""The bidirectional classes of Unicode for the letters of scripts such as Hebrew and Arabic."""
 _ISOLATE = "\u2068"
 """The direction of the text up to ``_END_ISOLATE`` does not affect the text around it."""
 _END_ISOLATE = "\u2069"
@@ -48,13 +50,17 @@ _LOWER_CASE = ("fsync ",)
 _FORMS = re.compile(r"\[(?P<singular>[^|\]]*)\|(?P<plural>[^\]]*)\]")
 """A singular and a plural, such as ``[is|are]``."""
 _UNIT_S = {"s": 1, "min": 60, "h": 3_600, "d": 86_400}
+"""The length of each unit of a duration, in seconds."""
+_SECONDS_SHOWN_BELOW_MINUTES = 10
+"""In a longer duration, the seconds do not matter."""
 
 
 def short_name(number: int, name: str | None, limit: int = MAX_NAME) -> str:
     """Return the name of a node for a sentence.
 
     This is ``node 2`` for ``node-2``, ``node2`` and ``2``, and for node 2 without a usable name. Other names become one
-    word of at most ``limit`` characters. A host name that is too long loses its domain first.
+    word of at most ``limit`` characters. A host name that is too long loses its domain first. A word with letters that
+    run from right to left also gets two invisible characters around it, so that it can't reorder the sentence.
     """
     name = name or ""
     numbered = _NUMBERED.fullmatch(name)
@@ -77,7 +83,7 @@ def short_name(number: int, name: str | None, limit: int = MAX_NAME) -> str:
 
 
 def _as_word(name: str) -> str:
-    """Return the name with only letters, digits and ``_PUNCTUATION``, and without punctuation at its ends.
+    """Return the name with only letters, accents, digits and ``_PUNCTUATION``, and no punctuation at its ends.
 
     Invisible characters are dropped. Each run of other characters becomes one ``_``.
     """
@@ -90,7 +96,7 @@ def _as_word(name: str) -> str:
         if is_invisible:
             continue
         if is_accent:
-            # Only one on each letter. Many of them cover the lines above and below.
+            # Keep only one accent on each letter. A stack of them would cover the lines above and below.
             if word[-1:].isalnum():
                 word += character
         elif character.isalnum() or character in _PUNCTUATION:
@@ -102,7 +108,7 @@ def _as_word(name: str) -> str:
 
 
 def inflected(text: str, count: int) -> str:
-    """Return ``text`` with the first form of each ``[is|are]`` for one subject, and the second one for others."""
+    """Return ``text`` with each ``[is|are]`` replaced: by the singular if ``count`` is 1, and else by the plural."""
     form = "singular" if count == 1 else "plural"
     return _FORMS.sub(lambda match: match[form], text)
 
@@ -123,13 +129,13 @@ def joined(words: Sequence[str]) -> str:
 
 
 def shard_count(template: str, count: int) -> str:
-    """Return a template such as ``{shards} [takes|take] no writes`` for a number of shards."""
+    """Fill in a template with a number of shards: ``{shards} [is|are] idle`` becomes "3 shards are idle"."""
     noun = "shard" if count == 1 else "shards"
     return inflected(template, count).replace("{shards}", f"{count:,} {noun}")
 
 
 def shards_text(shards: Collection[int]) -> str:
-    """Return "shard 7", "shards 20 and 21", or "12 shards"."""
+    """Return "shard 7" or "shards 20 and 21"; for more than ``MAX_LISTED`` shards, a text such as "12 shards"."""
     if len(shards) > MAX_LISTED:
         return f"{len(shards):,} shards"
     noun = "shards" if len(shards) > 1 else "shard"
@@ -140,14 +146,15 @@ def shards_text(shards: Collection[int]) -> str:
 class Labels:
     """Gives each member a label, and makes sentences with the labels.
 
-    A label is the ``short_name`` of a node, extended if that is necessary to tell it from those of other members.
+    A label is the ``short_name`` of a node, extended if another member has the same short name.
     """
 
     def __init__(self) -> None:
         self._labels: dict[int, str] = {}
         self._label_counts = Counter[str]()
-        """How many nodes have each label. A former member can have the same as a member."""
+        """How many nodes have each label. A former member can have the same label as a member."""
         self._short_names: dict[int, str] = {}
+        """The short name of each member."""
         self._names_by_short_name: dict[str, dict[int, str | None]] = {}
         """The members that have each short name, with their full names."""
 
@@ -186,7 +193,8 @@ class Labels:
     def _relabel(self, short: str) -> set[int]:
         """Label the members that have this short name, and return them.
 
-        If there are several, they get longer names. Those that are still equal get the short name and their number.
+        If there are several, their labels keep more of their names. Labels that are still equal become ``name#7``, with
+        the number of the node.
         """
         names = self._names_by_short_name[short]
         if not names:
@@ -212,11 +220,11 @@ class Labels:
         return joined(labels)
 
     def clause(self, template: str, nodes: Collection[int]) -> str:
-        """Return a template such as ``{node} [is|are] back`` for these nodes."""
+        """Fill in a template with these nodes: ``{node} [is|are] back`` becomes "nodes 2 and 5 are back"."""
         return inflected(template, len(nodes)).replace("{node}", self.text(nodes))
 
     def sentence(self, clause: str) -> str:
-        """Return a clause with a capital letter and a full stop. The own name of a node gets no capital letter."""
+        """Return a clause with a capital letter and a full stop. A name such as ``db-a`` keeps its small letter."""
         if not clause:
             return ""
         first_word = clause.partition(" ")[0].rstrip(",")
@@ -228,7 +236,7 @@ class Labels:
 def _natural_order(label: str) -> list[str | int]:
     """Return a key by which ``db-9`` comes before ``db-10``."""
     parts = _DIGITS.split(label)
-    # Texts and numbers alternate, and the first part is always a text, so each second one is a number.
+    # Texts and numbers alternate, and the first part is always a text, so the odd indexes are numbers.
     key: list[str | int] = list(parts)
     key[1::2] = [int(number) for number in parts[1::2]]
     return key
@@ -240,8 +248,7 @@ def duration_text(duration_ms: int) -> str:
     minutes = seconds // _UNIT_S["min"]
     if minutes == 0:
         return f"{seconds} s"
-    # The seconds matter only in a short time.
-    if minutes < 10:
+    if minutes < _SECONDS_SHOWN_BELOW_MINUTES:
         return _in_two_units(seconds, "min", "s")
     if seconds < _UNIT_S["h"]:
         return f"{minutes} min"
@@ -251,6 +258,7 @@ def duration_text(duration_ms: int) -> str:
 
 
 def _in_two_units(seconds: int, large_unit: str, small_unit: str) -> str:
+    """Return a text such as "2 h 5 min", rounded down. The small unit is left out if its count is 0."""
     large_count, rest_s = divmod(seconds, _UNIT_S[large_unit])
     small_count = rest_s // _UNIT_S[small_unit]
     if small_count == 0:

@@ -1,8 +1,10 @@
 """Counts the replicas of a shard for a majority: those that surely work with its leader, and those that may.
 
-The daemon may not know all replicas, and can't see all that it knows. So a ``Quorum`` has three counts. ``working`` is
-what the daemon can see, and is needed for the verdict ``yes``. ``possible`` assumes the best of all that it can't see,
-so too few of these mean ``no``. ``probable`` leaves out what has probably failed; too few mean that a shard is at risk.
+The daemon may not know all replicas, and some that it knows may send no data. So a ``Quorum`` counts in three ways:
+
+- ``working``: the replicas that are seen to work. If they are a majority, the shard can take writes.
+- ``possible``: also all replicas that can't be seen, and may be alive. If they are no majority, it takes no writes.
+- ``probable``: all replicas that have not probably failed. If they are no majority, the shard is at risk.
 """
 
 from collections.abc import Collection, Mapping
@@ -19,26 +21,26 @@ from vizd.verdicts.shard_evidence import Shard
 __all__ = ["Quorum", "Quorums"]
 
 _MAX_CACHED = 65_536
-"""As ``Shards.MAX_SHARDS``: enough even if no two shards have the same replicas."""
+"""The most quorums in the cache. It equals ``Shards.MAX_SHARDS``, so it is enough even if no two shards share one."""
 
 
 @dataclass(frozen=True, slots=True)
 class Quorum:
     """The replicas of a shard at one instant.
 
-    :ivar size: the number of replicas, also of those whose nodes are not known.
+    :ivar size: the number of replicas, including those whose nodes are not known.
     :ivar voters: the nodes that are known to be replicas.
-    :ivar gone: those whose processes have ended.
-    :ivar unseen: those that are not talking, and may run.
-    :ivar stalled: those that are talking, and store no writes.
-    :ivar unopened: those that are watched, have restarted, and have not opened the shard again.
-    :ivar working: those that are talking, store writes, and reach the leader or are the leader.
+    :ivar gone: the voters whose processes have ended.
+    :ivar unseen: the voters that are not talking, and may run.
+    :ivar stalled: the voters that are talking, and store no writes.
+    :ivar unopened: the voters that are watched, have restarted, and have not opened the shard again.
+    :ivar working: the voters that are talking, store writes, and reach the leader or are the leader.
     :ivar assumed: how many of the unknown replicas must be on nodes that are up, since too few other nodes are left.
     :ivar possible: the most replicas that can work with one leader, if all that can't be seen are alive.
     :ivar probable: the most replicas that can work with one leader, without all that have probably failed.
     :ivar away_ms: when the last node went away that is, or may be, a replica; 0 if none is away.
     :ivar may_lead: the unseen voters that enough replicas could follow to make a majority.
-    :ivar may_have_unseen_leader: one of these, or a replica that is not known, may lead the shard.
+    :ivar may_have_unseen_leader: a node of ``may_lead``, or a replica that is not known, may lead the shard.
     """
 
     size: int
@@ -66,16 +68,20 @@ class Quorum:
         return 2 * self.possible > self.size
 
     def is_majority(self, nodes: Collection[int]) -> bool:
-        """Return whether these voters are a majority of the known replicas and, with the ``assumed`` ones, of all."""
+        """Return whether some voters are enough for a majority.
+
+        They must be a majority of the known voters. Together with the ``assumed`` replicas, they must also be a
+        majority of the whole group.
+        """
         is_majority_of_known = 2 * len(nodes) > len(self.voters)
         return is_majority_of_known and len(nodes) + self.assumed >= self.needed
 
 
 class _Replicas(NamedTuple):
-    """All of a shard that its quorum depends on. It is the key of the cache.
+    """The facts about a shard that its quorum depends on. They are the key of the cache.
 
     :ivar voters: the nodes that are known to be replicas, in order.
-    :ivar size: the size of the group. It is below the number of ``voters`` until it is clear which one was replaced.
+    :ivar size: the size of the group. There can be more ``voters`` while a new replica replaces an old one.
     :ivar forgotten: the number of replicas whose nodes are no members any more.
     :ivar leader: the node that was elected last, if it has not stepped down.
     :ivar stalled: the replicas that store no writes.
@@ -148,12 +154,13 @@ class Quorums:
         doubtful = tuple(sorted(group.replicas.keys() - voters))
         stalled = tuple(node for node in (*voters, *doubtful) if self._stores_nothing(shard, node))
         unopened = tuple(node for node in voters if self._has_not_reopened(group, node))
-        # Without keywords, which are slower. This runs for each verdict about a shard.
+        # The size is still 0 if no replica is known, but every shard has at least one.
+        # Keywords would be slower, and this runs for each verdict about a shard.
         return _Replicas(voters, max(size, 1), group.forgotten, leader, stalled, doubtful, unopened)
 
     def _room_of_small_group(self, group: Group, voter_count: int) -> int:
-        """Return how many replicas a group may have of which fewer than ``USUAL_SIZE`` are known."""
-        # At first, any member may have a further one. Later, those that publish would have reported it.
+        """Return how many replicas a group may really have, if its inferred size is below ``USUAL_SIZE``."""
+        # At first, any member may have a further replica. Later, the members that publish would have reported theirs.
         if not group.is_formed:
             return min(USUAL_SIZE, len(self._members))
         return min(USUAL_SIZE, voter_count + len(self._members.unpublished))
@@ -177,7 +184,7 @@ class Quorums:
         return tuple(voters)
 
     def _has_other_member(self, group: Group, liveness: str) -> bool:
-        """Return whether a member with this liveness is not a known replica of a group."""
+        """Return whether some member has this liveness, and is not among the known replicas of the group."""
         members = self._members
         replicas = [node for node in group.replicas if members.liveness(node) == liveness]
         return members.liveness_counts[liveness] > len(replicas)
@@ -188,12 +195,13 @@ class Quorums:
         return group.lags(node, until_s=away_ms // 1_000)
 
     def _stores_nothing(self, shard: Shard, node: int) -> bool:
+        """Return whether the engine of a replica stalls, or the fsyncs of the replica or its node have stopped."""
         return node in shard.stalled or self._disks.has_stopped(node) or shard.group.has_missed_writes(node)
 
     def _has_not_reopened(self, group: Group, node: int) -> bool:
         """Return whether a replica is known to have the shard closed since its restart.
 
-        NoriKV opens a shard at the request of a client, and not at that of the shard's leader.
+        NoriKV opens a shard only when a client asks for it. A message from the shard's leader does not open it.
         """
         members = self._members
         if node not in group.replicas or members.has_open(node, group.replicas[node].seen_s):
@@ -218,6 +226,7 @@ class _UnknownReplicas(NamedTuple):
 
 
 def _count(members: Members, replicas: _Replicas) -> Quorum:
+    """Return the quorum of some replicas, by the current evidence about their nodes."""
     by_liveness: dict[str, list[int]] = {SEEN: [], VOUCHED: [], UNSEEN: [], GONE: []}
     for node in replicas.voters:
         by_liveness[members.liveness(node)].append(node)
@@ -258,7 +267,7 @@ def _count(members: Members, replicas: _Replicas) -> Quorum:
 def _count_unknown(members: Members, replicas: _Replicas, by_liveness: Mapping[str, list[int]]) -> _UnknownReplicas:
     """Count where the replicas can be whose nodes are not known.
 
-    :param by_liveness: the voters.
+    :param by_liveness: the voters, grouped by their liveness.
     """
     total = max(0, replicas.size - replicas.forgotten - len(replicas.voters))
     # How many members of each liveness are no voters.
@@ -279,7 +288,7 @@ def _count_unknown(members: Members, replicas: _Replicas, by_liveness: Mapping[s
 def _count_probable(members: Members, replicas: _Replicas) -> int:
     """Return the most replicas that can work with one leader, without all that have probably failed."""
     probably_down = members.absent.probably_down
-    # A replica whose fsyncs have stopped early has more probably failed than moved, so it counts as itself.
+    # A doubtful replica has more probably failed than moved. So here it counts as a known replica on its old node.
     known = (*replicas.voters, *replicas.doubtful)
     not_storing = (*replicas.stalled, *replicas.unopened)
     healthy = [node for node in known if node not in probably_down and node not in not_storing]
@@ -319,6 +328,7 @@ def _reaches_leader(members: Members, node: int, leader: int | None) -> bool:
 
 
 def _has_confirmed(members: Members, reporter: int, node: int) -> bool:
+    """Return whether ``reporter`` has confirmed ``node`` as dead, and has not withdrawn that."""
     report = members.reports.about(node).get(reporter)
     return report is not None and report.state == CONFIRMED
 

@@ -15,7 +15,8 @@ USUAL_SIZE = 3
 _MAX_REPLICAS = 16
 """Further replicas of a shard are ignored. Raft groups have up to seven."""
 _FORMING_S = 10
-"""The replicas that appear within this time are the group: each open engine reports at least this often."""
+"""The replicas that appear within this time of the first one form the group, because each open engine reports at least
+this often."""
 _FORMED_S = 3 * _FORMING_S
 """A group is taken to be smaller than ``USUAL_SIZE`` only after it has reported for this time."""
 _STOPPED_S = 15
@@ -23,8 +24,8 @@ _STOPPED_S = 15
 _FOLLOWING_S = 2
 """The replicas of a group report the same writes within this time."""
 _REPLICA_MISSED_SECONDS = 10
-"""A replica stores no writes if it has no fsync in this many seconds in which its leader has some. More than for a
-whole node, because the few events of one shard are weaker evidence."""
+"""A replica stores no writes if it has no fsync in this many seconds in which its leader has some. The limit for a
+whole node is lower, because the few events of one shard are weaker evidence."""
 _GROWN_S = 60
 """If more replicas than before keep reporting for this time, the group has grown."""
 
@@ -32,9 +33,9 @@ _GROWN_S = 60
 class ReplicaEvidence(msgspec.Struct, array_like=True):
     """What one node has reported about the storage of one shard.
 
-    :ivar first_s: the second in which its process first reported it.
-    :ivar seen_s: the second in which it last reported it.
-    :ivar fsync_s: the second of its last fsync; 0 if it has reported none.
+    :ivar first_s: the second in which the current process of the node first reported the shard.
+    :ivar seen_s: the second in which the node last reported the shard.
+    :ivar fsync_s: the second of the replica's last fsync; 0 if it has reported none.
     :ivar missed: in how many seconds since then the leader has had an fsync.
     """
 
@@ -47,11 +48,11 @@ class ReplicaEvidence(msgspec.Struct, array_like=True):
 class Group(msgspec.Struct, array_like=True):
     """The replicas of one shard.
 
-    :ivar first_s: when the first replica appeared.
+    :ivar first_s: the second in which the first replica appeared; 0 if none has.
     :ivar size: the inferred number of replicas.
-    :ivar replicas: by node.
+    :ivar replicas: the known replicas, by the number of their node.
     :ivar forgotten: the number of replicas whose nodes are no members any more, and which have not been replaced.
-    :ivar forgotten_ms: when the last of these went away.
+    :ivar forgotten_ms: when the last of the forgotten replicas went away.
     """
 
     first_s: int = 0
@@ -73,12 +74,12 @@ class Group(msgspec.Struct, array_like=True):
     # Which nodes are replicas.
 
     def add_replica(self, node: int, second: int) -> ReplicaEvidence | None:
-        """Add a node that has started to report the shard. Return ``None`` if the group is full."""
+        """Add a node that has started to report the shard, and return its evidence; ``None`` if the group is full."""
         if len(self.replicas) >= _MAX_REPLICAS:
             return None
         if not self.first_s:
             self.first_s = second
-        # It takes the place of a forgotten replica.
+        # If a replica was forgotten, the new one takes its place.
         if self.forgotten:
             self.forgotten -= 1
         replica = self.replicas[node] = ReplicaEvidence(first_s=second, seen_s=second)
@@ -106,10 +107,10 @@ class Group(msgspec.Struct, array_like=True):
 
         If all replicas keep reporting, the group grows instead.
 
-        :param size: the number of replicas that the group should have. It has more.
+        :param size: the number of replicas that the group should have. It must be below the number that it has.
         :param second: the current second.
         :param away: the replicas whose nodes are away, see ``Member.is_away``.
-        :param gone: those of them whose processes have ended.
+        :param gone: the part of ``away`` whose processes have ended.
         """
         excess = len(self.replicas) - size
         newest_s = max(replica.seen_s for replica in self.replicas.values())
@@ -118,21 +119,18 @@ class Group(msgspec.Struct, array_like=True):
         present = [node for node in self.replicas if node not in away]
         stopped = [node for node in present if newest_s - self.replicas[node].seen_s > _STOPPED_S]
         if not stopped and not away:
-            # Raft groups have an odd size, so an even number is a replacement that takes long.
-            is_odd = len(self.replicas) % 2 == 1
-            if is_odd and second - joined_s >= _GROWN_S:
-                self.size = len(self.replicas)
+            self._grow_if_due(since_joined_s=second - joined_s)
             return []
 
         # A replica that is away need not be the one that has moved. So it is removed only if two things hold.
         # First, the others have shown that they remain.
         do_others_remain = all(self._has_remained(node, joined_s) for node in present if node not in stopped)
-        # Second, it can't still be a replica: all missing ones can have moved, or the processes that are away ended.
+        # Second, it can't be working unseen: there are new replicas for all missing ones, or all absent nodes are gone.
         can_all_have_moved = len(stopped) + len(away) <= excess
         have_all_ended = len(gone) == len(away)
         candidates = self._longest_unseen_first(stopped)
         if do_others_remain and (can_all_have_moved or have_all_ended):
-            # If more have stopped than can have moved, stopping does not show which ones have.
+            # If more replicas have stopped than can have moved, stopping is no sign of a move. Absent ones go first.
             if len(stopped) > excess:
                 candidates = self._longest_unseen_first(away) + candidates
             else:
@@ -143,10 +141,20 @@ class Group(msgspec.Struct, array_like=True):
             del self.replicas[node]
         return replaced
 
+    def _grow_if_due(self, since_joined_s: int) -> None:
+        """Take the number of replicas as the new size, if all have kept reporting for long enough.
+
+        :param since_joined_s: the seconds since the newest replica appeared.
+        """
+        # Raft groups have an odd size, so an even number is a replacement that takes long.
+        is_odd = len(self.replicas) % 2 == 1
+        if is_odd and since_joined_s >= _GROWN_S:
+            self.size = len(self.replicas)
+
     def _has_remained(self, node: int, joined_s: int) -> bool:
         """Return whether a replica has shown that it is not the one that the newest replica replaces.
 
-        :param joined_s: when the newest replica appeared.
+        :param joined_s: the second in which the newest replica appeared.
         """
         replica = self.replicas[node]
         is_newest = replica.first_s >= joined_s
@@ -160,9 +168,9 @@ class Group(msgspec.Struct, array_like=True):
     # Which replicas store writes.
 
     def expect_fsyncs(self, followers: Iterable[int]) -> bool:
-        """Count a second in which the leader has had an fsync. Return whether a follower has just missed too many.
+        """Add 1 to ``missed`` of these followers, because their leader has had an fsync in this second.
 
-        The next fsync of a follower sets its count back to 0.
+        Return whether one of them has just reached the limit. ``Shards`` resets the count at the follower's next fsync.
         """
         has_stopped = False
         for node in followers:
@@ -175,7 +183,7 @@ class Group(msgspec.Struct, array_like=True):
         return has_stopped
 
     def has_missed_writes(self, node: int) -> bool:
-        """Return whether the leader stores writes, and a replica does not. Its node may go on with other shards."""
+        """Return whether a replica has long stored none of its leader's writes. Its node may still write elsewhere."""
         return node in self.replicas and self.replicas[node].missed >= _REPLICA_MISSED_SECONDS
 
     def lags(self, node: int, until_s: int) -> bool:

@@ -31,7 +31,7 @@ CONFIRMED = "dead"
 Link = tuple[int, int]
 """A broken link: the reporter, and the node that it can't reach."""
 Sides = tuple[tuple[int, ...], ...]
-"""The nodes of each side in order. The side with the lowest node is the first."""
+"""The sides of a partition, each with its nodes in ascending order. The side with the lowest node is the first."""
 
 
 def find_isolated(links: Collection[Link], node_count: int) -> set[int]:
@@ -39,7 +39,7 @@ def find_isolated(links: Collection[Link], node_count: int) -> set[int]:
 
     If the remaining nodes are no majority, there is no larger side, and every reported node is in the result.
 
-    :param node_count: the number of nodes, also of those without a broken link.
+    :param node_count: the number of all nodes, including those without a broken link.
     """
     unreachable: dict[int, set[int]] = {}
     for reporter, node in links:
@@ -47,7 +47,7 @@ def find_isolated(links: Collection[Link], node_count: int) -> set[int]:
         unreachable.setdefault(node, set()).add(reporter)
     report_counts = Counter(node for _, node in links)
 
-    # Take out the node with the most broken links, until no link is broken. Of equal ones, take the most reported one.
+    # Take out the node with the most broken links, until no link is broken. In a tie, take the most reported node.
     isolated = set()
     while unreachable:
         worst = max(unreachable, key=lambda node: (len(unreachable[node]), report_counts[node], node))
@@ -57,7 +57,8 @@ def find_isolated(links: Collection[Link], node_count: int) -> set[int]:
             if not unreachable[other]:
                 del unreachable[other]
 
-    if 2 * len(isolated) >= node_count:
+    is_rest_a_majority = 2 * len(isolated) < node_count
+    if not is_rest_a_majority:
         isolated.update(report_counts)
     return isolated
 
@@ -86,7 +87,10 @@ def find_sides(nodes: Collection[int], links: Iterable[Link]) -> Sides:
 
 
 def _two_sides(unreachable: dict[int, set[int]]) -> Sides:
-    """Return the two sides if all reports are between two groups. Some pairs may have no report."""
+    """Return the two sides if all reports are between two groups, even if some pairs have no report; else empty.
+
+    :param unreachable: for each node, the nodes to which its link is broken.
+    """
     # Put the first node on side 0, those that it can't reach on side 1, those that these can't reach on side 0, etc.
     first = next(iter(unreachable))
     side_of = {first: 0}
@@ -99,7 +103,7 @@ def _two_sides(unreachable: dict[int, set[int]]) -> Sides:
                 to_visit.append(other)
             elif side_of[other] == side_of[node]:
                 return ()
-    # No chain of reports leads to the other nodes, so they could be on either side.
+    # A node to which no chain of reports leads could be on either side.
     if len(side_of) < len(unreachable):
         return ()
     first_side = tuple(node for node in unreachable if side_of[node] == 0)
@@ -108,12 +112,15 @@ def _two_sides(unreachable: dict[int, set[int]]) -> Sides:
 
 
 def _several_sides(unreachable: dict[int, set[int]]) -> Sides:
-    """Return the sides if each node is reported by, or reports, all nodes of all other sides."""
-    # The nodes of one side miss the same nodes.
+    """Return the sides if each node has a broken link to all nodes of all other sides; else empty.
+
+    :param unreachable: for each node, the nodes to which its link is broken.
+    """
+    # The nodes of one side have broken links to the same nodes.
     sides: dict[frozenset[int], list[int]] = {}
     for node, others in unreachable.items():
         sides.setdefault(frozenset(others), []).append(node)
-    # Each side misses exactly the nodes that are not on it.
+    # Each side must have broken links to all nodes that are not on it.
     is_complete = all(len(others) + len(side) == len(unreachable) for others, side in sides.items())
     if not is_complete:
         return ()
@@ -121,7 +128,7 @@ def _several_sides(unreachable: dict[int, set[int]]) -> Sides:
 
 
 class Report(NamedTuple):
-    """A node reports another one.
+    """The statement of one node that it can't reach another one.
 
     :ivar reporter: the publisher of the Swim event.
     :ivar node: the node that the event is about.
@@ -146,7 +153,7 @@ class EndedReport(NamedTuple):
 class Reachability:
     """Who can't reach whom at one instant.
 
-    :ivar nodes: in the order of their numbers, each with the keys ``node``, ``name`` and ``connected``.
+    :ivar nodes: the members in the order of their numbers, each with the keys ``node``, ``name`` and ``connected``.
     :ivar reports: the valid reports of the connected nodes.
     :ivar sides: the nodes of each side, if the cluster is partitioned; else empty.
     """
@@ -171,8 +178,8 @@ class Reports:
     """The reports that have not been withdrawn, and those that have ended.
 
     :ivar of_window: the reports that have arrived in the current window.
-    :cvar MAX_REPORTS: the limit of the valid reports, and of the ended ones: enough for a partition of 200 nodes.
-        Beyond it, a report is only stored if it is the first about its node, and the oldest ended one is dropped.
+    :cvar MAX_REPORTS: enough reports for a partition of 200 nodes. With this many valid reports, a new one is stored
+        only if it is the first about its node. With this many ended reports, each new one displaces the oldest.
     """
 
     MAX_REPORTS = 20_000
@@ -210,8 +217,8 @@ class Reports:
             self.of_window.append(report)
 
     def end(self, reports: Iterable[Report], at_ms: int) -> None:
-        """End valid reports."""
-        # Sorted, so that the stored order does not depend on the caller's, which may be that of a set.
+        """End some reports, all of which must be valid. They are kept for questions about earlier times."""
+        # Sorted, because the caller may pass a set, and the stored order must be the same in every daemon.
         for report in sorted(reports):
             self._ended.append(EndedReport(report, at_ms))
             self._count -= 1
@@ -242,6 +249,7 @@ class Reports:
 
 
 def _remove_entry(index: dict[int, dict[int, Report]], node: int, other: int) -> None:
+    """Remove ``index[node][other]``, and ``index[node]`` too if it has become empty."""
     del index[node][other]
     if not index[node]:
         del index[node]

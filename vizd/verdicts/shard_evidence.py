@@ -15,7 +15,9 @@ __all__ = ["Recovery", "Shard"]
 class Recovery(msgspec.Struct, array_like=True):
     """A shard has a leader and a majority again after an outage, and has not yet shown that it takes writes.
 
-    :ivar since_ms: when it got them.
+    Meanwhile its fsyncs are counted in short periods. A replica that is catching up has many more than the leader.
+
+    :ivar since_ms: when the shard got its leader and its majority back.
     :ivar counting_ms: when the current period of counting started.
     :ivar fsyncs: how many fsyncs of the shard each node has had in that period.
     """
@@ -28,16 +30,16 @@ class Recovery(msgspec.Struct, array_like=True):
 class Shard(msgspec.Struct, array_like=True):
     """The evidence about one shard.
 
-    :ivar seen_s: the last second in which it occurred in the log.
+    :ivar seen_s: the last second in which an event named the shard, or a watched node had it open.
     :ivar group: its replicas.
     :ivar leadership: its elections and votes.
     :ivar stalled: the nodes whose engine of this shard has an open finding about a stall.
-    :ivar leaderless: the position of the log since which no node can be leading it; ``None`` unless the reason of its
-        verdict is ``electing`` or ``no-leader``.
-    :ivar due_ms: when it has to be judged again even without new evidence; ``None``: never.
-    :ivar trouble_ms: since when it has taken no writes or has been at risk; ``None`` if neither holds.
-    :ivar noticed_ms: when the daemon noticed that trouble, which can be some seconds later.
-    :ivar recovery: ``None`` unless the reason of its verdict is ``recovering``.
+    :ivar leaderless: the position of the log since which no node can be leading the shard; ``None`` unless its
+        ``writes_reason`` is ``electing`` or ``no-leader``.
+    :ivar due_ms: when the shard has to be judged again even without new evidence; ``None``: never.
+    :ivar trouble_ms: since when the shard has taken no writes or has been at risk; ``None`` if neither holds.
+    :ivar recovery: the count of its fsyncs after an outage; ``None`` unless its ``writes_reason`` is ``recovering``.
+    :ivar noticed_ms: when the daemon noticed the trouble. This can be some seconds after ``trouble_ms``.
     """
 
     seen_s: int
@@ -59,6 +61,6 @@ class Shard(msgspec.Struct, array_like=True):
         return nodes
 
     def judge_again(self, at_ms: int) -> None:
-        """Have it judged again at this time, unless it is already due earlier."""
+        """Ask for a new verdict at this time, unless one is already due earlier."""
         if self.due_ms is None or at_ms < self.due_ms:
             self.due_ms = at_ms

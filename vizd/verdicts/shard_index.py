@@ -1,6 +1,6 @@
-"""Indexes of the shards, with which ``shards`` finds those to judge without visiting all of them in each window.
+"""Indexes with which ``Shards`` finds the shards that need a new verdict, without visiting all shards in each window.
 
-They follow from the evidence, so keyframes do not store them.
+The indexes can be rebuilt from the evidence, so keyframes do not store them. A ``number`` is the number of a shard.
 """
 
 from collections import Counter
@@ -20,14 +20,15 @@ class _Placement(NamedTuple):
     size: int
 
 
-_UNPLACED = _Placement(set(), 0)
+_UNPLACED = _Placement(nodes=set(), size=0)
+"""The placement of a shard that is not in the index."""
 
 
 class ShardIndex:
     """The numbers of the shards by node, and by what they wait for.
 
-    :ivar by_node: the shards of which each node is a replica, or the node of the last election.
-    :ivar incomplete: the shards of which not all replicas may be known.
+    :ivar by_node: for each node, the shards that have it among their ``Shard.nodes``.
+    :ivar incomplete: the shards that may have replicas that are not known.
     :ivar oversized: the shards with more replicas than their size, until it is clear which ones were replaced.
     :ivar recovering: the shards whose fsyncs are counted after an outage.
     :ivar due_ms: for each shard whose verdict expires, when it does.
@@ -43,9 +44,10 @@ class ShardIndex:
         self.next_due_ms = NEVER_MS
         self._placements: dict[int, _Placement] = {}
         self._size_counts = Counter[int]()
+        """How many groups have each size."""
 
     def usual_size(self) -> int:
-        """Return the size that most groups have; of two that are equally common, the larger one; 0 without groups."""
+        """Return the most common size of a group, or 0 if there are no groups. In a tie, the larger size wins."""
         counts = self._size_counts
         sizes = [size for size, count in counts.items() if count]
         return max(sizes, key=lambda size: (counts[size], size), default=0)
@@ -60,6 +62,7 @@ class ShardIndex:
             self._move(number, before, placement)
 
     def _move(self, number: int, before: _Placement, after: _Placement) -> None:
+        """Update ``by_node`` and the counts of sizes for a shard whose placement has changed."""
         if before.size:
             self._size_counts[before.size] -= 1
         if after.size:
@@ -72,9 +75,9 @@ class ShardIndex:
                 del self.by_node[node]
 
     def classify(self, number: int, shard: Shard, expected_size: int) -> None:
-        """Index a shard by what it waits for.
+        """Enter a shard in ``incomplete``, ``oversized``, ``recovering`` and ``due_ms``, or remove it, as it now fits.
 
-        :param expected_size: the number of replicas that it should have.
+        :param expected_size: the number of replicas that the shard should have.
         """
         replica_count = len(shard.group.replicas)
         if replica_count < max(expected_size, USUAL_SIZE):
@@ -99,7 +102,10 @@ class ShardIndex:
             self.due_ms.pop(number, None)
 
     def take_due(self, now_ms: int) -> list[int]:
-        """Return the shards whose verdicts have expired, and advance ``next_due_ms``. The caller has to judge them."""
+        """Return the shards whose verdicts have expired, and advance ``next_due_ms`` past them.
+
+        They stay in ``due_ms`` until the caller has judged them, and has called ``classify`` again.
+        """
         self.next_due_ms = min((due_ms for due_ms in self.due_ms.values() if due_ms > now_ms), default=NEVER_MS)
         return [number for number, due_ms in self.due_ms.items() if due_ms <= now_ms]
 

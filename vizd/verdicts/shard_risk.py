@@ -1,7 +1,7 @@
 """Whether a shard is at risk: it is not known whether it takes writes, but it probably takes none.
 
 The worst failures leave no proof, because no node is left to report them. A fault between the nodes and the daemon
-leaves none either, and must wake nobody. This module tells which of the two is more probable.
+looks the same, but must wake nobody. This module tells which of the two is more probable.
 ``docs/reference/verdicts.md``, "Shards at risk", explains the rules.
 """
 
@@ -17,14 +17,14 @@ from vizd.verdicts.status import UNOPENED_REASONS, WRITES_REASONS, ShardStatus
 __all__ = ["RiskJudge"]
 
 _OUTAGE_MS = 10_000
-"""A shard that was without writes or at risk for this time needs evidence of its recovery. After a shorter time, a
-doubt that never ends would turn each quick restart into an alarm."""
+"""A shard that was without writes or at risk for this time needs evidence of its recovery. Shorter troubles need none,
+because the wait for that evidence would turn each quick restart into an alarm."""
 _ENGINE_REPORT_MS = 10_000
 """Each open engine reports at least this often. A shard that a new process has not reported by then is not in use."""
 
 
 class RiskJudge:
-    """Decides whether shards are at risk. It notes in a shard when that verdict expires."""
+    """Decides whether shards are at risk, and keeps track of how long each has been in trouble."""
 
     def __init__(self, time: LogTime, members: Members, client_writes: ClientWrites, disks: Disks) -> None:
         self._time = time
@@ -32,8 +32,8 @@ class RiskJudge:
         self._client_writes = client_writes
         self._disks = disks
 
-    def is_at_risk(self, shard: Shard, quorum: Quorum, leader: int | None, reason: str) -> bool:
-        """Return whether a shard probably takes no writes, although this is not known.
+    def judge_risk(self, shard: Shard, quorum: Quorum, leader: int | None, reason: str) -> bool:
+        """Return whether a shard is at risk. If time alone can change the answer, also call ``shard.judge_again``.
 
         :param leader: its known leader, if it has one.
         :param reason: its ``ShardStatus.writes_reason``.
@@ -42,8 +42,8 @@ class RiskJudge:
             return False
         if reason in ("stalled", "failing", "recovering") or self._members.are_all_down:
             return True
-        # With too few replicas, the verdict would be ``no``, unless a leader was elected after their loss. That
-        # election speaks for the shard.
+        # With too few replicas, the verdict is ``unknown`` only if a leader was elected after the loss of the others.
+        # That leader must have found a majority.
         if not quorum.is_possible:
             return False
         if reason in ("leader-unseen", "majority-unseen"):
@@ -51,23 +51,28 @@ class RiskJudge:
         # An election is no risk by itself, and does not end one.
         if reason == "electing":
             return shard.trouble_ms is not None
-        # After an outage, the new processes may not have reported the shard yet. Later it only lacks clients.
+        # Just after an outage, the new processes may not have reported the shard yet. A shard that stays closed for
+        # longer only lacks clients.
         if reason in UNOPENED_REASONS:
             return self.has_outage(shard) and self._is_soon_after_return(shard, quorum, _ENGINE_REPORT_MS)
         return False
 
     def _lacks_probable_majority(self, shard: Shard, quorum: Quorum) -> bool:
-        """Return whether the replicas that have probably failed leave a shard without a majority."""
+        """Return whether the replicas that have probably failed leave a shard without a majority.
+
+        If only recent writes speak against that, ask for a new verdict soon.
+        """
         members = self._members
-        # All that the daemon can see of the shard has stopped.
+        # The shard is at risk if all replicas that send data have stopped storing writes.
         if quorum.stalled and not self._storing_voters(quorum):
             return True
         if quorum.probable >= quorum.needed:
             return False
-        # Swim itself misses a replica.
+        # The probable majority is lost. A report of Swim about a replica settles the matter.
         if any(members.reports.about(node) for node in quorum.voters):
             return True
-        # Without Swim, nothing speaks for a node that sends no data, except a follower that still gets its writes.
+        # Otherwise the nodes may only publish no Swim events. Then a follower that still stores writes shows that the
+        # shard works.
         followers = writing_replicas(shard, self._time)
         election = shard.leadership.election
         if election is not None:
@@ -80,15 +85,16 @@ class RiskJudge:
     def _continues_outage(self, shard: Shard, quorum: Quorum, leader: int | None) -> bool:
         """Return whether a shard has had an outage, and nothing speaks for its majority yet.
 
-        After an outage, it is not enough that nothing speaks against a majority.
+        After an outage, it is not enough that nothing speaks against a majority. If the doubt expires, ask for a new
+        verdict at that time.
         """
         if not self.has_outage(shard):
             return False
-        # These send no data, but Swim would have suspected them by now if they had failed.
+        # These nodes send no data, but Swim would have suspected them by now if they had failed.
         reached = {node for node in quorum.unseen if self._members.is_still_reached(node)}
         if not quorum.is_majority(self._storing_voters(quorum) | reached):
             return True
-        # If the daemon sees no leader, only one of them can be leading that majority.
+        # If the daemon sees no leader, the majority can only be led by a node of ``reached``.
         if leader is None or not self._members.is_talking(leader):
             return not reached
         if quorum.is_majority(quorum.working | reached):
@@ -102,7 +108,10 @@ class RiskJudge:
         return {node for node in quorum.voters if self._members.is_talking(node) and node not in quorum.stalled}
 
     def _is_soon_after_return(self, shard: Shard, quorum: Quorum, within_ms: int) -> bool:
-        """Return whether a replica came back in the last ``within_ms``. If so, the verdict expires when that ends."""
+        """Return whether a replica came back in the last ``within_ms``.
+
+        If so, ask for a new verdict when that time is over.
+        """
         last_return_ms = max(self._members.talking_since_ms(quorum.voters), default=0)
         expires_ms = last_return_ms + within_ms
         if self._time.now_ms >= expires_ms:
@@ -119,7 +128,7 @@ class RiskJudge:
         return shard.trouble_ms is not None and self._time.now_ms - shard.noticed_ms >= _OUTAGE_MS
 
     def note_trouble(self, shard: Shard, quorum: Quorum, status: ShardStatus) -> None:
-        """Note in a shard when it stopped taking writes or became at risk, given its new status."""
+        """Set ``shard.trouble_ms`` when a shard becomes stopped or at risk, and clear it when it is neither."""
         if not (status.at_risk or status.is_stopped):
             shard.trouble_ms = None
         elif shard.trouble_ms is None:
@@ -127,7 +136,7 @@ class RiskJudge:
             shard.noticed_ms = self._time.now_ms
 
     def _trouble_start_ms(self, quorum: Quorum) -> int:
-        """Return the time of the last cause of a new trouble. That is some seconds before the daemon can know it."""
+        """Return when a trouble that is noticed now has started: at the latest of its recent causes, or else now."""
         now_ms = self._time.now_ms
         failing = self._client_writes.failing
         causes_ms = [quorum.away_ms]

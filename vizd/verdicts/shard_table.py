@@ -22,11 +22,18 @@ __all__ = ["ShardStorage", "ShardTable"]
 ELECTIONS_MS = 3_600_000
 """The elections of a shard are counted over this time: the last hour."""
 _STORAGE_TYPES = ("Wal", "Compaction", "Lsm", "SlotHeat")
+"""The types of events that show that a node reports the storage of a shard."""
 
 
 @dataclass(slots=True)
 class _Replica:
-    """The storage events of one shard on one node. ``pressure`` and ``heat`` are the highest reported values."""
+    """The measurements of one shard on one node.
+
+    :ivar fsyncs_ms: the duration of each fsync.
+    :ivar stalls: the number of L0Stall events.
+    :ivar pressure: the highest reported write pressure; ``None`` if none was reported.
+    :ivar heat: the highest reported heat of a slot; ``None`` if none was reported.
+    """
 
     fsyncs_ms: list[int] = field(default_factory=list)
     stalls: int = 0
@@ -38,6 +45,7 @@ class _Replica:
         return {"fsync_p99_ms": self._p99_ms(), "stalls": self.stalls, "pressure": self.pressure, "heat": self.heat}
 
     def _p99_ms(self) -> int | None:
+        """Return the 99th percentile of the fsyncs, by the nearest rank; ``None`` without fsyncs."""
         if not self.fsyncs_ms:
             return None
         durations_ms = sorted(self.fsyncs_ms)
@@ -49,7 +57,7 @@ class _Target(NamedTuple):
     """How the events with one facet are counted. A facet is the kind, the nodes and the shard that many events share.
 
     :ivar kind: the name of their kind; empty if they are not about the storage of a shard, and are ignored.
-    :ivar replica: where they are counted.
+    :ivar replica: where they are counted. For ignored events, it is an unused object.
     :ivar duration: for fsyncs, the part of their JSON that ends with the duration.
     """
 
@@ -64,9 +72,11 @@ def _highest(values: Iterable[Any]) -> Any:
 
 
 class ShardStorage:
-    """The storage events of a time span.
+    """The measurements of all replicas in a time span. The caller passes the windows of that span to ``add_window``.
 
-    :ivar replicas: by shard, then by node.
+    :ivar from_ms: the start of the span.
+    :ivar to_ms: the end of the span.
+    :ivar replicas: the measurements by shard, then by node.
     """
 
     def __init__(self, from_ms: int, to_ms: int) -> None:
@@ -76,11 +86,11 @@ class ShardStorage:
         self._targets: dict[Facet, _Target] = {}
 
     def add_window(self, window: Window) -> None:
-        """Add the events of a window. Only those with a heat or a write pressure are parsed."""
+        """Add the events of a window. Only those with a heat or a write pressure are decoded."""
         for facet, fragment in zip(window.facets, window.fragments, strict=True):
             kind, replica, duration = self._targets.get(facet) or self._add_target(facet)
             if kind == "Fsync":
-                # Most events are fsyncs, so their JSON is not parsed. The duration is the number after the last colon.
+                # Most events are fsyncs, so their JSON is not decoded. The duration follows the last colon.
                 _, _, digits = fragment[duration].rpartition(b":")
                 replica.fsyncs_ms.append(int(digits))
             elif kind == "L0Stall":
@@ -91,6 +101,7 @@ class ShardStorage:
                 replica.pressure = _highest((replica.pressure, _data(fragment)["kind"]["ratio"]))
 
     def _add_target(self, facet: Facet) -> _Target:
+        """Decide how the events with a new facet are counted, and store and return the decision."""
         kind = ""
         replica = _Replica()
         if facet.shard is not None and facet.kind.type.name in _STORAGE_TYPES:
@@ -103,13 +114,15 @@ class ShardStorage:
 
 
 def _data(fragment: bytes) -> Any:
+    """Return the fields of an event, from its JSON."""
     return msgspec.json.decode(fragment)["event"]["data"]
 
 
 class ShardTable:
     """The statuses at one time, and the elections before it.
 
-    :ivar elections_from_ms: since when elections are counted: for ``ELECTIONS_MS``, or as far back as they are known.
+    :ivar elections_from_ms: since when elections are counted: ``ELECTIONS_MS`` before the time of the table, or later
+        if the history does not reach back that far.
     """
 
     def __init__(self, statuses: Statuses, oldest_ms: int, at_ms: int) -> None:
@@ -117,7 +130,7 @@ class ShardTable:
         :param oldest_ms: when the log starts.
         :param at_ms: the time of the table.
         """
-        # Only a limited number of changes is kept. Of the earlier ones, the last status of each subject is left.
+        # ``Statuses`` keeps a limited number of changes. Elections can be counted only after the last dropped one.
         dropped, _ = statuses.stored_statuses()
         last_dropped_ms = max((status.changed_ms for status in dropped), default=oldest_ms)
         from_ms = max(at_ms - ELECTIONS_MS, oldest_ms, last_dropped_ms)
@@ -133,6 +146,7 @@ class ShardTable:
                 self._add_shard_status(status)
 
     def _add_shard_status(self, status: ShardStatus) -> None:
+        """Make a status the newest of its shard, and count the election that it shows, if any."""
         before = self._shards.pop(status.shard, None)
         if status.state != FORGOTTEN:
             self._shards[status.shard] = status
@@ -142,7 +156,7 @@ class ShardTable:
     def rows(self, storage: ShardStorage, only: Collection[int] = ()) -> Iterator[dict[str, Any]]:
         """Yield the items of ``/api/shards``, in the order of the shards.
 
-        :param only: the numbers of the shards; empty: all.
+        :param only: the numbers of the wanted shards; empty: all shards.
         """
         shards = set(self._shards)
         if only:

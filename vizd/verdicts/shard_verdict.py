@@ -1,7 +1,7 @@
 """The status of one shard: who leads it, whether it takes writes, and whether it is at risk if that is not known.
 
-Each of the three answers builds on the one before. The first is found here, and the others in ``shard_writes`` and
-``shard_risk``. ``docs/reference/verdicts.md`` has the tables of verdicts, and the reasons for them.
+Each of the three answers builds on the one before. This module finds the leader, and asks ``shard_writes`` and
+``shard_risk`` for the other two. ``docs/reference/verdicts.md`` has the tables of verdicts, and the reasons for them.
 """
 
 from typing import NamedTuple
@@ -27,7 +27,7 @@ _UNKNOWN_LEADER_REASONS = ("restarted", "disconnected", "unreported")
 
 
 class _LeaderStatus(NamedTuple):
-    """The fields of ``ShardStatus`` about the leader. ``_add_history`` sets the last two."""
+    """The fields of ``ShardStatus`` about the leader. ``_add_history`` sets ``last_leader`` and ``since_ms``."""
 
     state: str
     reason: str
@@ -37,7 +37,7 @@ class _LeaderStatus(NamedTuple):
 
 
 class ShardJudge:
-    """Makes the statuses of shards."""
+    """Judges shards from their evidence, and appends each status that has changed to ``Statuses``."""
 
     def __init__(
         self,
@@ -57,18 +57,21 @@ class ShardJudge:
         self._members = members
         self._client_writes = client_writes
         self._quorums = quorums
-        self._writes = WritesJudge(time, statuses, members, disks, election_ms)
-        self._risk = RiskJudge(time, members, client_writes, disks)
+        self._writes_judge = WritesJudge(time, statuses, members, disks, election_ms)
+        self._risk_judge = RiskJudge(time, members, client_writes, disks)
 
     def clear_caches(self) -> None:
         """Forget what was computed from the evidence about nodes. Call it when that evidence has changed."""
         self._quorums.clear_cache()
-        self._writes.clear_cache()
+        self._writes_judge.clear_cache()
 
     def update_status(self, number: int, shard: Shard, *, is_elected: bool) -> None:
-        """Judge a shard, and store its status if this has changed. The evidence records what the verdict waits for.
+        """Judge a shard, and store its status if this has changed.
 
-        :param is_elected: the current window has its newest election.
+        This also updates ``shard``: which election counts, what the verdict waits for, and when the verdict expires.
+
+        :param number: the number of the shard.
+        :param is_elected: the election that counts for the shard was reported in the current window.
         """
         before = self._statuses.shards.get(number)
         # Each step below whose result can expire sets this again, with ``judge_again``.
@@ -77,17 +80,19 @@ class ShardJudge:
         election_before = shard.leadership.election
         election = shard.leadership.update_election(self._members)
         is_new_election = is_elected or election is not election_before
-        quorum = self._count_replicas(shard)
+        if shard.group.forgotten:
+            self._drop_removed_replicas(shard)
+        quorum = self._quorums.of(shard)
         leader_status = self._judge_leadership(shard, election, quorum)
         writes = self._judge_writes(shard, quorum, leader_status, before)
         # An election that does not come is evidence that there is no leader.
         if writes.reason == "no-leader":
             leader_status = leader_status._replace(state="none")
         leader_status = self._add_history(leader_status, election, before, is_new_election=is_new_election)
-        is_at_risk = self._risk.is_at_risk(shard, quorum, leader_status.leader, writes.reason)
+        is_at_risk = self._risk_judge.judge_risk(shard, quorum, leader_status.leader, writes.reason)
 
         term = election.term if election else None
-        # The earlier time, so that an unchanged status is equal to the one before.
+        # The status first gets the time of the previous one, so that the two are equal if nothing else has changed.
         changed_ms = before.changed_ms if before else self._time.now_ms
         status = ShardStatus(
             shard=number,
@@ -105,20 +110,18 @@ class ShardJudge:
             changed_ms=changed_ms,
             at_risk=is_at_risk,
         )
-        self._risk.note_trouble(shard, quorum, status)
+        self._risk_judge.note_trouble(shard, quorum, status)
         if status != before:
             self._statuses.append_status(replace(status, changed_ms=self._time.now_ms))
 
-    def _count_replicas(self, shard: Shard) -> Quorum:
-        """Return the quorum of a shard. If an election shows that its group has become smaller, record that first."""
+    def _drop_removed_replicas(self, shard: Shard) -> None:
+        """Stop counting the forgotten replicas of a shard, if it has elected a leader that would have needed them."""
         quorum = self._quorums.of(shard)
         group = shard.group
-        if group.forgotten and not quorum.is_possible and self._writes.was_elected_without(shard, quorum):
-            # Only a smaller group can have elected it, so an operator has removed the forgotten replicas.
+        if not quorum.is_possible and self._writes_judge.was_elected_without(shard, quorum):
+            # Only a smaller group can have elected this leader, so an operator has removed the forgotten replicas.
             group.size = len(group.replicas)
             group.forgotten = 0
-            return self._quorums.of(shard)
-        return quorum
 
     # The leader.
 
@@ -127,7 +130,7 @@ class ShardJudge:
         return self._after_election(shard.leadership.election).leader is not None
 
     def _after_election(self, election: Election | None) -> _LeaderStatus:
-        """Return what has become of the node of the last election."""
+        """Return what has become of the node of the last election. The first case that applies decides."""
         if election is None:
             return _LeaderStatus("unknown", "unreported")
         members = self._members
@@ -150,13 +153,13 @@ class ShardJudge:
         return _LeaderStatus("unknown", "disconnected")
 
     def _judge_leadership(self, shard: Shard, election: Election | None, quorum: Quorum) -> _LeaderStatus:
-        """Return who leads a shard, or why no leader is known."""
+        """Return who leads a shard, or why no leader is known. If it has a leader, also forget its candidates."""
         leader_status = self._after_election(election)
         if leader_status.leader is not None:
             # Votes are evidence of a lost leader only until there is one again.
             shard.leadership.candidates = frozenset()
             return leader_status
-        # The end of the last leader shows that there is none only if the daemon would see the next election.
+        # The loss of the last leader proves that the shard has none only if the daemon would see the next election.
         has_lost_leader = leader_status.state == "none" or bool(shard.leadership.candidates)
         if has_lost_leader and not quorum.may_have_unseen_leader:
             return leader_status._replace(state="none")
@@ -205,6 +208,7 @@ class ShardJudge:
     def _judge_writes(
         self, shard: Shard, quorum: Quorum, leader_status: _LeaderStatus, before: ShardStatus | None
     ) -> Writes:
+        """Return whether a shard takes writes, and update its ``leaderless`` and ``recovery``."""
         # The waits for a leader and for a recovery end here, unless the new verdict continues one and stores it again.
         leaderless = shard.leaderless
         recovery = shard.recovery
@@ -212,19 +216,19 @@ class ShardJudge:
         shard.recovery = None
 
         if not quorum.is_possible:
-            return self._writes.without_majority(shard, quorum)
+            return self._writes_judge.without_majority(shard, quorum)
         if leader_status.leader is None:
-            return self._writes.without_leader(shard, quorum, leader_status.state, leaderless, before)
-        writes = self._writes.with_leader(shard, quorum, leader_status.leader)
+            return self._writes_judge.without_leader(shard, quorum, leader_status.state, leaderless, before)
+        writes = self._writes_judge.with_leader(shard, quorum, leader_status.leader)
         failing_nodes = self._failing_nodes(shard, leader_status.leader)
         if failing_nodes and _do_failures_outrank(writes, quorum):
-            return self._writes.failing(failing_nodes)
-        if writes.reason == "majority" and self._risk.has_outage(shard):
-            return self._writes.after_outage(shard, quorum, leader_status.leader, recovery)
+            return self._writes_judge.failing(failing_nodes)
+        if writes.reason == "majority" and self._risk_judge.has_outage(shard):
+            return self._writes_judge.after_outage(shard, quorum, leader_status.leader, recovery)
         return writes
 
     def _failing_nodes(self, shard: Shard, leader: int) -> tuple[int, ...]:
-        """Return the nodes whose failing writes may be those to a shard."""
+        """Return the nodes of a shard on which writes fail that may have been meant for this shard."""
         failing = self._client_writes.failing
         if not failing:
             return ()
@@ -241,12 +245,13 @@ class ShardJudge:
         if status.writes_reason == "no-leader":
             return self._leader_lost_ms(status, shard, position), position
         quorum = self._quorums.of(shard)
-        # It is no problem if all its nodes have left. So after that, the problem starts when the first one is back.
+        # A shard whose nodes have all left has no problem. Its problem starts only when the first of them is back.
         first_return_ms = min(self._members.talking_since_ms(quorum.voters), default=0)
         since_ms = max(majority_lost_ms(shard, quorum), first_return_ms)
         return since_ms or status.changed_ms, position
 
     def _leader_lost_ms(self, status: ShardStatus, shard: Shard, leaderless: Position) -> int:
+        """Return when a shard lost its leader. ``leaderless`` is where the log first shows that it has none."""
         election = shard.leadership.election
         # Writes stopped when the leader went away, and not when the daemon could be sure of it.
         if election is not None and not election.is_step_down:
@@ -259,8 +264,8 @@ class ShardJudge:
 
 
 def _do_failures_outrank(writes: Writes, quorum: Quorum) -> bool:
-    """Return whether ``failing`` replaces this verdict about a shard, if the writes of clients to its nodes fail."""
-    # Replicas that have probably failed are the better explanation.
+    """Return whether failing writes of clients turn this verdict about a shard into ``failing``."""
+    # If the shard has probably lost its majority, that is the better explanation.
     if writes.reason == "majority-unseen":
         return quorum.probable >= quorum.needed
     return writes.reason in ("majority", "quiet")

@@ -17,7 +17,7 @@ from vizd.verdicts.status import LEFT, ShardStatus, Statuses
 __all__ = ["MAX_RECOVERY_MS", "WRITING_CHECK_MS", "Writes", "WritesJudge", "majority_lost_ms", "writing_replicas"]
 
 _FIRST_ELECTION_MS = 15_000
-"""The time for the first election of a shard. Its nodes may start in turn, or be about to connect and restate it."""
+"""The time for the first election of a shard. Its nodes may start in turn, or may be about to report an old one."""
 _RESTART_ELECTION_MS = 7_000
 """The time for an election after the leader has restarted. The others first have to miss its heartbeats."""
 _MAX_ELECTION_LAG_MS = 60_000
@@ -30,24 +30,26 @@ WRITING_CHECK_MS = 1_000
 _VOTING_MS = 5_000
 """For this time after a vote, fsyncs may store votes and not writes."""
 _OPENING_S = 5
-"""For this time after an engine has opened, its fsyncs may belong to its recovery."""
+"""For this time after an engine has opened, its fsyncs may come from its startup and not from writes."""
 _VOTE_DELAY_MS = 2_000
-"""A node can have voted in an election that is reported this long after its end."""
+"""A node can still have voted in an election that is reported up to this long after the node went away."""
 _COUNTING_MS = 2_000
-"""The fsyncs of a shard that recovers are compared over this time. That outlasts a leader that was frozen, which still
-claims its shards for up to this time after it continues."""
+"""The fsyncs of a recovering shard are counted in periods of this length. A shorter period could be misled by a leader
+that was frozen: after it continues, it still claims its shards for up to this time."""
 _UNUSED_MS = 6_000
 """If no replica of a recovering shard has an fsync after this time, the shard may just have no clients."""
 MAX_RECOVERY_MS = 60_000
 """A shard is ``recovering`` for at most this time. After it, unequal fsyncs are taken to be usual for its replicas."""
 _IDLE_BEFORE_OUTAGE_MS = 60_000
 """A shard that had no fsync for this time before its outage had no clients."""
+_CATCHING_UP_FACTOR = 2
+"""A follower is still catching up if it has more than this many times the fsyncs of its leader."""
 _EXTRA_FSYNCS = 3
-"""A follower is still catching up if it has more than twice the fsyncs of its leader, plus this many."""
+"""A follower may have this many fsyncs beyond that factor, so that small counts do not decide by chance."""
 
 
 class Writes(NamedTuple):
-    """A value of ``ShardStatus.writes_reason``, and its sentence."""
+    """A verdict about the writes of a shard: its ``ShardStatus.writes_reason`` and ``ShardStatus.writes_detail``."""
 
     reason: str
     detail: str = ""
@@ -57,7 +59,11 @@ _MAJORITY = Writes("majority")
 
 
 class WritesJudge:
-    """Decides whether shards take writes. It notes in a shard when that verdict expires."""
+    """Decides whether shards take writes.
+
+    Some verdicts wait for something. The methods that make them also record that in the ``Shard``: they set its
+    ``leaderless`` or its ``recovery``, and call its ``judge_again`` with the time at which the verdict expires.
+    """
 
     def __init__(self, time: LogTime, statuses: Statuses, members: Members, disks: Disks, election_ms: int) -> None:
         """
@@ -69,12 +75,13 @@ class WritesJudge:
         self._disks = disks
         self._election_ms = election_ms
         self._details: dict[tuple[str, tuple[int, ...]], str] = {}
+        """The sentences made so far, by their template and their nodes."""
 
     def clear_cache(self) -> None:
         """Forget the sentences, which contain the labels of nodes. Call it when evidence about a node has changed."""
         self._details.clear()
 
-    def _writes(self, reason: str, template: str, nodes: tuple[int, ...] = ()) -> Writes:
+    def _verdict(self, reason: str, template: str, nodes: tuple[int, ...] = ()) -> Writes:
         """Return a reason with its sentence. All shards with the same sentence share one string.
 
         :param template: ``{node}`` stands for ``nodes``, and ``[is|are]`` has the forms for one and for several.
@@ -90,14 +97,14 @@ class WritesJudge:
     def without_majority(self, shard: Shard, quorum: Quorum) -> Writes:
         """Judge a shard of which too few replicas are left, even if all that can't be seen are alive."""
         if self.was_elected_without(shard, quorum):
-            return self._writes("majority-unseen", "it has elected a leader, but too few replicas can be seen")
+            return self._verdict("majority-unseen", "it has elected a leader, but too few replicas can be seen")
         if self._have_all_left(shard, quorum):
-            return self._writes("left", "all its replicas have left")
+            return self._verdict("left", "all its replicas have left")
         template = f"it has {quorum.possible} of {quorum.size} replicas, and needs {quorum.needed}"
         away = (*quorum.gone, *quorum.unseen)
         if away:
             template += ": {node} [is|are] missing"
-        return self._writes("no-majority", template, away)
+        return self._verdict("no-majority", template, away)
 
     def _have_all_left(self, shard: Shard, quorum: Quorum) -> bool:
         statuses = self._statuses.nodes
@@ -106,7 +113,7 @@ class WritesJudge:
         return bool(nodes) and all(node in statuses and statuses[node].verdict == LEFT for node in nodes)
 
     def was_elected_without(self, shard: Shard, quorum: Quorum) -> bool:
-        """Return whether the leader was elected after the replicas went away. Then it has a majority without them."""
+        """Return whether a talking leader was elected after the missing replicas went away, and so without them."""
         election = shard.leadership.election
         if election is None or election.is_step_down or self._members.liveness(election.node) != SEEN:
             return False
@@ -117,9 +124,9 @@ class WritesJudge:
     def with_leader(self, shard: Shard, quorum: Quorum, leader: int) -> Writes:
         """Judge a shard whose last elected leader still leads it."""
         if self._members.liveness(leader) != SEEN:
-            return self._writes("leader-unseen", "its leader, {node}, sends no data", (leader,))
+            return self._verdict("leader-unseen", "its leader, {node}, sends no data", (leader,))
         if leader in quorum.stalled:
-            return self._writes("stalled", "its leader, {node}, stores no writes", (leader,))
+            return self._verdict("stalled", "its leader, {node}, stores no writes", (leader,))
         if quorum.is_majority(quorum.working):
             return self._with_majority(shard, quorum, leader)
         if self._is_seen_committing(shard, quorum, leader):
@@ -128,24 +135,26 @@ class WritesJudge:
 
         # No majority can be seen. Name the replicas that it lacks.
         if quorum.stalled:
-            return self._writes("stalled", "{node} [stores|store] no writes", quorum.stalled)
+            return self._verdict("stalled", "{node} [stores|store] no writes", quorum.stalled)
         if quorum.unopened:
             template = "its majority needs {node}, which [has|have] restarted and not opened it again"
-            return self._writes("majority-unseen", template, quorum.unopened)
+            return self._verdict("majority-unseen", template, quorum.unopened)
         if quorum.unseen:
             template = "its majority needs {node}, which [sends|send] no data"
-            return self._writes("majority-unseen", template, quorum.unseen)
-        return self._writes("majority-unseen", "its leader, {node}, may not reach a majority", (leader,))
+            return self._verdict("majority-unseen", template, quorum.unseen)
+        return self._verdict("majority-unseen", "its leader, {node}, may not reach a majority", (leader,))
 
     def failing(self, nodes: tuple[int, ...]) -> Writes:
         """Judge a shard that has a leader, while many writes to some of its nodes do not succeed."""
-        return self._writes("failing", "many writes to {node} fail, and it is not known for which shards", nodes)
+        return self._verdict("failing", "many writes to {node} fail, and it is not known for which shards", nodes)
 
     def _with_majority(self, shard: Shard, quorum: Quorum, leader: int) -> Writes:
         """Judge a shard whose leader and majority talk to the daemon. They can still store nothing."""
         quiet = {node for node, replica in shard.group.replicas.items() if self._disks.is_quiet(node, replica.fsync_s)}
-        if quiet and (leader in quiet or not quorum.is_majority(quorum.working - quiet)):
-            return self._writes("quiet", "its writes have ended: its clients may have stopped, or its disks hang")
+        if not quiet:
+            return _MAJORITY
+        if leader in quiet or not quorum.is_majority(quorum.working - quiet):
+            return self._verdict("quiet", "its writes have ended: its clients may have stopped, or its disks hang")
         return _MAJORITY
 
     def _is_seen_committing(self, shard: Shard, quorum: Quorum, leader: int) -> bool:
@@ -178,17 +187,17 @@ class WritesJudge:
             recovery = Recovery(since_ms=recovery.since_ms, counting_ms=now_ms)
         shard.recovery = recovery
         shard.judge_again(recovery.counting_ms + _COUNTING_MS)
-        return self._writes("recovering", "it has a leader again, but its replicas may still be catching up")
+        return self._verdict("recovering", "it has a leader again, but its replicas may still be catching up")
 
     def _has_recovered(self, shard: Shard, recovery: Recovery, quorum: Quorum, leader: int) -> bool:
-        """Return whether the counted fsyncs show that a majority stores the writes of the leader, or none arrive."""
+        """Return whether a recovery is over: a majority has caught up, the shard is unused, or the time is up."""
         waited_ms = self._time.now_ms - recovery.since_ms
         if waited_ms >= MAX_RECOVERY_MS:
             return True
         if not recovery.fsyncs:
             return waited_ms >= _UNUSED_MS and self._is_unused(shard, recovery, quorum)
         leader_fsyncs = recovery.fsyncs.get(leader, 0)
-        max_fsyncs = 2 * leader_fsyncs + _EXTRA_FSYNCS
+        max_fsyncs = _CATCHING_UP_FACTOR * leader_fsyncs + _EXTRA_FSYNCS
         caught_up = [node for node, fsyncs in recovery.fsyncs.items() if fsyncs <= max_fsyncs]
         return leader_fsyncs > 0 and quorum.is_majority(caught_up)
 
@@ -197,7 +206,7 @@ class WritesJudge:
         idle_before_outage_ms = (shard.trouble_ms or 0) - shard.group.last_fsync_s * 1_000
         if idle_before_outage_ms > _IDLE_BEFORE_OUTAGE_MS:
             return True
-        # What a node reports first after a freeze is from before it.
+        # The first period does not count: after a freeze, a node first reports fsyncs from before the freeze.
         from_ms = recovery.since_ms + _COUNTING_MS
         storing = [node for node in quorum.voters if node in self._disks and self._disks[node].fsync_ms >= from_ms]
         return quorum.is_majority(storing)
@@ -214,24 +223,24 @@ class WritesJudge:
         :param before: its last status.
         """
         if quorum.may_lead:
-            return self._writes("leader-unseen", "{node} [sends|send] no data, and may lead it", quorum.may_lead)
+            return self._verdict("leader-unseen", "{node} [sends|send] no data, and may lead it", quorum.may_lead)
         if quorum.may_have_unseen_leader:
-            return self._writes("leader-unseen", "a node that sends no data may lead it")
+            return self._verdict("leader-unseen", "a node that sends no data may lead it")
         if state == "unknown":
             writes = self._without_need_of_election(shard, quorum)
             if writes is not None:
                 return writes
 
         shard.leaderless = leaderless or self._time.position
-        # The time for an election can start again, but that does not take back a verdict that there was none.
+        # The wait for an election can start again, but a shard that is ``no-leader`` does not go back to ``electing``.
         if before is None or before.writes_reason != "no-leader":
             due_ms = self._election_due_ms(shard, quorum, state, shard.leaderless)
             if self._time.now_ms < due_ms:
                 shard.judge_again(due_ms)
-                return self._writes("electing", "no new leader has been reported yet")
+                return self._verdict("electing", "no new leader has been reported yet")
         if shard.leadership.election is None:
-            return self._writes("no-leader", "it has never elected a leader")
-        return self._writes("no-leader", "it has no leader")
+            return self._verdict("no-leader", "it has never elected a leader")
+        return self._verdict("no-leader", "it has no leader")
 
     def _without_need_of_election(self, shard: Shard, quorum: Quorum) -> Writes | None:
         """Return the verdict if no report of an election is to be expected; ``None`` if one is."""
@@ -241,13 +250,13 @@ class WritesJudge:
             if node not in quorum.gone and self._members.has_open(node, replica.seen_s)
         ]
         if not opened:
-            return self._writes("not-open", "no node reports that it has it open")
+            return self._verdict("not-open", "no node reports that it has it open")
         if len(opened) < quorum.needed:
-            return self._writes("partly-open", "too few nodes report that they have it open")
-        # A majority that stores writes has a leader, whose election was only not reported.
+            return self._verdict("partly-open", "too few nodes report that they have it open")
+        # A majority that stores writes must have a leader, even though no election was reported.
         writing = [replica for replica in opened if replica.fsync_s >= replica.first_s + _OPENING_S]
         if shard.leadership.election is None and len(writing) >= quorum.needed:
-            return self._writes("unreported", "its replicas store writes, but no election was reported")
+            return self._verdict("unreported", "its replicas store writes, but no election was reported")
         return None
 
     def _election_due_ms(self, shard: Shard, quorum: Quorum, state: str, leaderless: Position) -> int:
@@ -274,7 +283,7 @@ def writing_replicas(shard: Shard, time: LogTime) -> set[int]:
 
 
 def majority_lost_ms(shard: Shard, quorum: Quorum) -> int:
-    """Return when the last replica went away, also if it has been forgotten since."""
+    """Return when the last missing replica went away, even if it has been forgotten since; 0 if none is missing."""
     if shard.group.forgotten:
         return max(quorum.away_ms, shard.group.forgotten_ms)
     return quorum.away_ms

@@ -1,8 +1,10 @@
-"""Collects the evidence about each shard, and has those judged whose verdict may have changed.
+"""Collects the evidence about each shard, and decides which shards need a new verdict.
 
-Storage events show its replicas and whether they write, Raft events its leader, and Watch events both for nodes that
-are watched from outside. A cluster has thousands of shards. So one is judged again only if its own evidence or that of
-a node that it depends on has changed, or if its verdict has expired.
+Storage events show the replicas of a shard and whether they write. Raft events show its leader. For nodes that are
+watched from outside, Watch events show the replicas and the leader.
+
+A cluster has thousands of shards. So a shard is judged again only if its verdict has expired, or if the evidence about
+the shard or about one of its nodes has changed. In this module, a ``number`` is the number of a shard.
 """
 
 from collections import Counter
@@ -16,7 +18,7 @@ from vizd.state.snapshots import CopiedDict
 from vizd.state.timeline.fold import Timeline
 from vizd.verdicts.client_writes import ClientWrites
 from vizd.verdicts.departures import Departures, last_reports_s
-from vizd.verdicts.disks import Disks, NodeFsyncs, Surroundings
+from vizd.verdicts.disks import Disks, NodeFsyncs, PauseQueries
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.leaders import read_claim, read_election
 from vizd.verdicts.members import GONE, Members
@@ -35,7 +37,7 @@ _SWEEP_S = 60
 _REFRESH_S = 10
 """An engine reports at least this often. The open shards of a watched node count as reported at this interval."""
 _REOPENING_GRACE_MS = 20_000
-"""A node that has restarted has this time to open its shards, before it misses their writes."""
+"""A node that has restarted has this time to open its shards. After that, their writes count as missed."""
 _CHANGED_BY_FSYNCS = ("leader-unseen", "majority-unseen", "stalled", "electing", "no-leader")
 """The values of ``writes_reason`` that can end because replicas are seen writing."""
 _CAUSED_BY_ANY_MEMBER = ("no-majority", "majority-unseen", "leader-unseen")
@@ -45,10 +47,10 @@ _CAUSED_BY_ANY_MEMBER = ("no-majority", "majority-unseen", "leader-unseen")
 class Shards:
     """All shards that have occurred in the log, until they or their nodes are forgotten.
 
-    :ivar evidence: by the number of the shard.
+    :ivar evidence: what is known about each shard, by its number.
     :ivar disks: the fsyncs of each node.
-    :ivar quorums: counts the replicas.
-    :cvar MAX_SHARDS: 64 times the default of NoriKV. Further shards are ignored.
+    :ivar quorums: counts the replicas of a shard for a majority.
+    :cvar MAX_SHARDS: the most shards that are kept, 64 times as many as NoriKV has by default. Others are ignored.
     """
 
     MAX_SHARDS = 65_536
@@ -70,7 +72,7 @@ class Shards:
         self.evidence: CopiedDict[int, Shard] = CopiedDict(tuple[int, Shard])
         self.disks = Disks(time, members, timeline)
         self.quorums = Quorums(members, self.disks, replication_factor)
-        # ``Members`` is made first, so it gets this function afterwards.
+        # The two objects depend on each other. ``Members`` is created first, so it gets this function only now.
         members.has_replicas = lambda node: bool(self.of_node(node))
         self._time = time
         self._statuses = statuses
@@ -95,7 +97,7 @@ class Shards:
 
     @property
     def incomplete(self) -> set[int]:
-        """The shards of which not all replicas may be known. Their verdicts depend on all members."""
+        """The shards that may have replicas that are not known. Their verdicts depend on all members."""
         return self._index.incomplete
 
     @property
@@ -135,8 +137,8 @@ class Shards:
         # different facet costs time only once in a second.
         new_facets = set(filterfalse(self._facets_of_second.__contains__, facets))
         self._facets_of_second |= new_facets
-        # Sorted, because the order of a set differs between daemons, and their verdicts must not. The types that have
-        # an ``OWNER_SHARD`` are those of a storage engine.
+        # Sorted, because the order of a set differs between daemons, and their verdicts must not. Each tuple is
+        # (number, node, is_storage, is_fsync). The types of events with an ``OWNER_SHARD`` come from a storage engine.
         occurrences = sorted(
             (facet.shard, facet.nodes[0], facet.kind.type.shard == OWNER_SHARD, facet.kind is _FSYNC)
             for facet in new_facets
@@ -165,8 +167,8 @@ class Shards:
         replica = shard.group.replicas.get(node)
         if replica is None:
             replica = shard.group.add_replica(node, second)
-            # The group is full.
             if replica is None:
+                # The group is full.
                 return
             self._to_judge.add(number)
         elif not self._members.has_open(node, replica.seen_s):
@@ -189,13 +191,13 @@ class Shards:
         was_disk_doubted = self.disks.count_fsync(node)
         if was_disk_doubted:
             self._to_judge |= self.of_node(node)
-        # In an oversized group, a follower without fsyncs may have been replaced.
+        # No fsyncs are expected in an oversized group, where a follower without them may have been replaced.
         is_leader = status is not None and status.leader == node
         if is_leader and number not in self._index.oversized and self._members.is_up(node):
             self._expect_fsyncs(number, shard.group, node)
 
     def _expect_fsyncs(self, number: int, group: Group, leader: int) -> None:
-        """Expect an fsync of each follower, since its leader has had one: on its node, and for this shard."""
+        """Expect an fsync of each follower, since its leader has had one. Misses count per node and per replica."""
         members = self._members
         opened = []
         overdue = []
@@ -216,6 +218,7 @@ class Shards:
             self._to_judge.add(number)
 
     def _count_recovery_fsyncs(self, facets: Sequence[Facet]) -> None:
+        """Add the fsyncs of a window to the ``Recovery`` of each shard that has one."""
         for facet, count in Counter(facets).items():
             if facet.kind is _FSYNC and facet.shard in self._index.recovering:
                 shard = self.evidence[facet.shard]
@@ -223,23 +226,23 @@ class Shards:
                 if shard.recovery is not None and node in shard.group.replicas:
                     shard.recovery.fsyncs[node] = shard.recovery.fsyncs.get(node, 0) + count
 
-    def set_stalled(self, node: int, shard: int, *, is_stalled: bool) -> None:
+    def set_stalled(self, node: int, number: int, *, is_stalled: bool) -> None:
         """Record whether the engine of a shard on a node stores no writes. The next window judges the shard."""
-        evidence = self.evidence.get(shard)
-        if evidence is None or (node in evidence.stalled) == is_stalled:
+        shard = self.evidence.get(number)
+        if shard is None or (node in shard.stalled) == is_stalled:
             return
         if is_stalled:
-            evidence.stalled |= {node}
+            shard.stalled |= {node}
         else:
-            evidence.stalled -= {node}
+            shard.stalled -= {node}
         # A keyframe may be made before the next window. It stores ``due_ms``, but would lose ``_to_judge``.
-        evidence.due_ms = self._time.now_ms
-        self._index.classify(shard, evidence, self.quorums.size_of(evidence.group))
+        shard.due_ms = self._time.now_ms
+        self._index.classify(number, shard, self.quorums.size_of(shard.group))
 
     # Evidence about leaders.
 
     def process_raft_event(self, event: Event) -> None:
-        """Process a Raft event."""
+        """Process a vote, an election or a step down. Those of a former member are ignored."""
         if event.node in self._members.former:
             return
         number = event.data["shard"]
@@ -269,7 +272,7 @@ class Shards:
     # Evidence from watchers.
 
     def process_watch_event(self, event: Event) -> None:
-        """Process a Watch event. One about a shard also makes its node a replica, in ``process_facets``."""
+        """Process the role or the commit index in a Watch event. ``process_facets`` makes its node a replica."""
         number = event.shard
         if number is None or event.node not in self._members:
             return
@@ -334,7 +337,7 @@ class Shards:
                 self._to_judge.add(number)
 
     def _excuse_missed_writes(self, node: int) -> None:
-        """Forget for which shards a node has lacked the fsyncs of their leaders."""
+        """Reset the count of missed fsyncs of each replica of a node."""
         for number in self.of_node(node):
             replica = self.evidence[number].group.replicas.get(node)
             if replica is not None:
@@ -352,7 +355,7 @@ class Shards:
                 self._remove_shard(number)
 
     def _keeps_writes(self, number: int, changed_nodes: set[int]) -> bool:
-        """Return whether a shard surely still takes writes after some nodes have changed. Faster than a verdict."""
+        """Return whether a shard surely still takes writes after some nodes have changed. This saves a full verdict."""
         status = self._statuses.shards[number]
         if status.writes != "yes" or status.leader in changed_nodes:
             return False
@@ -368,21 +371,22 @@ class Shards:
     # Nodes without fsyncs.
 
     def _judge_disks(self) -> None:
-        surroundings = Surroundings(failures_ms=self._failures_ms, peers=self._peers)
-        for node in self.disks.judge_pauses(surroundings):
+        queries = PauseQueries(failures_ms=self._failures_ms, peers=self._peers)
+        for node in self.disks.judge_pauses(queries):
             self._to_judge |= self.of_node(node)
 
     def _failures_ms(self) -> list[int]:
-        """Return when each ongoing failure of a node or a shard started. A planned stop is none."""
+        """Return when each ongoing failure of a node or a shard started. A node that has left has not failed."""
         failures_ms = []
         for node, node_status in self._statuses.nodes.items():
-            # A node that Swim does not miss counts, too: writes that end together with its stream outweigh that.
+            # This counts even a node that Swim does not suspect. If writes ended with its stream, it has failed.
             if self._is_away(node) and node_status.verdict != LEFT:
                 failures_ms.append(self._members.last_away_ms([node]))
             if node_status.verdict == PARTITIONED:
                 failures_ms.append(node_status.since_ms)
         if self._statuses.shards_by_reason["no-leader"]:
             statuses = self._statuses.shards.values()
+            # A set, because many shards lose their leader at the same time.
             failures_ms += {status.since_ms for status in statuses if status.writes_reason == "no-leader"}
         return failures_ms
 
@@ -417,7 +421,7 @@ class Shards:
                 self._remove_shard(number)
                 continue
             for node in self._departures.moved_replicas(shard, node_reports_s):
-                # By its key, as ``CopiedDict`` requires for a change.
+                # ``CopiedDict`` requires that a value is looked up by its key before it changes.
                 self.evidence[number].group.remove_moved(node)
                 self._to_judge.add(number)
 
@@ -435,7 +439,7 @@ class Shards:
     def settle(self, nodes: set[int]) -> None:
         """Update the statuses at the end of a window, after those of the nodes.
 
-        :param nodes: those whose evidence has changed.
+        :param nodes: the nodes whose evidence has changed in this window.
         """
         if nodes:
             self._process_nodes(nodes)
@@ -460,17 +464,20 @@ class Shards:
             self._update_usual_size()
 
     def _process_second(self) -> None:
-        time = self._time
-        # Time alone can show which of their replicas was replaced.
+        # In an oversized group, time alone can show which replica was replaced.
         self._to_judge |= self._index.oversized
         self._judge_disks()
-        if time.second // _REFRESH_S != time.previous_second // _REFRESH_S:
+        if self._is_new_interval(_REFRESH_S):
             self._refresh_watched()
-        if time.second // _SWEEP_S != time.previous_second // _SWEEP_S:
+        if self._is_new_interval(_SWEEP_S):
             self._remove_departed()
 
+    def _is_new_interval(self, interval_s: int) -> bool:
+        """Return whether the time has crossed a multiple of ``interval_s`` since the previous window."""
+        return self._time.second // interval_s != self._time.previous_second // interval_s
+
     def _update_usual_size(self) -> None:
-        """Tell the quorums which size most groups have. If that changes, each verdict can."""
+        """Tell the quorums which size most groups have. If it has changed, all shards need a new verdict."""
         usual_size = self._index.usual_size()
         if usual_size != self.quorums.usual_size:
             self.quorums.usual_size = usual_size
@@ -487,7 +494,7 @@ class Shards:
         """Make the next ``settle`` judge the shards of a node."""
         self._to_judge |= self.of_node(node)
 
-    def reconsider(self) -> None:
+    def reconsider_all(self) -> None:
         """Make the next ``settle`` judge all shards."""
         self._to_judge.update(self.evidence)
 

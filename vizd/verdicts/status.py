@@ -52,11 +52,11 @@ DEAD = "dead"
 LEFT = "left"
 VERDICTS = (UP, PARTITIONED, NOT_REPORTING, UNREACHABLE, DEAD, LEFT)
 
-# The states of its stream.
+# The states of a node's stream, beside those that the log defines.
 TALKING = "talking"
-"""It is open, and not silent."""
+"""The stream is open, and not silent."""
 ENDED = "ended"
-"""An earlier version of the daemon has stored its end, and not which side ended it."""
+"""An earlier version of the daemon has stored that the stream ended, but not which side ended it."""
 NEVER_OPENED = "none"
 """The node is known only from other nodes."""
 STREAMS = (TALKING, CLOSED, SILENT, INTERRUPTED, ENDED, NEVER_OPENED)
@@ -64,11 +64,12 @@ STREAMS = (TALKING, CLOSED, SILENT, INTERRUPTED, ENDED, NEVER_OPENED)
 NODE_STATES = ("alive", "connected", "disconnected", "suspect", "dead", "left", FORGOTTEN)
 """``forgotten`` is the last status of a node, or of a shard, that is not a part of the cluster any more."""
 SHARD_STATES = ("led", "none", "unknown", FORGOTTEN)
-"""``none``: there is evidence that no node leads the shard. ``unknown``: there is no such evidence."""
+"""``none``: there is evidence that no node leads the shard. ``unknown``: no leader is known, but there may be one."""
 SHARD_REASONS = ("elected", "returned", "stepped-down", "dead", "left", "restarted", "disconnected", "unreported")
-"""The reason for the state: an election; the return of the leader with the same process; what happened to the last
-leader; or ``unreported``, if no election was reported."""
+"""Why a shard is in its state. A leader was ``elected``, or has ``returned`` with the same process. ``unreported``
+means that no election was reported. The other values say what has happened to the last leader."""
 WRITES = ("yes", "no", "unknown")
+"""The answers to whether a shard takes writes."""
 WRITES_REASONS = {
     "majority": "yes",
     "no-majority": "no",
@@ -171,7 +172,7 @@ def is_new_election(status: ShardStatus, before: ShardStatus) -> bool:
 
 
 class Statuses:
-    """The newest status of each subject, and its history. A "change" is a new status.
+    """The newest status of each node and shard, and their history. A *change* is a new status.
 
     :ivar change_count: the number of changes so far.
     :ivar nodes: the newest status of each node.
@@ -179,7 +180,8 @@ class Statuses:
     :ivar shards_by_leader: the number of shards that each node leads; ``None`` counts those without a known leader.
     :ivar shards_by_reason: the number of shards by ``writes_reason``.
     :ivar shards_at_risk: the shards that are ``at_risk``.
-    :ivar of_window: the new statuses of the current window, each with the one before: of the same class, or ``None``.
+    :ivar of_window: the changes in the current window, as pairs of the new status and the previous status of the same
+        subject. For a new subject, the second is ``None``.
     :cvar MAX_CHANGES: the number of changes that are kept. Before them only the last status of each subject is known.
     """
 
@@ -194,11 +196,12 @@ class Statuses:
         self.shards_at_risk: set[int] = set()
         self.of_window: list[tuple[SubjectStatus, Any]] = []
         self._changes: deque[SubjectStatus] = deque()
+        """The last ``MAX_CHANGES`` changes, the oldest first."""
         self._statuses_before: dict[tuple[str, int], SubjectStatus] = {}
         """The last status of each subject before ``_changes``."""
 
     def append_status(self, status: SubjectStatus) -> None:
-        """Store a new status."""
+        """Make a status the newest of its subject, and add it to the history and to ``of_window``."""
         self.change_count += 1
         before = self._set_newest(status)
         self.of_window.append((status, before))
@@ -251,6 +254,7 @@ class Statuses:
         self.restore(self.change_count - removed_count, before, changes)
 
     def _drop_oldest_change(self) -> None:
+        """Move the oldest change to ``_statuses_before``."""
         oldest = self._changes.popleft()
         # Removed first, so that the order of the dict is that of the last changes.
         self._statuses_before.pop(oldest.key, None)
@@ -260,7 +264,7 @@ class Statuses:
     # Answers.
 
     def count_shards(self, writes: str) -> int:
-        """Return the number of shards whose ``writes`` is this one of ``WRITES``."""
+        """Return the number of shards with this value of ``ShardStatus.writes``."""
         return sum(self.shards_by_reason[reason] for reason, value in WRITES_REASONS.items() if value == writes)
 
     def count_unknown(self, shards: Iterable[int]) -> int:
@@ -269,7 +273,7 @@ class Statuses:
 
     @property
     def stopped_count(self) -> int:
-        """The number of shards that are ``is_stopped``."""
+        """The number of shards that take no writes, except those whose nodes have all left in order."""
         return sum(self.shards_by_reason[reason] for reason in STOPPED_REASONS)
 
     def newest(self) -> list[SubjectStatus]:
@@ -277,9 +281,9 @@ class Statuses:
         return [*self.nodes.values(), *self.shards.values()]
 
     def changed_since(self, change: int) -> list[SubjectStatus]:
-        """Return all changes after the one with this number, in order.
+        """Return, in order, all changes since ``change_count`` had the value ``change``.
 
-        Return ``newest()`` instead if some of them are not kept, or if the number is from another log.
+        Return ``newest()`` instead if some of them are no longer kept, or if ``change`` is above ``change_count``.
         """
         count = self.change_count - change
         if not 0 <= count <= len(self._changes):
@@ -314,7 +318,7 @@ class Statuses:
         return list(self._statuses_before.values()), list(self._changes)
 
     def restore(self, change_count: int, before: Iterable[SubjectStatus], changes: Iterable[SubjectStatus]) -> None:
-        """Restore the statuses from a keyframe. ``before`` and ``changes`` are the results of ``stored_statuses``."""
+        """Restore the statuses from a keyframe. ``before`` and ``changes`` come from ``stored_statuses``."""
         self._statuses_before = {status.key: status for status in before}
         self._changes = deque(changes)
         for status in chain(self._statuses_before.values(), self._changes):

@@ -30,14 +30,14 @@ class StreamMarks:
 
         This runs for each message of each node. So the usual path calls no other method.
         """
-        # The daemon has rejected this publisher: the stream of the node belongs to another process.
+        # A publisher that the daemon has rejected says nothing about the node, whose stream belongs to another process.
         if mark.refused:
             return None
         members = self._members
         publisher = mark.publisher
         node = publisher.node
         member = members.evidence.get(node)
-        # This mark is the request of an operator. A node that is talking stays a member.
+        # An operator can ask to forget a node. The request has no effect while the node is talking.
         if mark.end == FORGOTTEN:
             if member is not None and member.stream != TALKING:
                 members.forget(node, by_operator=True)
@@ -54,7 +54,7 @@ class StreamMarks:
             if member.is_restart:
                 change = "restarted"
 
-        # ``connected`` is ``None`` for a message, which shows as well as a connect that the stream is open.
+        # ``connected`` is ``None`` for a message. Like a connect, a message shows that the stream is open.
         if mark.connected is False:
             # A watcher can find the port of a node closed after the node has fallen silent.
             is_port_closed = member.is_watched and mark.end == CLOSED
@@ -66,7 +66,7 @@ class StreamMarks:
                 self._process_return(node, member)
             member.heard_ms = self._time.now_ms
 
-        # How late and how complete its events are.
+        # Record how late and how complete the events of the node are.
         if mark.skew_ms is not None:
             member.skew_ms = mark.skew_ms
             if member.max_skew_ms is None or mark.skew_ms > member.max_skew_ms:
@@ -79,7 +79,7 @@ class StreamMarks:
         return change
 
     def _start_process(self, mark: PublisherMark) -> Member:
-        """Replace the evidence about a node by that about its new process, and return it."""
+        """Give a node a new ``Member`` for the process of this mark, and return it."""
         members = self._members
         node = mark.publisher.node
         before = members.get_or_add(node)
@@ -98,14 +98,14 @@ class StreamMarks:
         takes_over = before.is_watched and not member.is_watched and before.stream in (TALKING, INTERRUPTED)
         member.is_restart = before.incarnation is not None and not takes_over
         members.set_process(node, member)
-        # The reports so far are about an earlier process, or by one.
+        # If the process has only just started, the Swim reports so far are about an earlier process, or by one.
         if member.is_restart or member.is_new:
             self._inherit_doubts(node, member, before)
             members.end_reports(node)
         return member
 
     def _inherit_doubts(self, node: int, member: Member, before: Member) -> None:
-        """Remember who missed the previous process. The new one may have started on the same side of a partition."""
+        """Remember who could not reach the previous process. The new one may be cut off from the same nodes."""
         members = self._members
         reports = members.reports.about(node).values()
         was_missed = before.is_dead or bool(reports)
@@ -123,6 +123,6 @@ class StreamMarks:
         members.set_stream(node, TALKING)
         member.is_dead = False
         member.left_ms = None
-        # The Swim of a watched node does not always withdraw its report. The node's own answer overrules it.
+        # A watched reporter does not always withdraw its report, so the return of the reported node overrules it.
         overruled = [report for report in reports if members.is_watched(report.reporter)]
         members.reports.end(overruled, self._time.now_ms)

@@ -18,9 +18,9 @@ from vizd.verdicts.status import NEVER_OPENED, TALKING
 __all__ = ["SwimEvents"]
 
 _OLD_SUSPICION_MS = 3_000
-"""For this time after a restart, a suspicion comes from a probe of the previous process."""
+"""For this time after a restart, a suspicion is taken to come from a probe of the previous process."""
 _MAX_CONFIRMATIONS = 8
-"""Of the nodes that have confirmed a member, this many are remembered. One that still runs is enough as evidence."""
+"""A member remembers at most this many nodes that have confirmed it. ``AbsentNodes`` needs only one that still runs."""
 
 
 class SwimEvents:
@@ -36,12 +36,12 @@ class SwimEvents:
         reporter = event.node
         node = event.data["node"]
         at_ms = members.event_time_ms(event)
-        # What a process has reported ends with it, so a late report of a replaced one does not count, either.
+        # The reports of a process end when it is replaced. So one that arrives even later does not count.
         if event.is_from_replaced_process:
             return
         if node in members.former or self._is_outdated(event, at_ms):
             return
-        # This only says that the node answers its watcher, which its stream shows.
+        # If a watched node reports itself as alive, it has only answered its watcher. Its stream shows that already.
         if event.kind == "Alive" and reporter == node and members.is_watched(node):
             return
 
@@ -65,7 +65,10 @@ class SwimEvents:
                 member.away_ms = at_ms
 
     def _is_outdated(self, event: Event, at_ms: int) -> bool:
-        """Return whether an event that says that a node is missing or leaves is no longer true of the node."""
+        """Return whether a Suspect, Confirm or Leave is no longer true of its node. An Alive is never outdated.
+
+        :param at_ms: when the event happened, by the clock of the log.
+        """
         if event.kind == "Alive":
             return False
         members = self._members
@@ -83,7 +86,7 @@ class SwimEvents:
             if event.kind == "Suspect":
                 return at_ms < member.process_ms + _OLD_SUSPICION_MS
             return at_ms < member.process_ms
-        # Or about an earlier process that the daemon has never seen.
+        # A restated event may be about an earlier process that the daemon has never seen.
         return member.is_new and event.restated and at_ms < member.process_ms
 
     def _process_report(self, member: Member, report: Report) -> None:
@@ -95,13 +98,14 @@ class SwimEvents:
         self._members.reports.add(report)
 
     def _process_alive(self, node: int, member: Member, reporter: int, at_ms: int) -> None:
-        """Process a report that a node is alive. It withdraws what the reporter has reported about it before."""
+        """Process a report that a node is alive. This withdraws the reporter's suspicion or confirmation, if any."""
         reports = self._members.reports.about(node)
         withdrawn = reports.get(reporter)
         ended = set()
         if withdrawn is not None:
             ended.add(withdrawn)
-        # A node that has restarted may list a dead one as alive. So the report does not overrule an ended stream.
+        # A reporter that has restarted may list a dead node as alive. So the report has further effects only if the
+        # stream of the node does not contradict it.
         if member.stream in (TALKING, NEVER_OPENED):
             member.left_ms = None
             # A node refutes all suspicions at once, so those of other reporters end, too.
@@ -114,12 +118,12 @@ class SwimEvents:
         member.confirmed_ms.pop(reporter, None)
         self._end_doubts(node, member, reporter)
         if withdrawn is not None and withdrawn.state == CONFIRMED:
-            # Only a closed port keeps it dead. If other nodes still confirm it, the next verdict makes it dead again.
+            # Only a closed port keeps the node dead. If others still confirm it, the next verdict makes it dead again.
             member.is_dead = member.keeps_refusing(self._time.now_ms)
             member.healed_ms = self._time.now_ms if member.stream == TALKING else None
 
     def _end_doubts(self, node: int, member: Member, reporter: int) -> None:
-        """End the doubt, which a restart of either has left, whether a node and its reporter reach each other."""
+        """Record that a node and its reporter reach each other. A restart of either may have left a doubt about it."""
         # What a node says about itself shows no contact.
         if reporter != node:
             member.is_unproven = False

@@ -21,7 +21,7 @@ class WatchEvents:
         self._members = members
 
     def process_event(self, event: Event) -> None:
-        """Process a Watch event."""
+        """Process a Watch event. Kinds that say nothing about a node are ignored."""
         members = self._members
         node = event.data["node"]
         if event.kind == "Located":
@@ -41,7 +41,7 @@ class WatchEvents:
         member.vouched_ms = self._time.now_ms
         if member.stream != TALKING:
             members.reconsider_node(node)
-        # If it has never published, the list is all that is known: its name, and that it belongs to the cluster again.
+        # For a node that has never published, the list is the only source of its name, and of its return after a leave.
         if member.incarnation is None:
             members.set_name(node, name)
             if member.has_left:
@@ -49,7 +49,7 @@ class WatchEvents:
                 member.left_ms = None
 
     def _process_location(self, node: int, address: str, *, has_answered: bool) -> None:
-        """Remember the address of a node, so that a later watcher's trouble with it is evidence about the node.
+        """Remember the address of a node. A refused connection to that address is then evidence about the node.
 
         :param has_answered: the node has answered there. Otherwise only another node lists it with this address.
         """
@@ -58,7 +58,7 @@ class WatchEvents:
         if member is None:
             return
         previous_owner = members.at_address(address)
-        # The list of another node replaces nothing that is known.
+        # The list of another node is weaker evidence than an answer, so it replaces no address that is known.
         if not has_answered and (member.address is not None or previous_owner is not None):
             return
         if previous_owner is not None:
@@ -74,7 +74,7 @@ class WatchEvents:
             return
         member = members[node]
         if member.is_seen_from_outside and member.stream not in (TALKING, CLOSED):
-            # A node that was away already has been so since that earlier time.
+            # ``set_stream`` dates the absence from now. A node that was already away keeps its earlier time.
             away_before_ms = member.away_ms
             members.set_stream(node, CLOSED)
             if away_before_ms:

@@ -1,6 +1,7 @@
-"""All rules. To add one, write its class in a module of this folder, and list a new module in ``MODULES``.
+"""All rules. To add one, write its class in a module of this folder, and list it in the module's ``__all__``.
 
-``CONTRIBUTING.md``, "Add a rule", has all steps, and ``two_processes.py`` is a short example.
+A new module must also be listed in ``MODULES``. ``CONTRIBUTING.md``, "Add a rule", has all steps, and
+``two_processes.py`` is a short example.
 """
 
 from importlib import import_module

@@ -16,9 +16,9 @@ from vizd.verdicts.phrases import duration_text
 __all__ = ["CompactionUnfinished", "CompactionFailing"]
 
 _MAX_POSITIONS = 4
-"""The number of starts that are kept as evidence. A finding shows only a few positions."""
+"""At most this many starts of compactions are kept as evidence, because a finding shows only a few positions."""
 _LAPSES_AFTER_MS = 600_000
-"""A finding about failures closes if no compaction starts for this time. A shorter one would split slow retries into
+"""A finding about failures closes if no compaction starts for this time. A shorter time would split slow retries into
 several findings."""
 
 _Level = tuple[int, int | None, int]
@@ -26,10 +26,12 @@ _Level = tuple[int, int | None, int]
 
 
 def _level_subject(event: Event) -> dict[str, Any]:
+    """Return the subject of a finding about the level that a Compaction event names."""
     return {**event.engine_subject, "level": event.data["level"]}
 
 
 def _level_text(cluster: Cluster, event: Event) -> str:
+    """Return a text such as "level 0 of shard 7 on node-1"."""
     return f"level {event.data['level']} of {cluster.engine_text(event)}"
 
 
@@ -49,7 +51,8 @@ class _Attempts(msgspec.Struct, array_like=True):
 class CompactionFailing(NodeRule):
     """The compactions of one level fail again and again.
 
-    Nodes do not report that a compaction has failed. The rule infers it from the next start.
+    Nodes do not report that a compaction has failed. The rule infers a failure if the next compaction of the level
+    starts before the previous one has finished.
     """
 
     name = "compaction-failing"
@@ -119,11 +122,11 @@ class CompactionFailing(NodeRule):
             evidence=earlier_starts,
         )
 
-    def process_node_end(self, node: int, why: str) -> None:
-        # The process may still run, and its compactions may still fail.
-        if why == "disconnected":
+    def process_node_end(self, node: int, reason: str) -> None:
+        # After a disconnect, the process may still run, and its compactions may still fail.
+        if reason == "disconnected":
             return
-        super().process_node_end(node, why)
+        super().process_node_end(node, reason)
         for engine_node, shard, level in list(self._attempts):
             if engine_node == node:
                 del self._attempts[node, shard, level]
@@ -159,7 +162,7 @@ class CompactionUnfinished(NodeRule):
 
     def process_event(self, event: Event) -> None:
         subject = _level_subject(event)
-        # If the next one is scheduled, this one has ended, even without a Finish.
+        # If the next compaction is scheduled, the previous one has ended, even without a Finish.
         if event.kind in ("Scheduled", "Finish"):
             self.cases.end_condition(subject)
             return
@@ -167,7 +170,7 @@ class CompactionUnfinished(NodeRule):
         detail = f"A compaction of {_level_text(self.cluster, event)} {progress}, and has reported nothing since."
         self.cases.restart_condition(subject, detail, witnesses=(event.node,))
 
-    def process_node_end(self, node: int, why: str) -> None:
+    def process_node_end(self, node: int, reason: str) -> None:
         # After a disconnect the compaction may continue, and the node may report it later.
-        if why != "disconnected":
-            super().process_node_end(node, why)
+        if reason != "disconnected":
+            super().process_node_end(node, reason)

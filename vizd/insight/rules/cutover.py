@@ -1,6 +1,7 @@
 """A rule about shards that move to a replica without a complete copy.
 
-A move has four steps: it is planned, a snapshot of the shard starts and is done, and the shard is cut over.
+A move has four steps, each with its event: ``Plan``, ``SnapshotStart``, ``SnapshotDone`` and ``Cutover``. The snapshot
+copies the shard to its new replicas, and the cutover hands the shard over to them.
 
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
@@ -17,7 +18,7 @@ __all__ = ["CutoverWithoutSnapshot"]
 _LAPSES_AFTER_MS = 600_000
 """No event shows that the data was repaired. So the finding closes after this time, in which an operator can see it."""
 _MAX_REPORTERS = 16
-"""Limits the memory for a move. Only leaders of the shard report it, so there are few."""
+"""The most reporters that are kept for a move, to limit its memory. Only the leaders of a shard report its move."""
 _PROBLEM = "{shard} moved before [its snapshot was|their snapshots were] done"
 
 
@@ -72,11 +73,12 @@ class CutoverWithoutSnapshot(Rule):
         if event.kind == "Cutover":
             self._check_cutover(event)
         else:
-            # After an early cutover, this shows that the snapshot is done after all, or that the shard moves again.
+            # Any other step ends a finding about the shard: its snapshot is done after all, or it moves again.
             self.cases.end_condition({"shard": event.shard})
             self._record_step(event)
 
     def _record_step(self, event: Event) -> None:
+        """Record a step before the cutover. A plan starts a new move."""
         move = self._moves.get(event.shard)
         if event.kind == "Plan" or move is None:
             move = _Move(since_ms=self.cluster.time.now_ms, position=self.cluster.time.position)
@@ -87,7 +89,8 @@ class CutoverWithoutSnapshot(Rule):
         self._moves.set_newest(event.shard, move)
 
     def _check_cutover(self, event: Event) -> None:
-        # The move is over, so a second report of its cutover finds none.
+        """End the move of a shard, and report a problem if its snapshot is not done."""
+        # The move is removed, so that a second report of the same cutover is ignored.
         move = self._moves.pop(event.shard, None)
         # A restated cutover has happened at some earlier time, and the log may lack the steps before it.
         if move is None or move.is_copied or event.restated:

@@ -1,4 +1,4 @@
-"""A rule about shards with too many elections.
+"""A rule about shards that elect one leader after another. A shard takes no writes during each election.
 
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
@@ -16,7 +16,7 @@ from vizd.verdicts.phrases import duration_text
 __all__ = ["ElectionStorm"]
 
 _MAX_REPORTERS = 64
-"""Limits the memory for the reporters of a term. A shard has fewer replicas."""
+"""The most reporters that are kept for a term, to limit the memory. A real shard has far fewer replicas."""
 
 
 class _Election(NamedTuple):
@@ -29,8 +29,8 @@ class _Election(NamedTuple):
 class _History(msgspec.Struct, array_like=True):
     """What the rule remembers about a shard.
 
-    :ivar begun: the elections with which its last terms have begun, the oldest first; only as many as make a storm.
-    :ivar newest: the highest term; -1 before the first.
+    :ivar begun: the first election of each of its last terms, the oldest first; only as many as make a storm.
+    :ivar newest: the highest term that was reported; -1 if none was.
     :ivar reporters: the incarnations of the processes that have reported the highest term, by node.
     """
 
@@ -78,14 +78,15 @@ class ElectionStorm(Rule):
         self._histories: Subjects[int | None, _History] = self.create_subjects("shards", tuple[int | None, _History])
 
     def process_event(self, event: Event) -> None:
-        # Such an event is late, and the cluster may have been wiped since.
+        # An event of a replaced process is late, and the cluster may have been wiped since.
         if event.is_from_replaced_process:
             return
         members = self.cluster.members
         term = event.data["term"]
         history = self._histories.get(event.shard)
-        # A lower term is only reported late, unless the cluster was wiped and its terms have started again.
-        if history is None or (term < history.newest and members.have_ended(history.reporters)):
+        # A lower term is usually just a late report. But if the reporters of the highest term may have ended, the
+        # cluster may have been wiped, and its terms may have started again.
+        if history is None or (term < history.newest and members.may_have_ended(history.reporters)):
             history = _History()
         self._histories.set_newest(event.shard, history)
         if term > history.newest:
@@ -109,6 +110,7 @@ class ElectionStorm(Rule):
         history.begun = history.begun[-self._storm_count :]
 
     def _check_storm(self, event: Event, history: _History) -> None:
+        """Report the condition if the newest election of a shard starts a storm, or continues one."""
         within_ms = self.threshold_values["within_s"] * 1_000
         now_ms = self.cluster.time.now_ms
         subject = {"shard": event.shard}

@@ -1,4 +1,4 @@
-"""Rules about fsyncs that are slow, or have stopped.
+"""Rules about fsyncs that are slow, or have stopped. An fsync is the call with which a node makes a write durable.
 
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
@@ -10,11 +10,11 @@ from vizd.verdicts.phrases import duration_text
 __all__ = ["FsyncStopped", "SlowFsync"]
 
 _MAX_READ_S = 10
-"""After a pause of the log, only this many of its last seconds are checked, which limits the work for one window."""
+"""If the log has paused, only this many seconds before its next window are checked, which limits the work."""
 _MAX_PAUSE_MS = 5_000
-"""Until a finding opens, a second with slow fsyncs counts only this long, so that one slow fsync opens none."""
+"""A case without a finding lapses after this time without a slow fsync. So a single slow fsync opens no finding."""
 _LAPSES_AFTER_MS = 60_000
-"""An open finding closes if the node has no fsync for this time. It survives a short time without writes."""
+"""A finding closes if the node has no fsync at all for this time. So it outlasts a short pause of the writes."""
 
 
 class FsyncStopped(NodeRule):
@@ -51,7 +51,7 @@ class FsyncStopped(NodeRule):
     closes_when = "It reports an fsync; or it is not up any more."
     limitations = "The rule finds nothing if the fsyncs of all nodes have stopped."
     inputs = ("Wal.Fsync",)
-    # After this time, a node that sends nothing at all no longer counts as up, and so gets no finding.
+    # By this time, a node that sends nothing at all no longer counts as up, and so gets no finding from this rule.
     thresholds = (after_s(7),)
 
     def process_second(self) -> None:
@@ -68,7 +68,10 @@ class FsyncStopped(NodeRule):
                 self._end_case(node, disk.fsync_ms)
 
     def _end_case(self, node: int, last_fsync_ms: int) -> None:
-        # Only a new fsync is a recovery. Otherwise just the evidence has ended, as when the node goes away.
+        """End the case of a node, if it has one.
+
+        Only a new fsync is a recovery. Without one, just the evidence has ended, as when the node goes away.
+        """
         has_new_fsync = last_fsync_ms >= self.cluster.time.previous_second * 1_000
         if has_new_fsync:
             self.cases.end_condition({"node": node})
@@ -80,7 +83,7 @@ class FsyncStopped(NodeRule):
         shards = self.cluster.shards
         if not shards.disks.has_stopped(node) or not self.cluster.members.is_up(node):
             return False
-        # Writes that others have stored without it are proof. A problem that is already open needs no new proof.
+        # Writes that others have stored without the node are proof. A problem that is already open needs no new proof.
         if shards.disks.has_missed_writes(node) or self.cases.is_problem({"node": node}):
             return True
         # A node whose shards have all lost their majority has nothing to store, and its disk is not to blame.
@@ -152,6 +155,7 @@ class SlowFsync(NodeRule):
                 self._check_reading(node, record)
 
     def _check_reading(self, node: int, record: bytes) -> None:
+        """Report whether the fsyncs of a node were slow in one second. ``record`` is its packed ``StorageReading``."""
         reading = StorageReading()
         reading.add_packed(record)
         # A second without an fsync shows neither a slow disk nor a fast one.
@@ -167,11 +171,11 @@ class SlowFsync(NodeRule):
         if p99_ms <= objective_ms:
             self.cases.end_condition(subject)
             return
-        lasts_ms = _LAPSES_AFTER_MS if self.cases.is_problem(subject) else _MAX_PAUSE_MS
+        lapses_after_ms = _LAPSES_AFTER_MS if self.cases.is_problem(subject) else _MAX_PAUSE_MS
         self.cases.report_condition(
             subject,
             f"Fsyncs of {self.cluster.node_text(node)} are slow: 1% of them take {p99_ms} ms or longer.",
             values={"p99": f"{p99_ms} ms"},
             witnesses=(node,),
-            lapses_after_ms=lasts_ms,
+            lapses_after_ms=lapses_after_ms,
         )

@@ -1,6 +1,7 @@
 """Rules about the members: nodes that are suspected or dead, and nodes that fail again and again.
 
-Swim is the protocol with which the nodes detect each other's failures: they first suspect a node, and then confirm it.
+Swim is the protocol with which the nodes detect each other's failures. They first suspect a node that does not answer,
+and later confirm it as dead.
 
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
@@ -21,12 +22,12 @@ __all__ = ["NodeDead", "NodeSuspected", "SwimFlapping", "RestartLoop"]
 _GOSSIP_MS = 2_000
 """Within this time, other nodes may still report a suspicion that the first one has already withdrawn."""
 _MAX_EARLIER_REPORTERS = 64
-"""The reporters of a suspicion that are kept beside the newest. It limits the memory in a large cluster."""
+"""The most reporters of a suspicion that are kept beside the newest one, to limit the memory in a large cluster."""
 _MIN_LOOP_LAPSE_MS = 25_000
-"""A restart loop ends at the earliest this long after its last restart. An incident waits longer before it ends, so a
-quick loop does not prolong the incident about its crashes."""
+"""A restart loop lasts at least this long after its last restart. That is less than an incident waits before it ends,
+so the finding about a quick loop does not prolong the incident about its crashes."""
 _MAX_LOOP_LAPSE_MS = 600_000
-"""It ends at the latest after this time: twice the longest delay with which Kubernetes restarts a container."""
+"""A restart loop lasts at most this long after its last restart: twice the longest restart delay of Kubernetes."""
 
 
 class _NodeStateRule(Rule):
@@ -84,7 +85,7 @@ class NodeSuspected(_NodeStateRule):
 
 
 class NodeDead(_NodeStateRule):
-    """A node is dead or unreachable. One that sends data is neither, whatever Swim reports."""
+    """A node is dead or unreachable. A node that sends data is neither, whatever Swim reports."""
 
     name = "node-dead"
     severity = "critical"
@@ -177,23 +178,27 @@ class SwimFlapping(Rule):
             self._process_suspect(node, event.node, was_alive=was_alive)
 
     def _process_suspect(self, node: int, reporter: int, *, was_alive: bool) -> None:
+        """Record who suspects a node, and count the suspicion if it is a new one.
+
+        :param was_alive: the previous Swim event about the node was an Alive, or there was none.
+        """
         reporters = self._reporters.get(node, [])
         suspicions = self._suspicions.get(node)
         is_last_recent = bool(suspicions) and self.cluster.time.now_ms - suspicions[-1].at_ms < _GOSSIP_MS
-        # A further reporter may only be late. One that suspects the node a second time means a new suspicion.
+        # A further reporter may just be late with the last suspicion. A repeated reporter means a new suspicion.
         may_be_same_suspicion = is_last_recent and reporter not in reporters
         if was_alive and not may_be_same_suspicion:
             self._count_suspicion(node)
             reporters = []
         self._reporters.set_newest(node, [*reporters[-_MAX_EARLIER_REPORTERS:], reporter])
 
-    def process_node_end(self, node: int, why: str) -> None:
-        # The suspicions were right, and say nothing about the new process.
-        if why == "restarted":
+    def process_node_end(self, node: int, reason: str) -> None:
+        # A restart shows that the suspicions were right. They say nothing about the new process.
+        if reason == "restarted":
             self._forget_suspicions(node)
 
     def _may_run(self, node: int) -> bool:
-        """Return false if a node has closed its stream. Then it has probably ended, and a suspicion is right."""
+        """Return whether a node may still run. If it has closed its stream, a suspicion is right and no flapping."""
         member = self.cluster.members.get(node)
         return member is None or member.stream != CLOSED
 
@@ -202,6 +207,7 @@ class SwimFlapping(Rule):
         self.cases.close_case({"node": node})
 
     def _count_suspicion(self, node: int) -> None:
+        """Record a new suspicion of a node, and report the condition if enough of them were close together."""
         times = self.threshold_values["times"]
         within_ms = self.threshold_values["within_s"] * 1_000
         now_ms = self.cluster.time.now_ms
@@ -226,7 +232,7 @@ class SwimFlapping(Rule):
 class RestartLoop(Rule):
     """A node restarts again and again.
 
-    One that is back within seconds is never dead for long, so no other rule shows that it crashes.
+    A node that is back within seconds is never dead for long, so no other rule shows that it crashes.
     """
 
     name = "restart-loop"
@@ -272,17 +278,18 @@ class RestartLoop(Rule):
         self._left: Subjects[int, bool] = self.create_subjects("left", tuple[int, bool])
         """The nodes that have left, so that their next start is no crash."""
 
-    def process_node_end(self, node: int, why: str) -> None:
-        if why in (LEFT, FORGOTTEN):
+    def process_node_end(self, node: int, reason: str) -> None:
+        if reason in (LEFT, FORGOTTEN):
             self._left.set_newest(node, True)
             self._restarts_ms.pop(node, None)
             self.cases.close_case({"node": node})
-        elif why == "restarted":
+        elif reason == "restarted":
             had_left = self._left.pop(node, False)
             if not had_left:
                 self._count_restart(node)
 
     def _count_restart(self, node: int) -> None:
+        """Record a restart of a node, and report the condition if it starts or continues a loop."""
         times = self.threshold_values["times"]
         within_ms = self.threshold_values["within_s"] * 1_000
         now_ms = self.cluster.time.now_ms
@@ -309,7 +316,7 @@ class RestartLoop(Rule):
 
 
 def _loop_lapse_ms(restarts_ms: list[int]) -> int:
-    """Return how long after the last of these restarts the loop has ended, if no other follows."""
+    """Return how long after the last of these restarts the loop ends, unless another restart follows."""
     longest_ms = max(later_ms - earlier_ms for earlier_ms, later_ms in pairwise(restarts_ms))
     # Supervisors double their delay after each crash.
     return min(max(2 * longest_ms, _MIN_LOOP_LAPSE_MS), _MAX_LOOP_LAPSE_MS)

@@ -1,6 +1,6 @@
 """Rules about the streams of nodes: nodes that are disconnected, lose events or have a wrong clock, and a late daemon.
 
-Their evidence is no event, but the marks: the log's notes on what happened to the stream of each publisher.
+These rules read no events. Their evidence comes from marks: the log's notes on the stream of each publisher.
 
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
@@ -20,7 +20,7 @@ finding after another."""
 _MIN_SKEW_CHANGE_MS = 250
 """A smaller change does not update a finding about a clock, because the delay of each message is a little different."""
 _DROP_MARGIN_S = 2
-"""A single drop has to open a finding about the daemon. So it counts this much longer than the wait for that."""
+"""A drop of events counts for ``after_s`` plus this time, so that a single drop opens a finding about the daemon."""
 
 
 class NodeSilent(Rule):
@@ -58,12 +58,12 @@ class NodeSilent(Rule):
         elif status.stream == TALKING:
             self.cases.end_condition(subject)
         else:
-            # It still sends no data, so this is no recovery.
+            # The node has left, is forgotten, or is not to blame for its missing stream. None of these is a recovery.
             self.cases.close_case(subject)
 
 
 class ClusterSilent(Rule):
-    """No node sends data. None is left to confirm that the others are dead, so ``node-dead`` finds nothing."""
+    """No node sends data. No node is left to confirm the others as dead, so ``node-dead`` may find nothing."""
 
     name = "cluster-silent"
     severity = "critical"
@@ -88,7 +88,8 @@ class ClusterSilent(Rule):
         self._judge_cluster()
 
     def process_second(self) -> None:
-        # After a restart from a saved state without this rule, all nodes may be gone already, and no status changes.
+        # The daemon may have started from a keyframe that lacks this rule. If all nodes were already gone by then, no
+        # status changes any more.
         self._judge_cluster()
 
     def _judge_cluster(self) -> None:
@@ -100,7 +101,7 @@ class ClusterSilent(Rule):
 
 
 class NodeLossy(Rule):
-    """Events of a node are lost: it has skipped seqs, or reports that it has dropped events."""
+    """Events of a node are lost: it has skipped sequence numbers, or reports that it has dropped events."""
 
     name = "node-lossy"
     severity = "warning"
@@ -128,7 +129,7 @@ class NodeLossy(Rule):
         """The number of events that each node has lost in its latest case."""
 
     def process_mark(self, mark: PublisherMark) -> None:
-        # What a node loses while it has to wait is the fault of the daemon.
+        # A loss while the node has to wait is the fault of the daemon, and ``DaemonLate`` reports it.
         if not mark.lost or mark.is_waiting:
             return
         node = mark.publisher.node
@@ -184,7 +185,7 @@ class ClockSkew(NodeRule):
 
     def prepare_subjects(self) -> None:
         self._reported_skews_ms: Subjects[int, int] = self.create_subjects("told_ms", tuple[int, int])
-        """The difference that the case of each node has last stated: its clock minus the daemon's."""
+        """For each node, the skew in the text of its case: the node's clock minus the daemon's."""
 
     def process_mark(self, mark: PublisherMark) -> None:
         if mark.skew_ms is None:
@@ -195,7 +196,7 @@ class ClockSkew(NodeRule):
         if mark.skew_ms < 0 and (self.cluster.time.late_ms or mark.is_waiting):
             self.cases.close_case(subject)
             return
-        # A clock that is ahead seems less so after a wait, so this measurement must not end its finding.
+        # A wait makes a clock seem less far ahead than it is, so such a measurement must not end a finding.
         if mark.is_waiting:
             return
         limit_ms = self.threshold_values["limit_ms"]
@@ -205,6 +206,7 @@ class ClockSkew(NodeRule):
             self.cases.end_condition(subject)
 
     def _report_skew(self, node: int, skew_ms: int) -> None:
+        """Report the condition. The text keeps the skew that it states until the measured one differs clearly."""
         subject = {"node": node}
         reported_ms = self._reported_skews_ms.get(node)
         if subject not in self.cases or reported_ms is None or abs(skew_ms - reported_ms) >= _MIN_SKEW_CHANGE_MS:
@@ -224,7 +226,7 @@ class ClockSkew(NodeRule):
         )
 
     def process_second(self) -> None:
-        # The daemon notices that it is late only after several late messages. Those have started cases by mistake.
+        # The daemon notices that it is late only after several late messages. Close the cases that they started.
         if self.cluster.time.late_ms:
             for node, skew_ms in self._reported_skews_ms.items():
                 if skew_ms < 0:
@@ -234,8 +236,8 @@ class ClockSkew(NodeRule):
 class DaemonLate(Rule):
     """The daemon is overloaded, or reads the messages of the nodes late.
 
-    The marks say when it makes a node wait. Other delays show in the times that the messages carry: if most nodes seem
-    to fall behind together, the cause is the daemon, and not their clocks.
+    The marks say when the daemon makes a node wait. Other delays show in the times that the messages carry: if most
+    nodes seem to fall behind together, the cause is the daemon, and not their clocks.
     """
 
     name = "daemon-late"

@@ -24,21 +24,21 @@ _CHECK_TEXTS = {
     UNANSWERED: "whether the disks hang, and whether the other replicas have the shards open",
     NOT_LEADER: "the free disk space (a shard needs 256 MiB to open), and that clients know all nodes",
 }
-"""What the operator should check, by the same outcome."""
+"""What the operator should check, by the outcome of the failing writes."""
 _STEADY_MS = 30_000
 """A share in a sentence rises only when it has been higher for this time, so that the sentence does not flicker."""
 _PERCENT_STEP = 10
-"""For the same reason, a share of at least this much is rounded down to a multiple of it."""
+"""For the same reason, a share is rounded down to a multiple of this, unless the result would be 0."""
 _MAX_PAUSE_MS = 4_000
-"""Until a finding opens, a report with failures counts only this long, so that one failed request opens none."""
+"""A case without a finding lapses after this time without failures. So a single failed request opens no finding."""
 _REPORT_MARGIN_MS = 2_000
 """The next report of a slow node may be this much later than its last interval suggests."""
 _LAPSES_AFTER_MS = 60_000
-"""An open finding closes if the node reports no request for this time. It survives a short pause of the clients."""
+"""A finding closes if the node reports no request for this time, and so outlasts a short pause of the clients."""
 
 
 class _Counts(NamedTuple):
-    """The requests in one report that a node has answered, and those of them that have failed."""
+    """How many requests a node has answered according to one Requests event, and how many of them have failed."""
 
     answered: int
     failed: int
@@ -52,14 +52,17 @@ class _Counts(NamedTuple):
 
 
 class _StatedShare(NamedTuple):
-    """The percentage in the sentences about a node, and when it last equalled the measured one."""
+    """The percentage in the sentences about a node, and when it was last taken from a measurement."""
 
     percent: int
     measured_ms: int
 
 
 class _Shares:
-    """The shares of failed requests that the sentences state. One falls at once, so that "at least" stays true."""
+    """The share of failed requests that the sentences state for each node.
+
+    A stated share rises slowly, so that the sentence does not flicker. It falls at once, so that "at least" stays true.
+    """
 
     def __init__(self, rule: Rule) -> None:
         self._time = rule.cluster.time
@@ -86,7 +89,8 @@ class _Shares:
 class WritesFailing(Rule):
     """Many writes to a node fail.
 
-    ``verdicts.client_writes`` finds these nodes, with the limits that the texts below name. The rule adds ``for_s``.
+    ``verdicts.client_writes`` finds these nodes, and defines the figures that ``opens_when`` and ``closes_when`` quote.
+    The rule itself only waits until the failures have lasted for ``for_s``.
     """
 
     name = "writes-failing"
@@ -142,6 +146,7 @@ class WritesFailing(Rule):
                 self._report(node, failures)
 
     def _end_past_problems(self) -> None:
+        """End the problems of the nodes that are no longer failing."""
         writes = self.cluster.client_writes
         for case in self.cases.problems():
             node = case.subject["node"]
@@ -168,7 +173,7 @@ class WritesFailing(Rule):
 class RequestsFailing(NodeRule):
     """A node answers many requests with an error.
 
-    Each ``Requests`` event is a *report*: the numbers of a node's answers since its previous one.
+    Each ``Requests`` event is a *report*: it counts the answers of a node since the node's previous report.
     """
 
     name = "requests-failing"
@@ -218,11 +223,11 @@ class RequestsFailing(NodeRule):
         # The finding has closed when the node disconnected, and a late report must not open another one.
         if not self.cluster.members.is_talking(node):
             return
-        limit = self.threshold_values["percent"]
+        limit_percent = self.threshold_values["percent"]
         requests = self._count(event)
         if not requests.answered:
             return
-        if requests.percent >= limit:
+        if requests.percent >= limit_percent:
             self._report(event, requests)
             return
 
@@ -231,14 +236,14 @@ class RequestsFailing(NodeRule):
             writes = self._count(event, prefix="writes_")
             reads = self._count(event, prefix="reads_")
             # If both exceed the limit, the higher share is reported.
-            if writes.percent >= max(limit, reads.percent):
+            if writes.percent >= max(limit_percent, reads.percent):
                 self._report(event, writes, operations="writes")
                 return
-            if reads.percent >= limit:
+            if reads.percent >= limit_percent:
                 self._report(event, reads, operations="reads")
                 return
 
-        # While the verdicts still find that its writes end with errors, one good report is no recovery.
+        # While the verdicts still find that the node's writes end with errors, one good report is no recovery.
         failures = self.cluster.client_writes.failing.get(node)
         if failures is None or failures.outcome != FAILED:
             self.cases.end_condition({"node": node})
@@ -259,17 +264,18 @@ class RequestsFailing(NodeRule):
             values = {"percent": share}
         else:
             detail = f"Requests fail on {name}: {share} of the {operations}."
-            # ``wording`` would state the share as one of all requests.
+            # No values, because ``wording`` would present the percentage as a share of all requests.
             values = {}
-        self.cases.report_condition(subject, detail, values=values, lapses_after_ms=self._lasts_ms(event, counts))
+        lapses_after_ms = self._lapses_after_ms(event, counts)
+        self.cases.report_condition(subject, detail, values=values, lapses_after_ms=lapses_after_ms)
 
-    def _lasts_ms(self, event: Event, counts: _Counts) -> int:
-        """Return for how long a report with failed requests counts."""
+    def _lapses_after_ms(self, event: Event, counts: _Counts) -> int:
+        """Return how long the case of a node lasts after this report, unless further failures are reported."""
         if self.cases.is_problem({"node": event.subject_node}):
             return _LAPSES_AFTER_MS
         interval_ms = event.data["interval_ms"]
         has_failure_per_second = counts.failed * 1_000 >= interval_ms
-        # A slow node reports rarely. If its failures are not single ones, its report has to last until the next.
+        # A slow node reports rarely. If its failures are frequent, the case has to last until its next report.
         if has_failure_per_second:
             return max(_MAX_PAUSE_MS, interval_ms + _REPORT_MARGIN_MS)
         return _MAX_PAUSE_MS
@@ -277,19 +283,19 @@ class RequestsFailing(NodeRule):
     def _count(self, event: Event, prefix: str = "") -> _Counts:
         """Count the requests of a report.
 
-        :param prefix: of the fields to read: ``writes_``, ``reads_``, or none for all requests.
+        :param prefix: selects the fields of the event: ``writes_``, ``reads_``, or empty for all requests.
         """
         failed = event.data[f"{prefix}failed"]
         not_leader = event.data[f"{prefix}not_leader"]
         answered = event.data[f"{prefix}succeeded"] + failed + not_leader
-        # A client that is told "not leader" asks the leader instead. That is a failure only if there may be none.
+        # A client that is told "not leader" asks the leader instead. That fails only if a shard takes no writes.
         if not_leader and self._has_shard_without_writes(event.subject_node):
             failed += not_leader
         return _Counts(answered=answered, failed=failed)
 
     def _has_shard_without_writes(self, node: int) -> bool:
         statuses = self.cluster.statuses
-        # Usually there is none at all, and the shards of the node need not be visited.
+        # Usually the whole cluster has no such shard, and the shards of the node need not be visited.
         if not statuses.count_shards("no"):
             return False
         return any(statuses.shards[shard].writes == "no" for shard in self.cluster.shards.of_node(node))

@@ -1,4 +1,4 @@
-"""Rules about shards that take no writes, or probably none. The verdicts decide which these are.
+"""Rules about shards that take no writes, or probably none. They turn the verdicts about shards into findings.
 
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
@@ -28,7 +28,7 @@ _CLOSES_WHEN = "The shard takes writes again; or its nodes have left or are forg
 class _ShardRule(Rule):
     """A rule about shards that take no writes for one reason.
 
-    Once it has a finding, the problem also lasts while it is not known whether the shard takes writes.
+    Once a shard has a finding, its problem also lasts while it is not known whether the shard takes writes.
     """
 
     is_outage = True
@@ -97,7 +97,7 @@ class ShardWithoutMajority(_ShardRule):
     thresholds = (after_s(2),)
 
     def process_shard_status(self, status: ShardStatus) -> None:
-        # It has enough replicas again, and ``shard-without-leader`` has the problem.
+        # A shard that only lacks a leader has enough replicas again, so ``shard-without-leader`` takes over.
         if status.writes_reason == "no-leader":
             self.cases.close_case({"shard": status.shard})
         else:
@@ -152,7 +152,7 @@ class ShardWithoutLeader(_ShardRule):
 
 
 class _TimeAtRisk(NamedTuple):
-    """The time that a shard has collected towards a finding.
+    """How much of ``after_s`` a shard has already spent at risk: its *collected time*.
 
     Short times at risk add up, because nodes that crash after each start never fail for long.
 
@@ -209,7 +209,7 @@ class ShardAtRisk(Rule):
         self._times: Subjects[int, _TimeAtRisk] = self.create_subjects("times", tuple[int, _TimeAtRisk])
 
     def _update_time(self, status: ShardStatus) -> int:
-        """Store and return the time that a shard has collected towards a finding, given its new status."""
+        """Store the ``_TimeAtRisk`` of a shard with a new status, and return its collected time in milliseconds."""
         now_ms = self.cluster.time.now_ms
         before = self._times.get(status.shard)
         if before is None and not status.at_risk:
@@ -238,7 +238,8 @@ class ShardAtRisk(Rule):
         if status.writes == "yes":
             self.cases.end_condition(subject)
         elif status.is_stopped and self.cases.is_problem(subject):
-            # The rule for its certain reason opens a finding only after some seconds. The outage must not end before.
+            # The risk has become a certainty. The rule for that needs some seconds to open its finding, and the outage
+            # must not end in between.
             self.cases.report_condition(subject, f"Shard {status.shard} takes no writes. {status.writes_detail}")
         else:
             self.cases.close_case(subject)

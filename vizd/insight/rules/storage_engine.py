@@ -1,5 +1,8 @@
 """Rules about storage engines whose writes stall. An engine is the storage of one shard on one node.
 
+An engine *flushes* its writes from memory to files in level 0, and *compactions* merge these into higher levels. If
+either falls behind, the engine blocks further writes: it *stalls*.
+
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
 
@@ -24,6 +27,7 @@ _PRESSURE_LASTS_MS = 60_000
 _Engine = tuple[int, int | None]
 """The node and the shard of an engine. It is a plain tuple, because one is made for each event."""
 _Levels = TypeVar("_Levels", bound=Collection[int])
+"""Some levels of an engine: a set of their numbers, or a dict with their numbers as keys."""
 
 
 class StallWithoutCompaction(NodeRule):
@@ -80,11 +84,11 @@ class StallWithoutCompaction(NodeRule):
         self._running: Subjects[_Engine, dict[int, int]] = self.create_subjects(
             "running", tuple[_Engine, dict[int, int]]
         )
-        """The levels with a compaction, each with when this was last reported. An engine has at most 256 levels."""
+        """The levels of each engine that have a compaction, with the time of its last event. There are at most 256."""
         self._failing: Subjects[_Engine, set[int]] = self.create_subjects("failing", tuple[_Engine, set[int]])
-        """The levels whose last compaction has failed. The next one does not count until it makes progress."""
+        """The levels whose last compaction has failed. The next compaction counts only once it makes progress."""
         self._flushed_ms: Subjects[_Engine, int] = self.create_subjects("flushed_ms", tuple[_Engine, int])
-        """When a flush was last reported."""
+        """When each engine last reported a flush."""
 
     def process_event(self, event: Event) -> None:
         engine = (event.subject_node, event.shard)
@@ -101,7 +105,7 @@ class StallWithoutCompaction(NodeRule):
         failing = self._failing.get(engine, set())
         match event.kind:
             case "Start":
-                # If it starts again without having finished, the previous one has failed.
+                # If a compaction starts before the previous one has finished, the previous one has failed.
                 if level in running:
                     failing.add(level)
                 running[level] = self.cluster.time.now_ms
@@ -118,6 +122,7 @@ class StallWithoutCompaction(NodeRule):
             self.cases.end_condition(event.engine_subject)
 
     def _check_stall(self, engine: _Engine, event: Event) -> None:
+        """Report the condition for a stalled engine, or end it if the flush or compaction that it needs is running."""
         files = event.data["file_count"]
         allowed = event.data["threshold"]
         where = self.cluster.engine_text(event)
@@ -152,10 +157,10 @@ class StallWithoutCompaction(NodeRule):
                 return True
         return False
 
-    def process_node_end(self, node: int, why: str) -> None:
-        super().process_node_end(node, why)
+    def process_node_end(self, node: int, reason: str) -> None:
+        super().process_node_end(node, reason)
         # After a disconnect the process may still run, so what is known about its compactions stays.
-        if why == "disconnected":
+        if reason == "disconnected":
             return
         for by_engine in (self._running, self._failing, self._flushed_ms):
             for engine_node, shard in list(by_engine):
@@ -174,8 +179,8 @@ def _store_levels(by_engine: Subjects[_Engine, _Levels], engine: _Engine, levels
 class WritePressure(NodeRule):
     """An engine gets more writes than it can store: its write pressure stays high, and its writes stall.
 
-    High pressure alone is not a problem: NoriKV reports the share of writes in all operations, and already calls one
-    half high.
+    High pressure alone is not a problem. The pressure that NoriKV reports is only the share of writes among all
+    operations, and it calls a share of 50 % high.
     """
 
     name = "write-pressure"
@@ -210,7 +215,7 @@ class WritePressure(NodeRule):
         """When each engine last reported a stall, the most recent last."""
 
     def is_idle(self, kinds: Container[str]) -> bool:
-        # A pressure matters only after a stall, and a tenth of the events of a cluster are pressures.
+        # A tenth of the events of a cluster report a write pressure, but these matter only after a stall.
         last_stall_ms = next(reversed(self._stalled_ms.values()), None)
         has_any_stalled = last_stall_ms is not None and self.cluster.time.now_ms - last_stall_ms < _PRESSURE_LASTS_MS
         return not (has_any_stalled or self.cases or "Lsm.L0Stall" in kinds)

@@ -1,4 +1,4 @@
-"""A rule about terms that decrease. Raft does not allow this; it happens when a node has lost the data on its disk.
+"""A rule about Raft terms that decrease. Raft does not allow this; it happens when a node has lost its data.
 
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
@@ -13,15 +13,17 @@ from vizd.verdicts.phrases import duration_text
 __all__ = ["TermBack"]
 
 _MAX_REPORTERS = 64
-"""Limits the memory for the reporters of a shard. A shard has fewer replicas."""
+"""The most reporters that are kept for a shard, to limit the memory. A real shard has far fewer replicas."""
 _LAPSES_AFTER_MS = 600_000
-"""A shard may stay in its term for good. So the finding closes after this time, in which an operator can see it."""
+"""The election that would close a finding may never come. So the finding also closes after this time, which is long
+enough for an operator to see it."""
 _PROBLEM = "{shard} went back to an older term"
 
 
 class _Report(msgspec.Struct, array_like=True, frozen=True):
     """A term that a process has reported.
 
+    :ivar term: the Raft term in the event.
     :ivar incarnation: identifies the process among those of its node.
     :ivar at_ms: when the report arrived.
     :ivar position: the position in the log after its window.
@@ -36,8 +38,8 @@ class _Report(msgspec.Struct, array_like=True, frozen=True):
 class _Shard(msgspec.Struct, array_like=True):
     """The terms of one shard.
 
-    :ivar highest: the report with the highest term of each node's last process, by node.
-    :ivar elections: the reports of elections in the highest term that had one, by reporter.
+    :ivar highest: for each node, the highest term that its last process has reported.
+    :ivar elections: the reports of the election with the highest term, by reporter.
     """
 
     highest: dict[int, _Report] = {}
@@ -52,8 +54,9 @@ class _Shard(msgspec.Struct, array_like=True):
 class TermBack(Rule):
     """A shard goes back to a lower term.
 
-    The reports of one process arrive in order, so each is compared with the earlier ones. Those of different nodes can
-    arrive in any order. Of these only elections are compared, because a leader needs a majority.
+    The reports of one process arrive in order, so each is compared with the earlier ones. The reports of different
+    nodes can arrive in any order, and a single node can lag behind. So between nodes, only elections are compared:
+    an election shows the term of a majority.
     """
 
     name = "term-back"
@@ -94,10 +97,10 @@ class TermBack(Rule):
         self._shards: Subjects[int | None, _Shard] = self.create_subjects("shards", tuple[int | None, _Shard])
 
     def process_event(self, event: Event) -> None:
-        # Such an event is late, and its term would be compared with those of the new process.
+        # An event of a replaced process is late, and must not be compared with the terms of the new process.
         if event.is_from_replaced_process:
             return
-        # A request for a vote that the node has received has the term of the candidate, which may be outdated.
+        # If the node has only received a request for a vote, the term is the candidate's, and may be outdated.
         if event.kind == "VoteReq" and event.data["from"] != event.node:
             return
         shard = self._shards.get(event.shard)
@@ -112,7 +115,7 @@ class TermBack(Rule):
         self._store_report(event, shard)
 
     def _find_higher_report(self, event: Event, shard: _Shard) -> _Report | None:
-        """Return the highest term that the same process has reported, if it is higher than the term of the event."""
+        """Return the report of a higher term by the process that has sent the event; ``None`` if there is none."""
         own = shard.highest.get(event.node)
         if own is None or own.incarnation != self._incarnation(event.node) or event.data["term"] >= own.term:
             return None
@@ -122,7 +125,7 @@ class TermBack(Rule):
         return own
 
     def _find_higher_election(self, event: Event, shard: _Shard) -> _Report | None:
-        """Return the election in a higher term, if the election of the event can't have happened before it."""
+        """Return the report of an election in a higher term that surely came before the event; else ``None``."""
         elected = shard.newest_election
         if event.kind != "LeaderElected" or elected is None or event.data["term"] >= elected.term:
             return None
@@ -134,7 +137,8 @@ class TermBack(Rule):
         """Return whether an event may have happened before an election, and have been delayed."""
         if not self._is_long_ago(elected):
             return True
-        # Any delay is possible unless its publisher was connected then, and has lost no events since.
+        # Any delay is possible, unless the publisher was connected in the millisecond before that election, and has
+        # lost no events since.
         coverage_then = self.cluster.coverage.range_coverage(event.node, elected.at_ms - 1, elected.at_ms)
         was_unknown_then = coverage_then is None
         return was_unknown_then or not self.cluster.has_all_events((event.node,), elected.at_ms)
@@ -151,6 +155,7 @@ class TermBack(Rule):
         )
 
     def _store_report(self, event: Event, shard: _Shard) -> None:
+        """Remember the term of an event if it is the highest of its process, and process it if it is an election."""
         report = _Report(
             term=event.data["term"],
             incarnation=self._incarnation(event.node),
@@ -179,6 +184,7 @@ class TermBack(Rule):
         return self.cluster.members.may_be_reset(reporters, reported_ms, event.node)
 
     def _is_long_ago(self, report: _Report) -> bool:
+        """Return whether a report is at least ``late_s`` old, so that earlier events should have arrived by now."""
         return self.cluster.time.now_ms - report.at_ms >= self.threshold_values["late_s"] * 1_000
 
     def _incarnation(self, node: int) -> int | None:
@@ -186,5 +192,6 @@ class TermBack(Rule):
 
 
 def _add_report(reports: dict[int, _Report], node: int, report: _Report) -> None:
+    """Store the report of a node, unless the node is new and there are already ``_MAX_REPORTERS``."""
     if node in reports or len(reports) < _MAX_REPORTERS:
         reports[node] = report

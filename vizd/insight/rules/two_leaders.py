@@ -13,19 +13,20 @@ from vizd.verdicts.phrases import duration_text
 __all__ = ["TwoLeaders"]
 
 _MAX_TERMS = 8
-"""The terms that are kept for each shard. More would cost memory, and only help if a report is very late."""
+"""The number of terms that are kept for each shard. More would cost memory, and only help if a report is very late."""
 _MAX_REPORTERS = 64
-"""Limits the memory for the reporters of an election. A shard has fewer replicas."""
+"""The most reporters that are kept for an election, to limit the memory. A real shard has far fewer replicas."""
 _LAPSES_AFTER_MS = 600_000
-"""A shard may stay in its term for good. So the finding closes after this time, in which an operator can see it."""
+"""The election that would close a finding may never come. So the finding also closes after this time, which is long
+enough for an operator to see it."""
 
 
 class _Election(msgspec.Struct, array_like=True):
-    """The first election in a term that was reported.
+    """The election that was reported first for a term.
 
     :ivar leader: the number by which the event names the leader.
-    :ivar at_ms: when it was reported.
-    :ivar position: the position in the log after that window.
+    :ivar at_ms: when the first report arrived.
+    :ivar position: the position in the log after the window with that report.
     :ivar reporters: the incarnations of the processes that have reported it, by node; the first reporter first.
     """
 
@@ -45,7 +46,8 @@ class TwoLeaders(Rule):
     name = "two-leaders"
     severity = "critical"
     symbol = "noleader"
-    precedence = 1  # It breaks a guarantee, which the failure of a node does not explain.
+    # This problem comes before all others: it breaks a guarantee of Raft, which no failure of a node explains.
+    precedence = 1
     may_lose_data = True
     wording = Wording(
         title="{shard} [has|have] elected two leaders<: {leaders}|>",
@@ -75,10 +77,10 @@ class TwoLeaders(Rule):
         self._elections: Subjects[int | None, dict[int, _Election]] = self.create_subjects(
             "elections", tuple[int | None, dict[int, _Election]]
         )
-        """By shard, then by term."""
+        """The first reported election of each recent term: by shard, then by term."""
 
     def process_event(self, event: Event) -> None:
-        # Such an event is late, and the cluster may have been wiped since.
+        # An event of a replaced process is late, and the cluster may have been wiped since.
         if event.is_from_replaced_process:
             return
         elections = self._elections.get(event.shard, {})
@@ -91,8 +93,8 @@ class TwoLeaders(Rule):
         elif self.cluster.members.may_be_reset(first.reporters, first.at_ms, event.node):
             # A cluster that was wiped goes through the same terms again.
             self._add_election(event, elections)
+        # A restated election is ignored, because it is old and could be from before a wipe.
         elif not event.restated:
-            # A restated election is old, and could be from before a wipe.
             self._report_leaders(event, first)
 
     def _add_reporter(self, election: _Election, node: int) -> None:
@@ -102,7 +104,7 @@ class TwoLeaders(Rule):
     def _add_election(self, event: Event, elections: dict[int, _Election]) -> None:
         """Store an election as the first one of its term. This ends the problems of earlier terms.
 
-        :param elections: those of its shard, by term.
+        :param elections: the stored elections of the event's shard, by term.
         """
         term = event.data["term"]
         for other_term in elections:
@@ -137,7 +139,7 @@ class TwoLeaders(Rule):
         )
 
     def _leader_node(self, leader: int, reporter: int) -> int:
-        """Return the number of the node that an event names as the leader."""
+        """Return the node that an event names as the leader. A hash, which is no member, stands for the reporter."""
         return leader if leader in self.cluster.members else reporter
 
     def _leader_text(self, leader: int, reporter: int) -> str:

@@ -1,4 +1,4 @@
-"""A rule about two processes with the same node number.
+"""A rule about two processes with the same node number. The daemon takes the events of only one of them.
 
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
@@ -12,8 +12,9 @@ __all__ = ["TwoProcesses"]
 class TwoProcesses(Rule):
     """Two processes publish with the same node number.
 
-    The gRPC port refuses one of the two, and records this in the log as a mark. While the process retries, there is at
-    most one such mark in ``RefusedPublishers.MARK_INTERVAL_MS``. The minimum of ``quiet_s`` is just above that.
+    The daemon refuses one of the two, and records this as a mark: a note in the log on the stream of a publisher. While
+    the process retries, the mark is repeated only every ``RefusedPublishers.MARK_INTERVAL_MS``. The minimum of
+    ``quiet_s`` is just above that interval, so that the finding does not close between two marks.
     """
 
     name = "two-processes"

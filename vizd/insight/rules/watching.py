@@ -1,6 +1,6 @@
 """A rule about addresses that a watcher can't watch.
 
-A watcher asks unmodified nodes, and publishes their answers. If it gets no correct one, it publishes ``Watch.Trouble``.
+A watcher asks unmodified nodes, and publishes their answers. Without a correct answer, it publishes ``Watch.Trouble``.
 
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
@@ -16,10 +16,11 @@ from vizd.verdicts.status import NEVER_OPENED, TALKING
 __all__ = ["WatchFailing"]
 
 _UNUSUAL_CHARACTER = re.compile(r"[^\w ,.:/()\[\]'-]", re.ASCII)
-"""A character that no text of the watcher has. Any publisher can send these events, and their texts become part of
-sentences for operators, so such characters are replaced."""
+"""Matches a character that the watcher never sends. Any publisher can send these events, and their texts become part
+of sentences for operators, so such characters are replaced."""
 _LAPSES_AFTER_MS = 45_000
-"""Longer than a watcher needs to repeat a trouble: its interval, plus a question that runs into all timeouts."""
+"""A finding closes if its trouble is not reported again for this time. That is longer than the watcher's interval for
+repeating it, plus a request to the node that runs into all timeouts."""
 
 
 class WatchFailing(Rule):
@@ -52,7 +53,7 @@ class WatchFailing(Rule):
 
     def process_event(self, event: Event) -> None:
         address = _UNUSUAL_CHARACTER.sub("_", event.data["address"])
-        # A hash, because the subject is part of ids, and these are parts of URLs and file names.
+        # The subject has only a hash of the address, because it becomes part of ids in URLs and file names.
         subject = {"address": crc32(address.encode())}
         if event.kind == "TroubleOver":
             self.cases.end_condition(subject)
@@ -69,7 +70,7 @@ class WatchFailing(Rule):
 
     def _is_known_as_absent(self, event: Event) -> bool:
         """Return whether the verdict about the node of an address already says that it does not answer."""
-        # ``cause`` is set only if the address gives no answer at all. A wrong answer is in no verdict.
+        # ``cause`` is set only if the address gives no answer at all. No verdict reports a wrong answer.
         if not event.data.get("cause"):
             return False
         members = self.cluster.members
