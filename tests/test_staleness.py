@@ -38,6 +38,8 @@ class SlowDisk(InlineWorker):
 
 
 class StalenessTests(SynchronousTestCase):
+    """A monitor with a real coalescer and log. ``changes`` has its ``current`` at each call of a listener."""
+
     def setUp(self) -> None:
         self.clock = Clock()
         self.directory = Path(self.mktemp())
@@ -45,6 +47,7 @@ class StalenessTests(SynchronousTestCase):
         self.start()
 
     def start(self, min_free_bytes: int = 0) -> None:
+        """Start the log, the coalescer and the monitor, as a daemon does. The directory keeps its earlier content."""
         clock = self.clock
         self.log = DiskLog(
             self.directory, "here", HOUR_MS, 1 << 30, clock, monotonic=clock.seconds, min_free_bytes=min_free_bytes
@@ -70,9 +73,11 @@ class StalenessTests(SynchronousTestCase):
         return START_MS + int(self.clock.seconds() * 1_000)
 
     def pass_time(self, seconds: int) -> None:
+        """Advance the clock in steps of one tick."""
         self.clock.pump([0.25] * (4 * seconds))
 
     def stale(self) -> Staleness:
+        """Check that the daemon is stale, and return how."""
         assert self.monitor.current is not None
         return self.monitor.current
 
@@ -113,6 +118,7 @@ class StalenessTests(SynchronousTestCase):
         self.assertNotIn(None, self.changes)
 
     def test_ticks_that_lose_their_events_are_reported_although_empty_windows_are_stored(self) -> None:
+        # ``None`` in place of an event's facet makes each tick with this message raise an AttributeError.
         unreadable: Any = [None]
         for _ in range(8):
             self.inbox.append_message(ReceivedMessage(received(1).mark, unreadable, [b"{}"], 2))
@@ -137,6 +143,7 @@ class StalenessTests(SynchronousTestCase):
     def test_after_a_restart_on_a_full_disk_the_first_failure_reports_the_age_of_the_log(self) -> None:
         self.pass_time(3)
         self.tearDown()
+        # No disk has this much free space.
         self.start(min_free_bytes=1 << 60)
         self.pass_time(1)
         self.assertEqual(self.stale().since_ms, self.log.head.end_ms)

@@ -43,8 +43,8 @@ class Answers:
     :ivar incidents: the answer of ``/api/incidents``.
     :ivar top: the output of ``vizctl top --json``.
     :ivar headline: the first sentences of the page.
-    :ivar second: the line below them.
-    :ivar glyph: the symbol beside them.
+    :ivar second: the line below the headline.
+    :ivar glyph: the symbol beside the headline.
     :ivar story: the incidents on the page. Those that have ended follow the heading "Earlier".
     :ivar rows: by node, the symbol of its state on the page.
     :ivar cells: by shard, its label on the page.
@@ -133,7 +133,7 @@ class Cluster:
             self._processes.pop(name).close(TIMEOUT_S)
 
     def tell(self, name: str, kind: str, **values: Any) -> None:
-        """Publish an event of a node about itself, or about ``node``. Returns when the event is stored."""
+        """Publish an event of a node about itself, or about ``node``, and wait until the event is stored."""
         values.setdefault("node", number_of(name))
         event = event_json(kind, number_of(name), ts=time.time_ns() // 1_000_000, **values)
         self._processes[name].emit(event_of(event))
@@ -173,12 +173,12 @@ def _publish_cases(cluster: Cluster) -> None:
 
     cluster.tell("busy", "Lsm.WritePressureUpdate", owner=70, ratio=0.9, high=True, threshold=0.5)
 
-    def is_over() -> bool:
+    def is_stall_of_calm_over() -> bool:
         findings = cluster.daemon.get("/api/insight")[1]["findings"]
         is_found = any(finding["open"] and finding["subject"].get("shard") == 80 for finding in findings)
         return not is_found and "L0Stall" not in _kinds_of(cluster.daemon.get("/api/state")[1], "calm")
 
-    cluster.daemon.wait_until(is_over)
+    cluster.daemon.wait_until(is_stall_of_calm_over)
 
 
 def _report_stall(cluster: Cluster) -> None:
@@ -197,7 +197,8 @@ return document.documentElement.dataset.mode === 'live' && [
     all('[data-shard]').map(cell => [cell.dataset.shard, cell.ariaLabel ?? cell.title]),
 ]
 """
-"""Reads all parts at one instant, unless the page is stale, as it can be on a busy machine."""
+"""A script that reads all parts of the page at one instant. It returns false while the page is stale, which can happen
+on a busy machine."""
 
 
 def _read_top(daemon: Daemon) -> Any:
@@ -216,8 +217,10 @@ def _read_answers(
 ) -> Answers:
     """Publish events to a new daemon, and read its answers.
 
-    :param report: publishes what nodes repeat while it lasts. It is called once a second during the reading.
-    :param shown: by part of the page, a text that it contains when it shows the last event.
+    :param publish: publishes the events that happen once.
+    :param report: publishes the events that nodes repeat during a problem. It is called once a second.
+    :param shown: for some parts of the page, a text that the part contains once it is up to date.
+    :param query: the query of the page's URL.
     :param look: see ``open_page``.
     """
     with ExitStack() as stack:
@@ -266,7 +269,7 @@ def _read_answers(
 @cache
 def answers() -> Answers:
     """Return the answers about the cluster with all cases. They are read once in each test process."""
-    # A phone shows a row for each of up to 24 nodes.
+    # The page has the width of a phone, because there it shows a row for each of up to 24 nodes.
     return _read_answers(
         _publish_cases,
         report=_report_stall,
@@ -374,7 +377,7 @@ _NO_ELECTION = "All 3 nodes are up. It is not known whether the shard takes writ
 
 
 def _publish_death(cluster: Cluster) -> None:
-    """Let a node die and return. Its incident would include the restarts of other cases."""
+    """Let a node die and return. This needs its own cluster, or its incident would include the other restarts."""
     cluster.start("watcher", "other", "dead")
     cluster.stop("dead")
     cluster.tell("watcher", "Swim.Confirm", node=number_of("dead"))

@@ -21,7 +21,7 @@ from vizd.verdicts.members import Members
 
 
 class AnyStreamTests(SynchronousTestCase):
-    """Properties that hold for each sequence of events."""
+    """Properties that hold for any log. ``tests.support.folds.strategies`` makes random logs with many problems."""
 
     def setUp(self) -> None:
         # Low limits, so that short logs reach them.
@@ -61,7 +61,7 @@ class AnyStreamTests(SynchronousTestCase):
             newest[finding.id] = finding
 
     def check_kept(self, insight: Insight, newest: dict[str, Finding]) -> None:
-        """Check that the newest versions are kept, of all open findings, and that clients get them in order.
+        """Check that all open findings are kept, that only newest versions are, and that clients get them in order.
 
         :param newest: the newest version of each finding that there ever was, by id.
         """
@@ -94,13 +94,13 @@ class AnyStreamTests(SynchronousTestCase):
     @examples(12)
     @given(steps(LOUD, max_size=20), st.lists(SPICES, min_size=1, max_size=5))
     def test_the_same_log_has_the_same_findings(self, log: list[Step], spices: list[dict[str, Any]]) -> None:
-        both = []
+        versions_of_runs = []
         for _ in range(2):
             folded = FoldedCluster(HASTY)
             for window in spiced(WindowWriter().windows(log), spices):
                 folded.fold(window)
-            both.append(folded.heard)
-        self.assertEqual(*both)
+            versions_of_runs.append(folded.heard)
+        self.assertEqual(*versions_of_runs)
 
 
 class InsightTests(SynchronousTestCase):
@@ -139,6 +139,7 @@ class InsightTests(SynchronousTestCase):
         self.assertEqual((len(folded.insight.open_findings()), folded.insight.truncated), (100, True))
         folded.happen([window_event("Swim.Alive", node=node) for node in range(100, 220)])
         self.assertEqual((folded.insight.open_findings(), folded.insight.truncated), ([], False))
+        # The last ten nodes were alive again before their findings could open.
         self.assertEqual(len({finding.id for _, finding in folded.heard}), 110)
 
     def test_closed_findings_are_removed_beyond_the_limit_and_the_time_range_of_the_log(self) -> None:
@@ -149,6 +150,7 @@ class InsightTests(SynchronousTestCase):
             folded.happen([window_event("Swim.Suspect", node=node)])
             folded.happen([window_event("Swim.Alive", node=node)])
         self.assertEqual([finding.subject["node"] for finding in folded.insight.findings()], [14, 13, 12])
+        # Each window lasts 50 ms, so this time is after the end of the finding about node 12.
         folded.insight.trim(START_MS + 450)
         self.assertEqual([finding.subject["node"] for finding in folded.insight.findings()], [14, 13])
 

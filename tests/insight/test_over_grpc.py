@@ -24,7 +24,9 @@ from vizd.service import Vizd
 from vizd.sim.runner import SimulationRunner
 
 PATIENCE_S = 20.0
+"""How long a test waits for a finding to open, and again for it to close."""
 SILENT_AFTER_S = 0.5
+"""Replaces the 5 s after which the daemon takes a stream as silent."""
 
 
 class PublishingTests(TestCase):
@@ -37,7 +39,7 @@ class PublishingTests(TestCase):
         logging.getLogger("vizd.sim").addHandler(handler)
         self.addCleanup(logging.getLogger("vizd.sim").removeHandler, handler)
 
-    def daemon(self, thresholds: Thresholds) -> Vizd:
+    def start_daemon(self, thresholds: Thresholds) -> Vizd:
         config = Config.read({"port": "0", "grpc-port": "0", "interface": "127.0.0.1"}, {})
         daemon = Vizd(replace(config, insight_config=thresholds), reactor)
         daemon.startService()
@@ -48,11 +50,12 @@ class PublishingTests(TestCase):
         """Run a scenario until the first finding of a rule has opened and closed.
 
         :param times: how many times faster than usual the scenario runs.
+        :param rate: the events per second of simulated time.
         :param limits: the thresholds of the rule.
         """
         node = troubled_node(scenario, rate, FastCluster.SEED)
         subject = {"node": node, "name": f"node-{node}"}
-        daemon = self.daemon(Thresholds({rule: limits}))
+        daemon = self.start_daemon(Thresholds({rule: limits}))
         runner = SimulationRunner(FastCluster(scenario, times, rate), f"127.0.0.1:{daemon.grpc_port}")
         runner.start()
         self.addCleanup(deferToThread, runner.stop, 0)
@@ -70,7 +73,8 @@ class PublishingTests(TestCase):
             for finding in findings:
                 if fields.items() <= finding.items():
                     return finding
-            time.sleep(0.05)  # The daemon does not report changes over HTTP.
+            # The daemon does not announce changes over HTTP, so the test has to poll.
+            time.sleep(0.05)
         raise AssertionError(f"no finding with {fields}: {findings}")
 
     def findings(self, port: int) -> list[dict[str, Any]]:

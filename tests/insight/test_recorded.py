@@ -1,4 +1,7 @@
-"""The findings about recordings of real nodes are the problems that occurred, and no others."""
+"""The findings about recordings of real nodes are the problems that occurred, and no others.
+
+``opened`` returns the findings as pairs of a rule and a subject: the name of a node, or the number of a shard.
+"""
 
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -22,7 +25,7 @@ class ThreeNodesTests(SynchronousTestCase):
                 ("node-silent", "node2"),
                 ("node-suspected", "node2"),
                 ("node-dead", "node2"),
-                # Each has no fsync for 40 s, while the two other replicas have hundreds.
+                # Each of these two nodes has no fsync for 40 s, while the two other replicas have hundreds.
                 ("fsync-stopped", "node0"),
                 ("fsync-stopped", "node1"),
                 # Node 2 dies in that time.
@@ -49,9 +52,9 @@ class KilledNodesTests(SynchronousTestCase):
                 ("node-silent", "node2"),
                 ("node-dead", "node2"),
                 ("node-dead", "node1"),
-                # Its leader was killed, and the sample lacks the next elections.
+                # The leader of shard 0 was killed, and the sample lacks the next elections.
                 ("shard-without-leader", "0"),
-                # It also lacks the fsyncs that would show the recovery.
+                # The sample also lacks the fsyncs that would show the recovery.
                 ("shard-at-risk", "0"),
             },
         )

@@ -1,4 +1,7 @@
-"""Tests of ``vizd.insight.rules`` and of what each rule declares. The messages say how to complete a new rule."""
+"""Tests of ``vizd.insight.rules`` and of what each rule declares.
+
+If a new rule is incomplete, the message of the failing assertion says what to add.
+"""
 
 import re
 from importlib import import_module
@@ -17,6 +20,7 @@ from vizd.insight.rules import MODULES, RULES
 from vizd.web.endpoints.static_files import STATIC_FOLDER
 
 INPUTS = {str(kind) for kind in KINDS} | {kind.type.name for kind in KINDS} | {"Hello", "sent_ms"}
+"""All that a rule may list in its ``kinds`` and ``inputs``."""
 
 
 def rules_defined_in(module: ModuleType) -> set[str]:
@@ -55,10 +59,11 @@ class RulesTests(SynchronousTestCase):
 
     def test_every_rule_has_a_section_in_the_runbook(self) -> None:
         runbook = (ROOT / "docs/howto/runbook.md").read_text()
+        # The text under each heading, up to the next one.
         sections = dict(re.findall(r"^## (\S+)\n([^\0]*?)(?=^## |\Z)", runbook, re.MULTILINE))
         for rule in RULES:
             self.assertTrue(rule.name in sections, f'add a section "## {rule.name}" to docs/howto/runbook.md')
             points = re.findall(r"^- \*\*(.+):\*\* \S", sections.pop(rule.name), re.MULTILINE)
             self.assertEqual(points, ["Meaning", "Certainty", "Check", "What helps"], rule.name)
             self.assertTrue(f"](#{rule.name})" in runbook, f"link {rule.name} in the table of the runbook")
-        self.assertEqual(list(sections), [])
+        self.assertEqual(list(sections), [], "these sections of the runbook belong to no rule")

@@ -1,4 +1,8 @@
-"""Each rule is tested with a simulated cluster that has its problem, and with two healthy clusters."""
+"""Each rule is tested with a simulated cluster that has its problem, and with two healthy clusters.
+
+The *story* of a rule says which scenario shows its problem, and what the finding must look like. With ``as_of_today``,
+the simulated nodes send only what real nodes send already.
+"""
 
 from collections.abc import Callable
 from functools import cache
@@ -15,7 +19,7 @@ from vizd.insight.rules import RULES
 from vizd.sim.scenarios import SCENARIOS
 
 HEALTHY_S = 3_600 if SEARCH > 1 else 1_200
-"""How long nothing may be found in a healthy cluster."""
+"""For how many simulated seconds a healthy cluster must stay without a finding."""
 MAX_SECONDS = 300
 """The longest simulation for a rule without a story."""
 WATCHER_RULES = ["writes-failing", "requests-failing"]
@@ -59,6 +63,7 @@ class RuleTests(TestCase):
             )
 
     def check(self, rule: str) -> None:
+        """Check that the scenario of a rule has exactly the findings that it declares, and check the rule's first."""
         story = story_of(rule)
         simulation = _simulated(story)
         self.assertEqual(
@@ -104,6 +109,7 @@ class RuleTests(TestCase):
 
 
 def _test_of(rule: str) -> Callable[[RuleTests], None]:
+    """Return a test method for one rule, so that each rule passes or fails by itself."""
     return lambda self: self.check(rule)
 
 

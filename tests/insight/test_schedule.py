@@ -15,6 +15,8 @@ ADDITIONS = st.lists(st.tuples(st.integers(0, ITEM_COUNT - 1), st.integers(0, 50
 
 @dataclass(eq=False)
 class Item:
+    """The least that a ``Schedule`` needs of an item. Items are compared by identity."""
+
     due_ms: int | None = None
     turn: int = 0
 

@@ -15,12 +15,14 @@ JSON = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=5),
     lambda inner: st.lists(inner, max_size=3) | st.dictionaries(NAMES, inner, max_size=3),
 )
+"""Any JSON value. Its keys are mostly real names, so that the parser gets beyond its first check."""
 
 
 class ThresholdsTests(SynchronousTestCase):
     """Parsing of the configured thresholds."""
 
     def error_text(self, text: str) -> str:
+        """Check that the parser refuses a text with a message of one line, and return the message."""
         with self.assertRaises(ValueError) as raised:
             parse_thresholds(text)
         message = str(raised.exception)

@@ -41,6 +41,7 @@ class ClusterTests(SynchronousTestCase):
             self.assertEqual((event.kind, event.node, event.data), (name.split(".")[1], 9, values), event_json(name))
 
     def test_the_time_of_the_log_never_decreases(self) -> None:
+        # A window lasts 50 ms. The second one starts after the clock was set back.
         for at_ms, now_ms in ((10_000, 10_050), (5_000, 10_051), (20_000, 20_050)):
             self.fold(at_ms)
             self.assertEqual(self.cluster.time.now_ms, now_ms)
@@ -59,4 +60,5 @@ class ClusterTests(SynchronousTestCase):
         self.fold(9_000)
         self.assertTrue(self.cluster.has_all_events((1,), 0))
         self.assertFalse(self.cluster.has_all_events((1, 2), 0))
+        # Node 2 has lost its event before this time, and node 77 is not known at all.
         self.assertTrue(self.cluster.has_all_events((1, 2, 77), 3_000))

@@ -1,4 +1,7 @@
-"""Tests of ``vizd.verdicts.disks``: the verdict ``yes`` needs evidence, and the end of a batch job wakes nobody."""
+"""Tests of ``vizd.verdicts.disks``: the verdict ``yes`` needs evidence, and the end of a batch job wakes nobody.
+
+By default, a cluster has three nodes and 12 shards. ``write(20, 1, 2)`` lets nodes 1 and 2 store writes for 20 s.
+"""
 
 from collections.abc import Iterable, Mapping
 from random import Random
@@ -11,7 +14,7 @@ ALL_UP = "All 3 nodes are up, all 12 shards take writes."
 
 
 def placed(nodes: int, replicas: Mapping[int, Iterable[int]]) -> ScriptedCluster:
-    """Return a cluster with these replicas of each shard. The first one leads."""
+    """Return a cluster with these replicas of each shard. The first replica of a shard leads it."""
     cluster = ScriptedCluster(nodes, shards=0)
     for shard, (leader, *followers) in replicas.items():
         cluster.open_shards(leader, *followers, shards=[shard])
@@ -24,10 +27,13 @@ def write(cluster: ScriptedCluster, seconds: int, replicas: Mapping[int, Iterabl
     for _ in range(seconds):
         pairs = [(shard, node) for shard, nodes in replicas.items() for node in nodes] * 5
         cluster.send(*(cluster.event("Wal.Fsync", node, owner=shard, node=node, ms=1) for shard, node in pairs))
+        # The window with the fsyncs has taken the rest of the second.
         cluster.wait(0.95)
 
 
 class BatchJobTests(ScriptedTests):
+    """Writes that end because the clients have stopped are no problem."""
+
     def test_writes_that_end_everywhere_are_not_known_until_the_cluster_counts_as_idle(self) -> None:
         cluster = self.cluster
         cluster.write(20, 1, 2, 3)
@@ -110,11 +116,14 @@ class BatchJobTests(ScriptedTests):
 
 
 class HangingDiskTests(ScriptedTests):
+    """Writes that end only on some nodes show that these nodes store nothing."""
+
     def test_a_majority_that_stops_while_another_node_shows_a_fault_is_at_risk(self) -> None:
         replicas = {0: (1, 2, 3), 1: (4, 5, 1), 2: (3, 4, 2)}
         cluster = placed(5, replicas)
         write(cluster, 20, replicas)
-        write(cluster, 20, {1: (4, 5)})  # Its leader shows that node 1 misses writes.
+        # The leader of shard 1 goes on writing, which shows that its follower, node 1, misses writes.
+        write(cluster, 20, {1: (4, 5)})
         self.assertEqual(
             cluster.said(),
             "[critical] Fsyncs have stopped on nodes 1, 2 and 3."
@@ -199,6 +208,7 @@ class OverloadTests(ScriptedTests):
 
     def test_followers_that_lag_have_that_much_longer_to_report_fsyncs(self) -> None:
         cluster = self.cluster
+        # The cluster becomes idle. Then the messages of both followers start to take 10 s longer.
         cluster.wait(130)
         cluster.send(marks=[cluster.mark(node, skew_ms=skew_ms) for node in (2, 3) for skew_ms in (0, -10_000)])
         cluster.write(12, 1)

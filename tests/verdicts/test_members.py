@@ -1,4 +1,7 @@
-"""Tests of ``vizd.verdicts.members``, its sources of evidence and ``node_verdict``: the verdicts about nodes."""
+"""Tests of ``vizd.verdicts.members``, its sources of evidence and ``node_verdict``: the verdicts about nodes.
+
+By default, a cluster has three nodes and 12 shards. ``report("Suspect", [2], [1])`` lets node 1 suspect node 2.
+"""
 
 from tests.support.folds.scripted_cluster import HOUR_MS, ScriptedCluster, ScriptedTests
 from vizd.eventlog.window import INTERRUPTED
@@ -10,7 +13,10 @@ ALL_UP = "All 3 nodes are up, all 12 shards take writes."
 
 
 class VerdictTests(ScriptedTests):
+    """The verdict about a node follows from its stream and from the reports of Swim."""
+
     def status(self, node: int = 2) -> tuple[str, str, str]:
+        """Return the verdict about a node, its state, and the state of its stream."""
         status = self.cluster.statuses.nodes[node]
         return status.verdict, status.state, status.stream
 
@@ -165,12 +171,16 @@ class DaemonTests(ScriptedTests):
         self.assertEqual(cluster.rules(), {"daemon-late"})
         self.assertRegex(cluster.said(), r"^\[warning\] The daemon reads the events of the nodes (9|10) s late\.")
         cluster.send(marks=[cluster.mark(node, skew_ms=0) for node in cluster.nodes])
-        cluster.wait(5)  # The summary keeps a warning until it can have been read.
+        # The summary keeps a warning for some seconds, so that it can be read.
+        cluster.wait(5)
         self.assertEqual(cluster.said(), ALL_UP)
 
 
 class MembershipTests(ScriptedTests):
+    """How long a node that is away stays a member."""
+
     def kill_and_elect(self, cluster: ScriptedCluster) -> None:
+        """Kill node 2, and let nodes 1 and 3 take over its shards."""
         cluster.kill(2)
         cluster.replace_leader(2, 1, 3)
 

@@ -35,7 +35,10 @@ class NodeNameTests(SynchronousTestCase):
             word = word.strip("\u2068\u2069")
             self.assertTrue(1 <= len(word) <= MAX_NAME)
             self.assertEqual(word.split(), [word])
-            self.assertTrue(all(unicodedata.category(each)[0] in "LNM" or each in "-_.:…" for each in word), word)
+            for character in word:
+                # The categories of Unicode for letters, numbers and accents.
+                is_readable = unicodedata.category(character).startswith(("L", "N", "M"))
+                self.assertTrue(is_readable or character in "-_.:…", word)
 
 
 class PhraseTests(SynchronousTestCase):
@@ -57,24 +60,25 @@ class PhraseTests(SynchronousTestCase):
         labels.set_name(5, "west")
         clauses = ("node 2 died", "west died", "west, east and north died", "fsync p99 is 7 ms", "")
         self.assertEqual(
-            [labels.sentence(each) for each in clauses],
+            [labels.sentence(clause) for clause in clauses],
             ["Node 2 died.", "west died.", "west, east and north died.", "fsync p99 is 7 ms.", ""],
         )
 
 
 class LabelTests(SynchronousTestCase):
     def labels(self, *names: str | None) -> list[str]:
+        """Return the labels of the nodes 1, 2 and so on, if they have these names."""
         labels = Labels()
         for node, name in enumerate(names, 1):
             labels.set_name(node, name)
         return [labels[node] for node in range(1, len(names) + 1)]
 
     def test_long_host_names_lose_their_domain(self) -> None:
-        names = [f"norikv-cluster-{each}.norikv.default.svc" for each in (1, 2)]
+        names = [f"norikv-cluster-{number}.norikv.default.svc" for number in (1, 2)]
         self.assertEqual(self.labels(*names), ["norikv-cluster-1", "norikv-cluster-2"])
 
     def test_names_that_would_be_equal_stay_longer_or_get_the_number_of_the_node(self) -> None:
-        names = [f"db.storage.{each}.example.internal" for each in ("east", "west")]
+        names = [f"db.storage.{site}.example.internal" for site in ("east", "west")]
         self.assertEqual(self.labels(*names), names)
         self.assertEqual(self.labels("db", "db", "node-4", None), ["db#1", "db#2", "node 4#3", "node 4#4"])
 

@@ -1,5 +1,7 @@
-"""Whatever fails in a simulated cluster, the verdicts do not contradict its truth for longer than ``score`` allows.
-Each long outage wakes somebody, and is on record at the end.
+"""Random faults in a simulated cluster, whose real state is known: the *truth*.
+
+Whatever fails, the verdicts must not contradict the truth for longer than ``score`` allows. Each long outage must wake
+somebody, and be on record at the end. In this module, the *line* of a node is its connection to the daemon.
 
 ``python -m tests.verdicts.test_random_faults SEED`` prints the faults of one example, and its errors.
 """
@@ -31,19 +33,20 @@ _LOOP_MS = 6_000
 _STEADY_MS = 10_000
 """After this time the fsyncs of a node are steady, so that the daemon can notice their end."""
 _PROVABLE_KINDS = 6
-"""The first kinds of faults in ``RandomFaults._add_fault`` can't hide themselves."""
+"""The number of kinds of faults that can't hide themselves. They are the first ones in ``RandomFaults._add_fault``."""
 _KIND_COUNTS = (_PROVABLE_KINDS, 3, 12, 1, 12, 12)
-"""How many of the kinds the examples use, in turn. Those with few kinds have more outages that the daemon can see."""
+"""How many kinds of faults each example uses, in turn. With few kinds, the daemon can see more of the outages."""
 
 Counts = Counter[tuple[str, str]]
-"""Samples of shards, by the truth and by the verdict."""
+"""The number of samples of shards for each pair of the truth and the verdict, such as ``("no", "unknown")``."""
 
 
 class _Observation(NamedTuple):
     """The verdicts at one instant, and what the daemon could see then.
 
+    :ivar sample: the verdicts.
     :ivar sending: the nodes that have sent their events throughout the last seconds.
-    :ivar is_seen: each node sends or is down, and one sends.
+    :ivar is_seen: no line is broken, and at least one node sends.
     """
 
     sample: Sample
@@ -52,6 +55,7 @@ class _Observation(NamedTuple):
 
 
 def _for_each(fail: Callable[[int, float], None], nodes: list[int], for_ms: int) -> None:
+    """Give each of these nodes the same fault."""
     for node in nodes:
         fail(node, for_ms)
 
@@ -60,7 +64,8 @@ class RandomFaults(Simulation):
     """An example that has been simulated and judged.
 
     :ivar faults: a description of each fault.
-    :ivar has_proof: it has no faults that hide themselves, as when all nodes fail or disks hang.
+    :ivar has_proof: the example has no faults that can hide themselves, such as disks that hang.
+    :ivar score: the comparison of the verdicts with the truth.
     :ivar seen_counts: as ``Score.counts``, of the observations that are ``is_seen``.
     """
 
@@ -125,6 +130,7 @@ class RandomFaults(Simulation):
     # The truth.
 
     def publish(self) -> None:
+        """Record the truth in each tick of the simulation."""
         super().publish()
         at_ms = self.now_ms - self.start_ms
         self._record_outages(at_ms)
@@ -155,9 +161,9 @@ class RandomFaults(Simulation):
                 self._missed_nodes.add(node)
 
     def _sample(self, at_ms: int) -> Sample:
-        """Return what the daemon says, without a ``no`` that follows from a case that no daemon can tell apart.
+        """Return what the daemon says. A wrong ``no`` that no daemon could have avoided is changed to ``unknown``.
 
-        ``docs/reference/verdicts.md`` lists these at its end.
+        ``docs/reference/verdicts.md`` lists these cases under "What the daemon cannot tell".
         """
         sample = Sample(self.folds, at_ms)
         verdicts = self.folds.cluster
@@ -176,6 +182,7 @@ class RandomFaults(Simulation):
     # The faults.
 
     def _add_fault(self) -> None:
+        """Start a fault of a random kind and duration."""
         rng = self._rng
         membership = self.cluster.parts.membership
         nodes = list(self.cluster.names)
@@ -200,7 +207,7 @@ class RandomFaults(Simulation):
         if name.endswith("restarts"):
             for_ms = rng.randint(300, 3_000)
         elif str(several) in name:
-            # Most of these are long outages.
+            # A fault of several nodes lasts so long that it is usually a long outage.
             for_ms = rng.randint(18_000, 30_000)
         else:
             for_ms = rng.randint(2_000, 30_000)

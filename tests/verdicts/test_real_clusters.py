@@ -58,12 +58,14 @@ CRITICAL_TITLES = {
     ],
     "random/4": ["Fsyncs had stopped on nodes 1, 3 and 4.", "Nodes 1 and 3 died; node 5 did not answer."],
 }
-"""The same for the critical incidents of the other recordings, which also have warnings about their busy host."""
+"""The titles of the critical incidents of the remaining recordings. Their warnings depend on a busy host."""
 WITHOUT_FAULT = ("norikv/healthy", "raft/cold-start", "raft/cold-start+plain", "raft/all-leave", "raft/rolling-planned")
 DECIDABLE = [name for name in NAMES if not name.startswith("doubt/")]
 """The recordings without the cases that no daemon can tell apart."""
 START_DELAY_MS = 1_000
-"""Advice may name a node that has run for this time, because it has not connected yet."""
+"""Advice may ask to start a node that has already run for this time, because the node has not connected yet."""
+CATCHING_UP_MS = 14_000
+"""This long after the start of a node, the shards that needed it must take writes again."""
 
 
 def total_counts(names: Iterable[str]) -> Counter[tuple[str, str]]:
@@ -131,7 +133,7 @@ class RecordingTests(SynchronousTestCase):
                 else:
                     self.assertGreaterEqual(at_ms, end_ms, where)
         if "is enough" in text:
-            caught_up_ms = min(later_starts_ms) + 14_000
+            caught_up_ms = min(later_starts_ms) + CATCHING_UP_MS
             writes = {true_writes(outages, caught_up_ms) for outages in recording.truth["no_writes"].values()}
             self.assertEqual(writes, {"yes"}, where)
 
@@ -223,6 +225,7 @@ class RecordingTests(SynchronousTestCase):
 
 
 def _test_of(name: str) -> Callable[[RecordingTests], None]:
+    """Return a test method for one recording, so that each recording passes or fails by itself."""
     return lambda self: self.check(name)
 
 

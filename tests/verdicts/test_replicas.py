@@ -1,4 +1,8 @@
-"""A replica moves while a node is away, so the daemon does not see at once which nodes have the shard."""
+"""Tests of ``vizd.verdicts.replicas``: a replica moves while a node is away.
+
+The daemon then does not see at once which nodes have the shard. ``write(5, 1, 4)`` lets nodes 1 and 4 store its writes
+for 5 s.
+"""
 
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -7,7 +11,7 @@ from tests.support.folds.scripted_cluster import ScriptedCluster
 
 class MovedReplicaTests(SynchronousTestCase):
     def setUp(self) -> None:
-        """Nodes 1 to 3 have the shard, and node 1 leads it. Node 4 has none."""
+        """Nodes 1 to 3 have the shard, and node 1 leads it. Node 4 has no replica."""
         self.cluster = ScriptedCluster(4, 1, leaders=[1], has_storage=False)
         self.cluster.write(12, 1, 2, 3)
 

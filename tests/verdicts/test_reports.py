@@ -1,4 +1,7 @@
-"""Tests of ``vizd.verdicts.reports``: the sides of a partition."""
+"""Tests of ``vizd.verdicts.reports``: the sides of a partition.
+
+A pair such as ``(1, 3)`` is a report: node 1 can't reach node 3.
+"""
 
 from itertools import permutations, product
 

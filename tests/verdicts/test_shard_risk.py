@@ -1,4 +1,7 @@
-"""Tests of ``vizd.verdicts.shard_risk`` and ``absent_nodes``: a shard in doubt is either at risk, or only unseen."""
+"""Tests of ``vizd.verdicts.shard_risk`` and ``absent_nodes``: a shard in doubt is either at risk, or only unseen.
+
+By default, a cluster has three nodes and 12 shards. ``write(20, 1, 2)`` lets nodes 1 and 2 store writes for 20 s.
+"""
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from vizd.eventlog.window import INTERRUPTED
@@ -7,16 +10,19 @@ ALL_UP = "All 3 nodes are up, all 12 shards take writes."
 
 
 def with_swim(cluster: ScriptedCluster) -> ScriptedCluster:
-    """Let each node report all others as alive."""
+    """Let each node report all nodes as alive, and return the cluster."""
     cluster.report("Alive", cluster.nodes, cluster.nodes)
     return cluster
 
 
 def at_risk(cluster: ScriptedCluster) -> int:
+    """Return the number of shards that are at risk."""
     return len(cluster.statuses.shards_at_risk)
 
 
 class WholeClusterTests(ScriptedTests):
+    """No node sends data, so none is left to report the others."""
+
     def test_the_end_of_all_nodes_is_a_warning_at_once_and_critical_after_10_s(self) -> None:
         for nodes in (1, 3):
             cluster = with_swim(ScriptedCluster(nodes))
@@ -45,7 +51,7 @@ class WholeClusterTests(ScriptedTests):
             (cluster.one().title, cluster.one().impact.unknown_shards), ("Node 1 is in a restart loop.", 12)
         )
 
-    def test_it_is_critical_without_known_shards_too(self) -> None:
+    def test_the_silence_of_all_nodes_is_critical_even_without_known_shards(self) -> None:
         cluster = ScriptedCluster(shards=0)
         cluster.fall_silent(1, 2, 3)
         cluster.wait(11)
@@ -68,7 +74,7 @@ class WholeClusterTests(ScriptedTests):
         cluster.write(15, 1, 2, 3)
         self.assertEqual((cluster.said(), cluster.rules()), (ALL_UP, set()))
 
-    def test_nodes_that_do_not_publish_are_not_missed_in_that_time(self) -> None:
+    def test_nodes_that_do_not_publish_are_not_missed_while_their_witness_may_reconnect(self) -> None:
         cluster = ScriptedCluster(1)
         cluster.report("Alive", [2, 3], [1])
         cluster.close(1, end=INTERRUPTED)
@@ -118,6 +124,8 @@ class WholeClusterTests(ScriptedTests):
 
 
 class MajorityTests(ScriptedTests):
+    """Two of the three nodes are in doubt, and one still sends data."""
+
     def test_a_majority_that_the_others_still_reach_is_only_unseen(self) -> None:
         cluster = with_swim(self.cluster)
         cluster.fall_silent(2, 3)
@@ -134,6 +142,7 @@ class MajorityTests(ScriptedTests):
         cluster.report("Suspect", [2, 3], [1])
         cluster.wait(30)
         self.assertEqual(cluster.said(), "[critical] Nodes 2 and 3 do not answer. 12 shards probably take no writes.")
+        # The last message came 5 s before the silence was noticed.
         self.assertApproximates(cluster.one().impact.unknown_ms, 35_000, 100)
 
     def test_without_swim_only_a_follower_that_stores_writes_speaks_for_the_others(self) -> None:
@@ -184,6 +193,8 @@ class MajorityTests(ScriptedTests):
 
 
 class RecoveryTests(ScriptedTests):
+    """After an outage, a shard has to show that it takes writes."""
+
     def setUp(self) -> None:
         """Two followers were dead for 20 s, and one of them is back."""
         self.cluster = cluster = ScriptedCluster(leaders=[1])
@@ -210,7 +221,7 @@ class RecoveryTests(ScriptedTests):
         self.cluster.write(7, 1, 2, shards=[0])
         self.assertEqual(self.cluster.reasons(), {"majority": 12})
 
-    def test_without_any_write_it_takes_a_minute(self) -> None:
+    def test_without_any_write_the_recovery_takes_a_minute(self) -> None:
         self.cluster.wait(55)
         self.assertEqual(self.cluster.reasons(), {"recovering": 12})
         self.cluster.wait(7)

@@ -1,4 +1,7 @@
-"""Tests of ``vizd.verdicts.shards`` and the modules that it uses: the verdict about each shard."""
+"""Tests of ``vizd.verdicts.shards`` and the modules that it uses: the verdict about each shard.
+
+By default, a cluster has three nodes and 12 shards. Node 1 leads shard 0, node 2 leads shard 1, and so on in turn.
+"""
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from vizd.insight.thresholds import Thresholds, parse_thresholds
@@ -6,12 +9,15 @@ from vizd.verdicts.shards import Shards
 
 
 class ShardTests(ScriptedTests):
+    """The helpers of all tests in this module."""
+
     def leader(self, number: int = 1) -> tuple[str, str, int | None]:
         """Return the state of a shard, the reason, and the current or last leader."""
         status = self.cluster.statuses.shards[number]
         return status.state, status.reason, status.latest_leader
 
     def writes(self, number: int = 1) -> tuple[str, str]:
+        """Return whether a shard takes writes, and the reason as a sentence."""
         status = self.cluster.statuses.shards[number]
         return status.writes, status.writes_detail
 
@@ -85,7 +91,7 @@ class LeaderTests(ShardTests):
         cluster.wait(31)
         self.assertEqual(cluster.reasons(), {"majority": 8, "leader-unseen": 4})
 
-    def test_shards_beyond_the_limit_are_ignored_and_this_is_said(self) -> None:
+    def test_shards_beyond_the_limit_are_ignored_and_the_findings_count_as_truncated(self) -> None:
         self.assertFalse(self.cluster.folds.insight.truncated)
         self.patch(Shards, "MAX_SHARDS", 12)
         self.cluster.open_shards(1, shards=[99])
@@ -211,6 +217,7 @@ class WritesTests(ShardTests):
 
 class ReplicaTests(ShardTests):
     def replicas(self) -> set[tuple[int, ...]]:
+        """Return the different sets of replicas that the shards have."""
         return set(self.cluster.incidents.shard_copies().values())
 
     def test_all_replicas_are_known_in_a_busy_cluster(self) -> None:
@@ -262,7 +269,7 @@ class ReplicaTests(ShardTests):
         cluster.kill(2, 3, 4)
         self.assertEqual(cluster.effects(), ["2 shards have 2 of 5 replicas and take no writes."])
 
-    def test_a_replica_that_reports_only_other_shards_for_minutes_is_none_any_more(self) -> None:
+    def test_a_replica_that_reports_only_other_shards_for_minutes_is_removed(self) -> None:
         cluster = self.cluster = ScriptedCluster(5, 2, leaders=[1])
         for _ in range(40):
             cluster.open_shards(1, 2, 3)

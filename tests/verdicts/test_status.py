@@ -12,7 +12,7 @@ def states_of(statuses: list[SubjectStatus]) -> list[str]:
 
 
 class StatusChangesTests(SynchronousTestCase):
-    """The stored changes."""
+    """The history of the statuses."""
 
     def setUp(self) -> None:
         self.statuses = Statuses()
@@ -20,7 +20,7 @@ class StatusChangesTests(SynchronousTestCase):
     def put(self, *states: tuple[int, str], node: int = 1) -> None:
         """Store statuses of a node, each given by its time and its state."""
         for at_ms, state in states:
-            self.statuses.append_status(NodeStatus(node, "n", state, at_ms, changed_ms=at_ms))
+            self.statuses.append_status(NodeStatus(node=node, name="n", state=state, since_ms=at_ms, changed_ms=at_ms))
 
     def test_it_returns_the_statuses_at_any_time(self) -> None:
         self.put((START_MS, "alive"), (START_MS + 10, "dead"))
@@ -31,7 +31,7 @@ class StatusChangesTests(SynchronousTestCase):
 
     def test_a_late_report_counts_from_when_it_was_known(self) -> None:
         self.put((10, "connected"))
-        self.statuses.append_status(NodeStatus(1, "n", "dead", 12, changed_ms=20))
+        self.statuses.append_status(NodeStatus(node=1, name="n", state="dead", since_ms=12, changed_ms=20))
         self.assertEqual([self.statuses.at(at_ms)[0].state for at_ms in (15, 20)], ["connected", "dead"])
 
     def test_trimming_keeps_the_last_status_of_each_subject(self) -> None:

@@ -15,6 +15,7 @@ class CompactionFailingTests(RuleTests):
         self.connect(1)
 
     def start(self, times: int, level: int = 0) -> None:
+        """Start a compaction of shard 7 on node 1 this many times, once in 10 s."""
         for _ in range(times):
             self.happen([compaction("Start", level)], after_ms=9_950)
 

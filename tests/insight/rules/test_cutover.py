@@ -15,6 +15,7 @@ class CutoverWithoutSnapshotTests(RuleTests):
         self.connect(1, 2)
 
     def move(self, *kinds: str, shard: int = 7, node: int = 1) -> None:
+        """Let a node report these steps of a move, each in its own window."""
         for kind in kinds:
             self.happen([window_event(f"Shard.{kind}", node, shard=shard)], mark(node, events=1))
 

@@ -6,15 +6,19 @@ from tests.support.folds.windows import mark
 
 
 def swim(kind: str, node: int = 2, publisher: int = 1) -> WindowEvent:
+    """Return the Swim event in which ``publisher`` reports on ``node``."""
     return window_event(f"Swim.{kind}", publisher, node=node)
 
 
 class MembershipTests(RuleTests):
+    """The base class of the tests in this module: three connected nodes."""
+
     def setUp(self) -> None:
         super().setUp()
         self.connect(1, 2, 3)
 
     def report(self, *kinds: str, after_ms: int = 0) -> None:
+        """Let node 1 publish these Swim events about node 2, in one window."""
         self.happen([swim(kind) for kind in kinds], after_ms=after_ms)
 
 
@@ -119,6 +123,7 @@ class SwimFlappingTests(MembershipTests):
     rule = "swim-flapping"
 
     def flap(self, times: int, after_ms: int = 10_000) -> None:
+        """Let node 2 be suspected and then alive this many times, with ``after_ms`` before each suspicion."""
         for _ in range(times):
             self.report("Suspect", after_ms=after_ms)
             self.report("Alive")

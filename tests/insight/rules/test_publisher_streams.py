@@ -78,6 +78,7 @@ class NodeSilentTests(RuleTests):
 
     def test_without_nodes_there_is_no_data(self) -> None:
         self.assertNotIn(self.rule, self.folded.insight.no_data)
+        # Start again, without the connected nodes.
         RuleTests.setUp(self)
         self.assertNoDataUntil([], mark(1, connected=True))
 
@@ -127,6 +128,7 @@ class ClockSkewTests(RuleTests):
     rule = "clock-skew"
 
     def publish_skew(self, skew_ms: int, node: int = 1, times: int = 60, incarnation: int = 1) -> None:
+        """Let a node send this many messages with a skew, ten in a second."""
         for _ in range(times):
             self.happen([], mark(node, incarnation, skew_ms=skew_ms), after_ms=50)
 

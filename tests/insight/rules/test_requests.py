@@ -6,6 +6,8 @@ from tests.support.watch.requests import requests_event
 
 
 class RequestsFailingTests(RuleTests):
+    """A node that answers a tenth of its requests with an error, for five seconds."""
+
     rule = "requests-failing"
 
     def setUp(self) -> None:
@@ -13,6 +15,7 @@ class RequestsFailingTests(RuleTests):
         self.connect(1)
 
     def report(self, times: int, interval_s: int = 1, **counts: int) -> None:
+        """Let node 1 report these counts of requests several times, once in ``interval_s``."""
         counts = {"succeeded": 0, "not_leader": 0, "failed": 0, "interval_ms": interval_s * 1_000} | counts
         for _ in range(times):
             self.happen([window_event("Requests", node=1, **counts)], after_ms=950)
@@ -40,6 +43,8 @@ class RequestsFailingTests(RuleTests):
 
 
 class WritesFailingTests(RuleTests):
+    """A node on which a tenth of the writes fail for ten seconds. It leads shard 0."""
+
     rule = "writes-failing"
 
     def setUp(self) -> None:
@@ -48,7 +53,8 @@ class WritesFailingTests(RuleTests):
         self.happen([window_event("Raft.LeaderElected", shard=0, term=1, node=1)])
 
     def report(self, seconds: int, served_by_other: int | None = 0, **counts: int) -> None:
-        """
+        """Let node 1 report these counts of requests in each second.
+
         :param served_by_other: the successful writes of node 2; ``None``: it reports no requests.
         """
         for _ in range(seconds):
@@ -58,6 +64,7 @@ class WritesFailingTests(RuleTests):
             self.happen(events, after_ms=950)
 
     def reason(self) -> str:
+        """Return the ``writes_reason`` of shard 0."""
         return self.folded.cluster.statuses.shards[0].writes_reason
 
     def test_hanging_writes_outrank_the_leader_after_5_s_and_are_critical_after_10_s(self) -> None:

@@ -6,10 +6,12 @@ from tests.support.folds.windows import mark
 
 
 def stall(files: int = 12, node: int = 1, shard: int | None = 7) -> WindowEvent:
+    """Return the event of a stall with this many files in level 0, where 8 are allowed."""
     return window_event("Lsm.L0Stall", node, owner=shard, node=node, file_count=files, threshold=8)
 
 
 def pressure(ratio: float, node: int = 1, shard: int | None = 7) -> WindowEvent:
+    """Return a reading of the write pressure. It is high above 75 %."""
     high = ratio > 0.75
     return window_event("Lsm.WritePressureUpdate", node, owner=shard, node=node, ratio=ratio, high=high, threshold=0.75)
 
@@ -24,6 +26,7 @@ class StallWithoutCompactionTests(RuleTests):
         self.connect(1)
 
     def stall(self, for_ms: int, *also: WindowEvent, shard: int | None = 7) -> None:
+        """Let an engine stall for this time: four windows a second have stalls, and the events of ``also``."""
         for _ in range(for_ms // 250):
             self.happen([stall(shard=shard), *also, stall(shard=shard)], after_ms=200)
 
@@ -153,6 +156,7 @@ class WritePressureTests(RuleTests):
         self.connect(1)
 
     def report_pressure(self, ratio: float, for_ms: int, every_ms: int = 5_000) -> None:
+        """Let an engine report a stall and this write pressure at each interval of ``every_ms``."""
         for _ in range(for_ms // every_ms):
             self.happen([stall(), pressure(ratio), *fsyncs(3)], after_ms=every_ms - 50)
 
@@ -201,9 +205,9 @@ class WritePressureTests(RuleTests):
         self.assertNothing()
 
     def test_a_reading_of_nan_can_be_high(self) -> None:
-        nothing = window_event("Lsm.WritePressureUpdate", owner=7, node=1, ratio=float("nan"), high=True)
+        reading = window_event("Lsm.WritePressureUpdate", owner=7, node=1, ratio=float("nan"), high=True)
         for _ in range(7):
-            self.happen([stall(), nothing], after_ms=5_000)
+            self.happen([stall(), reading], after_ms=5_000)
         self.assertTrue(self.one().detail.endswith("its write pressure stays high."))
 
     def test_a_minute_without_a_reading_closes_it(self) -> None:

@@ -6,7 +6,7 @@ from tests.support.folds.windows import mark
 
 
 class TermBackTests(RuleTests):
-    """A term that decreases."""
+    """A term that decreases. In ``elected(1, 5)``, node 1 reports that it leads shard 7 in term 5."""
 
     rule = "term-back"
 
@@ -15,6 +15,7 @@ class TermBackTests(RuleTests):
         self.connect(1, 2)
 
     def report(self, node: int, *events: WindowEvent, incarnation: int = 1) -> None:
+        """Let a process of a node publish these events in one window."""
         self.happen(events, mark(node, incarnation, events=len(events)))
 
     def test_a_process_that_reports_a_lower_term_than_before_opens_it(self) -> None:

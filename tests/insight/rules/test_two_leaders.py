@@ -15,6 +15,7 @@ class TwoLeadersTests(RuleTests):
         self.connect(1, 2, 3)
 
     def elect(self, leader: int, term: int = 5, publisher: int | None = None, shard: int = 7) -> None:
+        """Publish an election. By default, the leader itself reports it."""
         node = leader if publisher is None else publisher
         self.happen([elected(leader, term, shard, publisher)], mark(node, events=1))
 

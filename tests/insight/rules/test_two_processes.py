@@ -8,6 +8,7 @@ from vizd.ingest.refused_publishers import RefusedPublishers
 
 
 def refused(name: str = "node-2", incarnation: int = 1) -> PublisherMark:
+    """Return the mark of a refused process that has the number of node 2."""
     return PublisherMark(PublisherId(2, name, incarnation), 1, 0, refused=True)
 
 
@@ -19,6 +20,7 @@ class TwoProcessesTests(RuleTests):
     def setUp(self) -> None:
         super().setUp()
         self.connect(1, 2)
+        # A second process of node 2 replaces the first one.
         self.connect(2, incarnation=2)
 
     def test_it_opens_with_a_refusal_and_closes_after_90_seconds_without_one(self) -> None:
@@ -67,5 +69,6 @@ class TwoProcessesTests(RuleTests):
         self.assertNothing()
 
     def test_without_nodes_there_is_no_data(self) -> None:
+        # Start again, without the connected nodes.
         RuleTests.setUp(self)
         self.assertNoDataUntil([], mark(1, connected=True))
