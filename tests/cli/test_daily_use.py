@@ -13,7 +13,7 @@ from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.processes.vizctl import VizctlCase, environment
 from tests.support.web.scripted_daemon import ScriptedDaemon
 from vizd.cli.shard_text import SHARD_COLUMNS, ShardTable
-from vizd.cli.times import INSTANT
+from vizd.cli.times import TIME_TYPE
 from vizd.client.timestamps import clock
 from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent, WalEvt
 
@@ -29,10 +29,10 @@ class TimeTests(SynchronousTestCase):
             ("1600000000001", "2020-09-13T12:26:40.001Z"),
             ("1000", "1970-01-01T00:00:01.000Z"),
         ):
-            self.assertEqual(clock(INSTANT.convert(typed, None, None).resolve(START_MS)), expected, typed)
+            self.assertEqual(clock(TIME_TYPE.convert(typed, None, None).resolve(START_MS)), expected, typed)
 
     def test_a_time_of_day_as_the_end_follows_the_beginning(self) -> None:
-        end = INSTANT.convert("22:20", None, None).resolve(START_MS, after_ms=START_MS - 60_000)
+        end = TIME_TYPE.convert("22:20", None, None).resolve(START_MS, after_ms=START_MS - 60_000)
         self.assertEqual(clock(end), "2023-11-14T22:20:00.000Z")
 
 
@@ -51,7 +51,7 @@ class ShardOrderTests(SynchronousTestCase):
         table = ShardTable({}, {1: "up", 2: "up", 3: "dead"}, {})
         orders = ["".join(str(each["shard"]) for each in table.sort(rows, column)) for column in SHARD_COLUMNS]
         self.assertEqual(orders, ["1234", "4321", "4231", "4312", "3421", "2431", "3421", "4321"])
-        narrow = [line.plain for line in table.lines(rows, 50, kept="heat")]
+        narrow = [line.plain for line in table.lines(rows, 50, kept_column="heat")]
         self.assertLessEqual(max(map(len, narrow)), 50)
         self.assertTrue(narrow[0].endswith("heat"))
 

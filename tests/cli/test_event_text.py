@@ -6,7 +6,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import event_json
 from tools.samples import sample
-from vizd.cli.event_text import SHORT_TYPES, event_text, subject_text, with_known_nodes
+from vizd.cli.event_text import TYPE_LABELS, event_text, subject_text, with_known_nodes
 from vizd.cli.shard_text import shard_text
 from vizd.cli.times import duration_text
 from vizd.client.timestamps import clock
@@ -20,7 +20,7 @@ def line(event: dict[str, Any]) -> str:
         return f"N{node}"
 
     name = event["event"]["type"]
-    return f"{SHORT_TYPES.get(name, name)} | {subject_text(event, named)} | {event_text(event, named)}"
+    return f"{TYPE_LABELS.get(name, name)} | {subject_text(event, named)} | {event_text(event, named)}"
 
 
 class EventTextTests(SynchronousTestCase):

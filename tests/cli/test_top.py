@@ -139,10 +139,10 @@ class ModelTests(SynchronousTestCase):
             cluster(node_is(2), shard_is(1, 2), shard_is(2, 2), shard_is(3, None, "unknown"), change=9)
         )
         self.assertEqual(
-            (self.model.change, dict(self.model.led_shards()), self.model.unknown_leaders), (9, {2: 2}, [3])
+            (self.model.change, dict(self.model.led_counts()), self.model.unknown_leaders), (9, {2: 2}, [3])
         )
         self.model.update_statuses(cluster(shard_is(1, None, "none"), node_is(2, "forgotten"), change=11))
-        self.assertEqual((self.model.leaderless, dict(self.model.led_shards()), self.model.nodes), ([1], {2: 1}, {}))
+        self.assertEqual((self.model.leaderless, dict(self.model.led_counts()), self.model.nodes), ([1], {2: 1}, {}))
         self.model.process_message(Connected(version="x"), NOW_MS)
         self.assertIsNone(self.model.change, "another daemon numbers its changes differently")
         self.model.update_statuses(cluster(shard_is(2, 2)))
@@ -209,7 +209,7 @@ class InstantTests(SynchronousTestCase):
         shown = []
         for act, *times_ms in ((summarize, 1), (answer, 1), (summarize, 2), (answer, 2, 3), (summarize, 3), (answer,)):
             act(*times_ms)
-            shown.append((model.summary and model.summary.at_ms, model.led_shards()[1]))
+            shown.append((model.summary and model.summary.at_ms, model.led_counts()[1]))
         self.assertEqual(shown, [(1, 0), (1, 1), (1, 1), (2, 2), (2, 2), (3, 3)])
 
 

@@ -23,7 +23,7 @@ from tests.support.programs import program
 from tests.support.tcp_proxy import Proxy
 from tests.support.web.scripted_daemon import ScriptedDaemon, closing
 from vizd.cli.commands import events as event_commands
-from vizd.cli.filters import Filter
+from vizd.cli.filters import FilterOptions
 from vizd.cli.options import CommonOptions
 from vizd.client.errors import DaemonError
 from vizd.client.subscription import Subscription
@@ -258,7 +258,9 @@ class RareAnswerTests(VizctlCase):
         coverage: list[Any] = [{"nodes": []}, 503, {"nodes": [{"node": 1, "name": "db-1"}]}]
         daemon = ScriptedDaemon(self, [BATCH, BATCH, BATCH, ERROR], coverage=coverage)
         with redirect_stdout(io.StringIO()) as output, self.assertRaisesRegex(DaemonError, "the end"):
-            asyncio.run(event_commands._print_stream(CommonOptions(daemon.url), Subscription(), Filter((), (), ())))
+            asyncio.run(
+                event_commands._print_stream(CommonOptions(daemon.url), Subscription(), FilterOptions((), (), ()))
+            )
         self.assertEqual(re.findall("node 1|db-1", output.getvalue()), ["node 1", "db-1", "db-1"])
         self.assertEqual(daemon.targets.count("/api/coverage"), 3)
 

@@ -3,8 +3,9 @@
 ``main`` is its entry point, ``commands`` has the commands, and ``top`` the screen of ``vizctl top``. The other modules
 are what the commands share:
 
-- options: ``options``, ``grpc_options``, ``filters`` and ``times``
+- parsing the options: ``options``, ``grpc_options``, ``filters`` and ``times``
 - further requests to the daemon: ``lookup`` and ``nodes_over_http``
 - running and printing: ``running``, ``output`` and ``progress``
-- texts: ``event_text``, ``incident_text``, ``shard_text``, ``table_text``, ``spreadsheet`` and ``text``
+- turning answers into text: ``event_text``, ``incident_text``, ``shard_text``, ``table_text``, ``spreadsheet`` and
+  ``text``
 """

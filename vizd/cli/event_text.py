@@ -12,7 +12,7 @@ from vizd.events.catalogue import KINDS, REASON_TEXTS, TYPES, TYPES_BY_NAME, Eve
 from vizd.events.text_template import Part, parse_template
 
 __all__ = [
-    "SHORT_TYPES",
+    "TYPE_LABELS",
     "NameOf",
     "event_class_of",
     "event_text",
@@ -22,12 +22,12 @@ __all__ = [
     "with_known_nodes",
 ]
 
-SHORT_TYPES = {event_type.name: event_type.label for event_type in TYPES}
-"""The labels of the types, by name."""
+TYPE_LABELS = {event_type.name: event_type.label for event_type in TYPES}
+"""The short label of each event type, by its name."""
 _SHARD_FIELDS = {event_type.name: event_type.subject_shard for event_type in TYPES if event_type.subject_shard}
 """For each type whose events are about a shard, the field with that shard."""
 _TEMPLATES = {(kind.type.name, kind.name): parse_template(kind, kind.text) for kind in KINDS}
-"""By the names of the type and of the kind. ``vizd.events.text_template`` explains their syntax."""
+"""The template of each kind, by the names of its type and of the kind. ``vizd.events.text_template`` has the syntax."""
 _BYTE_UNITS = ("B", "KB", "MB", "GB", "TB", "PB", "EB")
 
 NameOf = Callable[[int], str]
@@ -55,16 +55,16 @@ def event_class_of(event: Mapping[str, Any]) -> EventClass | None:
     event_type = TYPES_BY_NAME.get(event["event"]["type"].lower())
     if event_type is None:
         return None
-    name = kind_of(event)
+    kind_name = kind_of(event)
     for kind in event_type.kinds:
         # In the catalogue, a type without kinds has one kind without a name.
-        if kind.name in (name, ""):
+        if kind.name in (kind_name, ""):
             return kind.event_class
     return None
 
 
 def with_known_nodes(event: Mapping[str, Any], known: Container[int]) -> Mapping[str, Any]:
-    """Return the event with its publisher in place of an unknown node.
+    """Return a copy of the event, in which its publisher replaces the two wrong node numbers that NoriKV sends.
 
     NoriKV reports an elected leader by a hash that is not the number of a node, and the log of a Raft group reports
     node 0. In both cases the node that is meant has published the event.
@@ -106,10 +106,11 @@ def _part_text(part: Part, fields: Mapping[str, Any], name_of: NameOf) -> str:
     if isinstance(part, str):
         return part
     values: list[Any] = [fields.get(name) for name in part.fields]
-    # A field can be missing, and NaN and the infinities are null in JSON.
+    # A value is ``None`` if its field is missing, or if it was NaN or infinite, which JSON sends as null.
     if None in values:
         return "-"
-    # This format can have a second field for an unknown node. Here, ``with_known_nodes`` serves that purpose.
+    # The format ``node`` can have a second field, which stands in for an unknown node. It is ignored here, because
+    # ``with_known_nodes`` makes that replacement.
     if part.format == "node":
         return name_of(values[0])
     return _FORMATS[part.format](*values)
@@ -139,4 +140,4 @@ _FORMATS: dict[str, Callable[..., str]] = {
     "change": lambda before, after: f"{before} to {after}",
     "bytes_change": lambda before, after: f"{_bytes_text(before)} into {_bytes_text(after)}",
 }
-"""The formats of ``vizd.events.text_template``, except ``node``."""
+"""For each format of ``vizd.events.text_template`` except ``node``, the function that turns its values into text."""

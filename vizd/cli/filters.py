@@ -10,30 +10,32 @@ from typing import Any, NamedTuple
 import click
 from click.shell_completion import CompletionItem
 
-from vizd.cli.lookup import MAX_ID, distinct_labels, load_node_names, read_labels
+from vizd.cli.lookup import MAX_ID, distinct_labels, read_labels, read_node_names
 from vizd.cli.options import Command
 from vizd.cli.output import Output
 from vizd.client.api import Api
 from vizd.events.catalogue import TYPES, TYPES_BY_NAME
 
-__all__ = ["Filter", "resolve_filter", "with_filter_options"]
+__all__ = ["FilterOptions", "resolve_filter", "with_filter_options"]
 
 _NUMBERED_NODE = re.compile(r"(?:node[ -]?)?0*([0-9]{1,10})")
 """``2``, ``node 2`` or ``node-02``. The group is the number without leading zeros."""
 _NUMBERED_SHARD = re.compile(r"(?:s|shard[ -]?)?0*([0-9]{1,10})")
-"""``2``, ``s2`` or ``shard 2``, with the same group."""
+"""``2``, ``s2`` or ``shard 2``. The group is the number without leading zeros."""
 _TYPES_BY_WORD = TYPES_BY_NAME | {event_type.label.lower(): event_type for event_type in TYPES}
-"""A user can also type the short label that the output has."""
+"""The event types by the words that a user can type, in lower case: their names, and their labels in the output."""
 _ISOLATES = "\u2068\u2069"
 """The daemon puts these invisible characters around a name that is written from right to left."""
-_MAX_LISTED = 8
-"""A message about an unknown node lists this many known ones."""
+_MAX_LISTED_NODES = 8
+"""A message about an unknown node lists at most this many known ones."""
 
 
-class Filter(NamedTuple):
+class FilterOptions(NamedTuple):
     """The values of the filter options. An empty list matches all events.
 
-    :ivar nodes: as they were typed: numbers, names or labels.
+    :ivar nodes: as they were typed: numbers, names or labels. ``resolve_filter`` turns them into numbers.
+    :ivar types: the names of event types, such as ``Raft``.
+    :ivar shards: the numbers of shards.
     """
 
     nodes: Sequence[str]
@@ -50,7 +52,7 @@ class Filter(NamedTuple):
 
 
 class _List(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.2.
-    """Items with commas between them."""
+    """The type of an option whose value is a list of items with commas between them."""
 
     name = "list"
 
@@ -58,20 +60,20 @@ class _List(click.ParamType):  # type: ignore[type-arg] # Only generic since cli
         try:
             return [self.convert_item(part.strip()) for part in str(value).split(",")]
         except ValueError as error:
-            self.fail(f"{error}, with commas between them", param, ctx)
+            self.fail(str(error), param, ctx)
 
     @abstractmethod
     def convert_item(self, text: str) -> Any:
         """Return the value of one item.
 
-        :raises ValueError: it is invalid. The message says what would be valid.
+        :raises ValueError: the item is invalid. The message is shown to the user.
         """
 
 
 class _Nodes(_List):
     def convert_item(self, text: str) -> str:
         if not text:
-            raise ValueError("a node is empty: use names or numbers")
+            raise ValueError("a node is empty: use names or numbers, with commas between them")
         return text
 
 
@@ -79,7 +81,7 @@ class _Shards(_List):
     def convert_item(self, text: str) -> int:
         shard = _parse_id(_NUMBERED_SHARD, text)
         if shard is None:
-            raise ValueError(f"{text!r} is not a shard: use numbers such as 2 or s2")
+            raise ValueError(f"{text!r} is not a shard: use numbers such as 2 or s2, with commas between them")
         return shard
 
 
@@ -87,10 +89,11 @@ class _Types(_List):
     def convert_item(self, text: str) -> str:
         if text.lower() not in _TYPES_BY_WORD:
             names = ", ".join(event_type.name for event_type in TYPES)
-            raise ValueError(f"{text!r} is not an event type: use {names}")
+            raise ValueError(f"{text!r} is not an event type: use {names}, with commas between them")
         return _TYPES_BY_WORD[text.lower()].name
 
     def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
+        """Complete the last item of the list, for the Tab key of a shell."""
         earlier_items, comma, prefix = incomplete.rpartition(",")
         names = [event_type.name.lower() for event_type in TYPES]
         return [CompletionItem(f"{earlier_items}{comma}{name}") for name in names if name.startswith(prefix.lower())]
@@ -105,7 +108,7 @@ def _parse_id(pattern: re.Pattern[str], text: str) -> int | None:
 
 
 def with_filter_options(command: Command) -> Command:
-    """Add the options to ``command``, as its parameter ``event_filter``. Repeated options are joined."""
+    """Add the three options to ``command``, which receives them in its parameter ``filter_options``."""
 
     @click.option(
         "--nodes",
@@ -124,9 +127,11 @@ def with_filter_options(command: Command) -> Command:
         shards: Sequence[list[int]],
         **values: Any,
     ) -> Any:
-        # Each use of an option has given one list.
-        event_filter = Filter(nodes=list(chain(*nodes)), types=list(chain(*types)), shards=list(chain(*shards)))
-        return command(*arguments, event_filter=event_filter, **values)
+        # An option can be repeated. Each use of it has given one list, and these are joined.
+        filter_options = FilterOptions(
+            nodes=list(chain(*nodes)), types=list(chain(*types)), shards=list(chain(*shards))
+        )
+        return command(*arguments, filter_options=filter_options, **values)
 
     return run_with_filter
 
@@ -134,26 +139,22 @@ def with_filter_options(command: Command) -> Command:
 # From names to numbers.
 
 
-async def resolve_filter(output: Output, api: Api, event_filter: Filter) -> dict[str, Any]:
-    """Return ``nodes``, ``types`` and ``shards`` for a request, and warn about numbers that the daemon does not know.
+async def resolve_filter(output: Output, api: Api, filter_options: FilterOptions) -> dict[str, Any]:
+    """Return the arguments ``nodes``, ``types`` and ``shards`` of a request, with each node as its number.
 
-    If there is a filter for nodes, their names are also stored in ``output``.
-
-    :raises click.UsageError: one of the names is not that of any node.
+    :param output: receives a warning for each number of a node or shard that the daemon does not know.
+    :raises click.UsageError: no node has one of the names.
     """
     nodes: list[int] = []
-    if event_filter.nodes:
-        await load_node_names(output, api)
-        labels = distinct_labels(output.node_names, await read_labels(api))
-        for word in event_filter.nodes:
-            nodes += _resolve_node(output, word, labels)
-    if event_filter.shards:
-        await _warn_about_unknown_shards(output, api, event_filter.shards)
-    return {"nodes": nodes, "types": event_filter.types, "shards": event_filter.shards}
+    if filter_options.nodes:
+        nodes = await _resolve_nodes(output, api, filter_options.nodes)
+    if filter_options.shards:
+        await _warn_about_unknown_shards(output, api, filter_options.shards)
+    return {"nodes": nodes, "types": filter_options.types, "shards": filter_options.shards}
 
 
 async def _warn_about_unknown_shards(output: Output, api: Api, shards: Sequence[int]) -> None:
-    # Only the statuses are needed. Events of this type are rare, so the answer is small.
+    # Only the statuses of the shards are needed. Events of the type ``Shard`` are rare, so the answer is small.
     state = await api.state(types=("shard",), shards=shards)
     # Older daemons do not list their shards.
     if "shards" not in state:
@@ -164,21 +165,35 @@ async def _warn_about_unknown_shards(output: Output, api: Api, shards: Sequence[
         output.print_warning(f"--shards: the daemon knows no shard {numbers}")
 
 
-def _resolve_node(output: Output, word: str, labels: Mapping[int, str]) -> list[int]:
-    """Return the nodes that a word means. These are several if they have the same name."""
+async def _resolve_nodes(output: Output, api: Api, words: Sequence[str]) -> list[int]:
+    """Return the numbers of the nodes that a user has typed."""
+    names = await read_node_names(api)
+    labels = distinct_labels(names, await read_labels(api))
+    nodes = []
+    for word in words:
+        matches = _matching_nodes(word, names, labels)
+        if not matches:
+            raise click.UsageError(_unknown_node_text(word, labels))
+        # An unknown number is only worth a warning, because its node can connect later.
+        if any(node not in labels for node in matches):
+            output.print_warning(_unknown_node_text(word, labels))
+        nodes += matches
+    return nodes
+
+
+def _matching_nodes(word: str, names: Mapping[int, str], labels: Mapping[int, str]) -> list[int]:
+    """Return the nodes that a word means. The first of these readings that fits is used:
+
+    1. The word is only digits, and a known node has this number.
+    2. The word is the label of a node.
+    3. The word is a name. Several nodes can have the same one.
+    4. The word is a number such as ``2`` or ``node 2``, whether or not such a node is known.
+    """
     number = _parse_id(_NUMBERED_NODE, word)
-    # For "2", the node with this number has priority. For "node 2", a node with this label or name has.
-    if number is not None and number in labels and word.isdigit():
-        return [number]
-    named_nodes = _nodes_called(word, labels) or _nodes_called(word, output.node_names)
-    if named_nodes:
-        return named_nodes
-    if number is None:
-        raise click.UsageError(_unknown_node_text(word, labels))
-    # An unknown number is no error, because its node can connect later.
-    if number not in labels:
-        output.print_warning(_unknown_node_text(word, labels))
-    return [number]
+    by_number = [] if number is None else [number]
+    if word.isdigit() and number in labels:
+        return by_number
+    return _nodes_called(word, labels) or _nodes_called(word, names) or by_number
 
 
 def _nodes_called(word: str, names: Mapping[int, str]) -> list[int]:
@@ -197,7 +212,7 @@ def _unknown_node_text(word: str, labels: Mapping[int, str]) -> str:
     text = f"--nodes: the daemon knows no node {word!r}"
     known = sorted(labels.values())
     if known:
-        text += "; it has " + ", ".join(known[:_MAX_LISTED])
-    if len(known) > _MAX_LISTED:
+        text += "; it has " + ", ".join(known[:_MAX_LISTED_NODES])
+    if len(known) > _MAX_LISTED_NODES:
         text += ", ..."
     return text

@@ -31,11 +31,12 @@ __all__ = [
 ]
 
 _LOCAL_HOSTS = ("127.0.0.1", "localhost", "::1")
+"""With one of these hosts, ``--url`` names the same machine as the default of ``--grpc``."""
 
 with_grpc_target = click.option(
     "--grpc", "target", default="127.0.0.1:9091", show_default=True, metavar="HOST:PORT", help="gRPC port of the daemon"
 )
-"""A command with this option has to call ``check_grpc_host``, itself or through ``operator_access``."""
+"""Adds the parameter ``target``. The command has to call ``check_grpc_host``, itself or through ``operator_access``."""
 with_force = click.option(
     "--force", is_flag=True, help="publish even if the same nodes are connected, and replace them"
 )
@@ -60,7 +61,10 @@ def with_client_certificate(command: Command) -> Command:
 
 
 def grpc_token(options: CommonOptions, publish_token_file: Path | None) -> Token | None:
-    """Return the token for the gRPC port: that of ``--publish-token-file``, or else that of ``--token-file``."""
+    """Return a function that reads the token for the gRPC port; ``None`` without a token file.
+
+    ``--publish-token-file`` has priority over ``--token-file``.
+    """
     if publish_token_file is None:
         return options.token()
     return partial(first_token, publish_token_file)
@@ -69,9 +73,9 @@ def grpc_token(options: CommonOptions, publish_token_file: Path | None) -> Token
 def grpc_credentials(
     options: CommonOptions, tls_cert: Path | None = None, tls_key: Path | None = None
 ) -> "grpc.ChannelCredentials | None":
-    """Return the TLS credentials for the gRPC port. Without ``--ca`` there are none, and no encryption.
+    """Return the TLS credentials for the gRPC port; ``None`` without ``--ca``, for a connection without encryption.
 
-    :raises ValueError: a file can't be used.
+    :raises ValueError: a PEM file can't be used, or only one of ``tls_cert`` and ``tls_key`` is given.
     """
     if options.ca is None:
         return None
@@ -81,10 +85,10 @@ def grpc_credentials(
 def operator_access(
     options: CommonOptions, publish_token_file: Path | None, tls_cert: Path | None, tls_key: Path | None
 ) -> tuple[Token | None, "grpc.ChannelCredentials | None"]:
-    """Return the token and the credentials for an operator's request.
+    """Check the options of an operator's request, and return its ``grpc_token`` and its ``grpc_credentials``.
 
-    :raises click.UsageError: the options contradict each other.
-    :raises ValueError: a file can't be used.
+    :raises click.UsageError: a client certificate is given without ``--ca``, or ``check_grpc_host`` fails.
+    :raises ValueError: a PEM file can't be used, or only one of ``tls_cert`` and ``tls_key`` is given.
     """
     if (tls_cert or tls_key) and not options.ca:
         raise click.UsageError("--tls-cert and --tls-key need --ca")
@@ -93,13 +97,14 @@ def operator_access(
 
 
 def check_grpc_host(options: CommonOptions) -> None:
-    """Refuse the default of ``--grpc`` while ``--url`` names another machine: the user means that daemon.
+    """Check that a command does not go to the local daemon by default, while the user means the one at ``--url``.
 
-    :raises click.UsageError: the command would reach the wrong daemon.
+    :raises click.UsageError: ``--url`` names another machine, and ``--grpc`` is not given.
     """
     context = click.get_current_context()
     has_default_target = context.get_parameter_source("target") is ParameterSource.DEFAULT
-    if has_default_target and options.has_url and _host_in(options.url) not in _LOCAL_HOSTS:
+    has_remote_url = options.has_url and _host_in(options.url) not in _LOCAL_HOSTS
+    if has_default_target and has_remote_url:
         raise click.UsageError(
             f"{context.info_name} does not use --url: give the gRPC port of that daemon as --grpc HOST:PORT"
         )
@@ -107,6 +112,7 @@ def check_grpc_host(options: CommonOptions) -> None:
 
 def _host_in(url: str) -> str | None:
     """Return the host of a URL that may lack its scheme; ``None`` if it is invalid."""
+    # ``urlsplit`` finds a host only after two slashes.
     if "//" not in url:
         url = f"//{url}"
     try:

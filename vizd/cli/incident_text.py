@@ -27,8 +27,9 @@ SEVERITY_WIDTH = len("critical ")
 """The width of the severity at the start of the line of an incident or a finding."""
 _LABEL_WIDTH = len("12:34:56.789")
 """The label of a detail is the time of a step, or a word such as ``impact``."""
-DETAIL_INDENT = _LABEL_WIDTH + 4
-"""Where the text starts in each of ``detail_lines``: after a label with two spaces on each side."""
+_LABEL_MARGIN = "  "
+DETAIL_INDENT = len(_LABEL_MARGIN) + _LABEL_WIDTH + len(_LABEL_MARGIN)
+"""Where the text starts in each of ``detail_lines``."""
 
 
 def is_over(incident: Incident) -> bool:
@@ -37,7 +38,7 @@ def is_over(incident: Incident) -> bool:
 
 
 def title_line(incident: Incident, now_ms: int) -> str:
-    """Return severity, time, title, how long the incident lasts or lasted, and its id."""
+    """Return the first line of an incident: its severity, start and title, and in brackets its state and its id."""
     severity = incident["severity"].ljust(SEVERITY_WIDTH)
     text = join_sentences(incident["title"], incident["rest"])
     state = _state_text(incident, now_ms)
@@ -49,7 +50,7 @@ def title_line(incident: Incident, now_ms: int) -> str:
 def _state_text(incident: Incident, now_ms: int) -> str:
     if incident["part_of"] is not None:
         return f"now a part of {incident['part_of']}"
-    # Such an incident has no end yet, but its problems no longer last.
+    # An incident stays open for a while after its problems have ended. Its duration must not seem to grow then.
     if incident["open"] and is_over(incident):
         return "over"
     if incident["to_ms"] is None:
@@ -59,7 +60,10 @@ def _state_text(incident: Incident, now_ms: int) -> str:
 
 def detail_lines(incident: Incident) -> list[str]:
     """Return one line for each step, effect and changed measurement, the impact, and the advice."""
-    return [f"  {label:<{_LABEL_WIDTH}}  {text}" for label, text in _labelled_details(incident)]
+    lines = []
+    for label, text in _labelled_details(incident):
+        lines.append(f"{_LABEL_MARGIN}{label.ljust(_LABEL_WIDTH)}{_LABEL_MARGIN}{text}")
+    return lines
 
 
 def _labelled_details(incident: Incident) -> Iterator[tuple[str, str]]:
@@ -92,13 +96,13 @@ def _step_time(at_ms: int, day: str) -> str:
 
 
 def impact_texts(impact: Impact) -> Iterator[str]:
-    """Yield the sentences about what users have noticed."""
+    """Yield the sentences about what users of the database have noticed."""
     stopped_count = impact["shards"]
     if stopped_count:
         duration = _shards_duration_text(stopped_count, impact["no_writes_ms"])
         yield f"{quantity_text(stopped_count, 'shard')} took no writes for {duration}."
 
-    # Older daemons do not report the shards at risk.
+    # The fields that start with ``unknown`` are about the shards at risk. Older daemons do not send them.
     at_risk_count = impact.get("unknown_shards", 0)
     at_risk_ms = impact.get("unknown_ms", 0)
     if at_risk_count:
@@ -109,6 +113,7 @@ def impact_texts(impact: Impact) -> Iterator[str]:
         else:
             yield f"{shards} probably took no writes for {duration}."
     elif at_risk_ms:
+        # The count has only further shards, so all that were at risk are among those that also took no writes.
         yield f"Writes were also at risk for {duration_text(at_risk_ms)}."
 
     if impact["may_have_lost_data"]:
@@ -116,14 +121,14 @@ def impact_texts(impact: Impact) -> Iterator[str]:
 
 
 def _shards_duration_text(shard_count: int, duration_ms: int) -> str:
-    """Return for how long shards were affected. Of several shards, not each one was affected all the time."""
+    """Return for how long shards were affected. For several, this is an upper bound: some may have recovered sooner."""
     if shard_count == 1:
         return duration_text(duration_ms)
     return f"up to {duration_text(duration_ms)}"
 
 
 def silence_text(silence: Mapping[str, Any]) -> str:
-    """Return a sentence about a silence, which has the fields of those in a summary."""
+    """Return a sentence about a silence, from the fields of ``vizd.client.incidents.Silence``."""
     subject = f"Notifications about {silence['about']}" if silence["about"] else "All notifications"
     # The date and the time of day, without the milliseconds.
     until = time_text(silence["until_ms"])[: TIME_OF_DAY.stop]
@@ -132,7 +137,7 @@ def silence_text(silence: Mapping[str, Any]) -> str:
 
 
 class _Version(NamedTuple):
-    """What was printed about an incident."""
+    """The title and the detail lines of one version of an incident."""
 
     title: str = ""
     lines: tuple[str, ...] = ()
@@ -141,33 +146,33 @@ class _Version(NamedTuple):
 class FollowedIncidents:
     """Remembers the open incidents of ``incidents --follow``, so that each of their lines is printed only once.
 
-    :cvar MAX_FOLLOWED: beyond this number, the one that has not changed for the longest time is removed. Its next
-        version is then printed as a whole. A daemon has fewer open incidents.
+    :cvar MAX_FOLLOWED: bounds the memory; a real daemon has fewer open incidents. Beyond this number, the incident that
+        has not changed for the longest time is forgotten, so its next version is printed as a whole.
     """
 
     MAX_FOLLOWED = 1_000
 
     def __init__(self) -> None:
         self._printed: dict[str, _Version] = {}
-        """By id, in the order of their last change."""
+        """The last version of each open incident by its id, in the order in which these versions have arrived."""
 
     @property
     def open_ids(self) -> set[str]:
         """The ids of the followed incidents."""
         return set(self._printed)
 
-    def new_lines(self, incident: Incident) -> list[str] | None:
-        """Take the next version of an incident, and return the detail lines that the last version did not have.
+    def update(self, incident: Incident) -> list[str] | None:
+        """Store the next version of an incident, and return the detail lines that the last version did not have.
 
         The list is empty if only the title has changed. ``None`` means that there is nothing to print.
         """
-        # The time without writes grows with each version, so the impact is printed only at the end.
+        # The time without writes grows with each version, so the impact is printed only when the incident has ended.
         if incident["open"]:
             incident = {**incident, "impact": None}
-        # For the same reason, titles are compared as if no time had passed.
+        # The duration in the title grows, too, so titles are compared as if no time had passed.
         title = title_line(incident, now_ms=incident["from_ms"])
         version = _Version(title, tuple(detail_lines(incident)))
-        # An ended incident is forgotten. An open one is inserted again, which makes it the one that has changed last.
+        # An ended incident is forgotten. An open one is inserted again, which moves it to the end of the order.
         previous = self._printed.pop(incident["id"], _Version())
         if incident["open"]:
             self._remember(incident["id"], version)

@@ -1,4 +1,8 @@
-"""Asks the daemon for what a command needs beside its main request: the daemon's time, and the names of its nodes."""
+"""Asks the daemon for what a command needs beside its main request: the daemon's time, and the names of its nodes.
+
+A node chooses its *name* itself, so a name can be long, or the same as that of another node. Its *label* is the short
+form that the daemon uses in sentences, such as ``node 2``.
+"""
 
 from collections import Counter
 from collections.abc import Mapping
@@ -15,6 +19,7 @@ __all__ = [
     "distinct_labels",
     "load_node_names",
     "read_labels",
+    "read_node_names",
     "read_state_without_events",
     "resolve_span",
     "resolve_time",
@@ -28,7 +33,7 @@ _MAX_NAME_LENGTH = 24
 
 async def read_state_without_events(api: Api, at_ms: int | None = None) -> dict[str, Any]:
     """Return a small answer of ``/api/state``: its time, its position and the statuses of the nodes."""
-    # The endpoint can't leave out the events, but it can filter them. No cluster moves a shard with this number.
+    # The endpoint can't leave out the events, so this asks for those of a shard that no real cluster has.
     return await api.state(at_ms=at_ms, types=("shard",), shards=(MAX_ID,))
 
 
@@ -36,14 +41,14 @@ async def read_state_without_events(api: Api, at_ms: int | None = None) -> dict[
 
 
 async def daemon_now_ms(api: Api) -> int:
-    """Return the time of the daemon, which can differ from that of this machine. For an opened file: its end."""
+    """Return the current time by the daemon's clock. A daemon that serves an incident file gives the file's end."""
     state = await read_state_without_events(api)
     return int(state["at"])
 
 
 async def resolve_time(api: Api, time: Time | None) -> int | None:
     """Return the time of an option in milliseconds since the Unix epoch; ``None`` if the option was not given."""
-    time_ms, _ = await resolve_span(api, time, None)
+    time_ms, _ = await resolve_span(api, start=time, end=None)
     return time_ms
 
 
@@ -52,16 +57,17 @@ async def resolve_span(api: Api, start: Time | None, end: Time | None) -> tuple[
 
     The daemon is asked for its time only if one of them depends on it.
 
-    :raises ValueError: they are in the wrong order.
+    :raises ValueError: ``start`` is after ``end``.
     """
     needs_now = any(time is not None and time.kind != "fixed" for time in (start, end))
+    # A fixed time ignores ``now_ms``, so any value will do for it.
     now_ms = await daemon_now_ms(api) if needs_now else 0
     from_ms = None
     to_ms = None
     if start is not None:
         from_ms = start.resolve(now_ms)
     if end is not None:
-        # After a time of day, another one means its next occurrence, as in --from 23:50 --to 00:10.
+        # If both are times of day, the end is the first such time after the start, as in --from 23:50 --to 00:10.
         starts_at_time_of_day = start is not None and start.kind == "of-day"
         after_ms = from_ms if starts_at_time_of_day else None
         to_ms = end.resolve(now_ms, after_ms)
@@ -75,13 +81,12 @@ async def resolve_span(api: Api, start: Time | None, end: Time | None) -> tuple[
 
 async def load_node_names(output: Output, api: Api) -> None:
     """Store the names of all nodes in ``output``, and a label for each node whose name is long or not unique."""
-    coverage = await api.coverage()
+    output.node_names.update(await read_node_names(api))
     names = output.node_names
-    names.update({node["node"]: node["name"] for node in coverage["nodes"]})
-    uses = Counter(names.values())
+    name_counts = Counter(names.values())
 
     def needs_label(name: str) -> bool:
-        return len(name) > _MAX_NAME_LENGTH or uses[name] > 1
+        return len(name) > _MAX_NAME_LENGTH or name_counts[name] > 1
 
     nodes_to_label = [node for node, name in names.items() if name and needs_label(name)]
     if nodes_to_label:
@@ -89,21 +94,28 @@ async def load_node_names(output: Output, api: Api) -> None:
         output.node_labels = {node: labels[node] for node in nodes_to_label}
 
 
+async def read_node_names(api: Api) -> dict[int, str]:
+    """Return the name of each node that has published, by its number."""
+    coverage = await api.coverage()
+    return {node["node"]: node["name"] for node in coverage["nodes"]}
+
+
 async def read_labels(api: Api) -> dict[int, str]:
-    """Return the *label* of each node: its short name in the daemon's sentences. With older daemons it is empty."""
+    """Return the label of each node, by its number. An older daemon has no labels, so each is an empty string."""
     state = await read_state_without_events(api)
     return {status["node"]: status.get("label", "") for status in state.get("nodes", ())}
 
 
 def distinct_labels(names: Mapping[int, str], labels: Mapping[int, str]) -> dict[int, str]:
-    """Return a different text for each node: the daemon's label, or else its name, if necessary with its number.
+    """Return a text for each node that tells it from the others: its label, or else its name.
 
-    A node with neither is left out.
+    A name that several nodes have is followed by the number, as in ``db#2``. A node without a label and without a name
+    is left out.
     """
-    uses = Counter(names.values())
+    name_counts = Counter(names.values())
     texts = {}
     for node, name in names.items():
         if name:
-            texts[node] = name if uses[name] == 1 else f"{name}#{node}"
+            texts[node] = name if name_counts[name] == 1 else f"{name}#{node}"
     texts.update({node: label for node, label in labels.items() if label})
     return texts

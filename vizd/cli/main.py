@@ -64,21 +64,23 @@ def vizctl(context: click.Context, /, **values: Any) -> None:
 
 
 def main() -> NoReturn:
-    """Run ``vizctl``. Unlike click, this reports an invalid option in one line, like any other error."""
-    # The encoding of the terminal may lack characters that the name of a node has.
+    """Run ``vizctl``. An invalid option is reported in one line like any other error, without click's usage text."""
+    # The name of a node can have characters that the terminal's encoding lacks. Print these as escapes.
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, TextIOWrapper):
             stream.reconfigure(errors="backslashreplace")
     try:
         # Without its standalone mode, click leaves its exceptions to this function.
-        sys.exit(vizctl.main(prog_name="vizctl", standalone_mode=False))
+        exit_status = vizctl.main(prog_name="vizctl", standalone_mode=False)
     except click.exceptions.NoArgsIsHelpError as help_request:
         help_request.show()
         sys.exit(help_request.exit_code)
     except click.ClickException as error:
         _exit_with_usage_error(error)
     except click.Abort:
+        # This is how click reports Ctrl-C.
         sys.exit(INTERRUPTED)
+    sys.exit(exit_status)
 
 
 def _exit_with_usage_error(error: click.ClickException) -> NoReturn:
@@ -92,7 +94,10 @@ def _exit_with_usage_error(error: click.ClickException) -> NoReturn:
 
 
 def _command_name() -> str | None:
-    """Return the first argument that names a command. Click has not found it if an option before it is invalid."""
+    """Return the first argument that names a command; ``None`` if there is none.
+
+    Click can't be asked for this: after an invalid option, it does not parse the arguments that follow.
+    """
     for argument in sys.argv[1:]:
         if argument in vizctl.commands:
             return argument

@@ -1,7 +1,7 @@
 """The options that all commands have: the address of the daemon, the credentials for it, and the form of the output.
 
 They can be before or after the command, so both ``vizctl`` itself and each command declare them. A value after the
-command has priority over one before it, and that over an environment variable.
+command has the highest priority, one before the command is next, and an environment variable is last.
 """
 
 import functools
@@ -34,9 +34,11 @@ Command = Callable[..., Any]
 class CommonOptions:
     """The values of the common options.
 
+    :ivar url: the daemon's HTTP port.
     :ivar has_url: whether ``url`` was given, as an option or in the environment.
+    :ivar token_file: a file whose first token is sent to the daemon.
     :ivar ca: PEM file with the CA that signed the daemon's certificate.
-    :ivar is_json: print JSON, one item per line.
+    :ivar is_json: whether to print JSON, one item per line.
     """
 
     url: str = DEFAULT_URL
@@ -60,7 +62,7 @@ class CommonOptions:
         return Subscriber(self.url, subscription, token=self.token(), ca=self.ca)
 
     def token(self) -> Token | None:
-        """Return a function that reads the token file anew for each connection; ``None`` without such a file."""
+        """Return a function that reads the token from its file each time it is needed; ``None`` without such a file."""
         if self.token_file is None:
             return None
         return functools.partial(first_token, self.token_file)
@@ -91,12 +93,12 @@ def with_common_options(command: Command) -> Command:
         options = CommonOptions(has_url="url" in given, **given)
         return command(options, **values)
 
-    # Only ``vizctl`` itself reads the environment. Here, a variable would override an option before the command.
+    # Only ``vizctl`` itself reads the environment. If the command did, a variable would override an option before it.
     return _add_options(run_with_options, variables={})
 
 
 def _add_options(command: Command, variables: Mapping[str, str]) -> Command:
-    """Add the common options to a command. The value of one that is not given is ``None``.
+    """Add the common options to a command. An option that the user has not given has the value ``None``.
 
     :param variables: the environment variables to read, by the name of their option.
     """
@@ -125,7 +127,7 @@ def _add_options(command: Command, variables: Mapping[str, str]) -> Command:
             help="no colours; or set NO_COLOR",
         ),
     ]
-    # As with decorators, the help lists the option first that is applied last.
+    # The help lists options in the reverse of the order in which they are added.
     for option in reversed(options):
         command = option(command)
     return command

@@ -17,7 +17,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from vizd.cli.event_text import SHORT_TYPES, event_class_of, event_text, subject_text, with_known_nodes
+from vizd.cli.event_text import TYPE_LABELS, event_class_of, event_text, subject_text, with_known_nodes
 from vizd.cli.incident_text import DETAIL_INDENT, SEVERITY_WIDTH
 from vizd.cli.spreadsheet import csv_line, event_row, gap_row
 from vizd.cli.text import escape_unprintable, wrap
@@ -26,15 +26,17 @@ from vizd.client.messages import Disconnected
 from vizd.client.timestamps import time_text
 from vizd.events.catalogue import EventClass
 
-__all__ = ["Output", "new_console", "start_csv"]
+__all__ = ["Output", "new_console", "print_start_of_csv"]
 
 _EVENT_COLOURS: dict[EventClass | None, str] = {EventClass.TRANSITION: "yellow", EventClass.PHASE: "cyan"}
 _SEVERITY_COLOURS = {"critical": "red", "warning": "yellow"}
 _GREY = "bright_black"
+"""The colour of messages, and of problems that have ended."""
 _NARROW_WIDTH = 60
 """In a narrower terminal, the lines of events are shorter, and tables become lists."""
 _MIN_LIST_WIDTH = 8
-"""A wrapped line needs room beside its indent."""
+"""A list is wrapped at no fewer characters, even in a narrower terminal, so that its lines have room for the indent."""
+_LIST_INDENT = "  "
 
 
 class Output:
@@ -42,10 +44,11 @@ class Output:
 
     A command fills ``node_names``, ``node_labels`` and ``clock`` from the daemon if its output needs them.
 
-    :ivar csv_columns: those of the CSV that is printed; empty if the output is not CSV.
-    :ivar node_names: by the number of the node.
-    :ivar node_labels: printed instead of the names that are long or not unique.
-    :ivar clock: tells for how long an open problem has lasted.
+    :ivar is_json: whether results are printed as JSON, one item per line.
+    :ivar csv_columns: the columns, if results are printed as CSV; otherwise empty.
+    :ivar node_names: the name of each node, by its number.
+    :ivar node_labels: the text to print in place of a name that is long or not unique, by the number of the node.
+    :ivar clock: the daemon's clock, which tells for how long an open problem has lasted.
     """
 
     def __init__(self, is_json: bool, csv_columns: Sequence[str] = ()) -> None:
@@ -60,14 +63,14 @@ class Output:
         self._is_narrow = shutil.get_terminal_size().columns < _NARROW_WIDTH
 
     def node_name(self, node: int) -> str:
-        """Return the name of a node, in a form that can be printed."""
+        """Return what to print for a node: its label, or else its name, or else its number as ``node 2``."""
         name = self.node_labels.get(node) or self.node_names.get(node) or f"node {node}"
         return escape_unprintable(name)
 
     # Standard output.
 
     def print_json(self, item: Any) -> None:
-        """Print a line of JSON, in ASCII if the encoding of standard output does not have all characters."""
+        """Print a line of JSON. If standard output can't encode one of its characters, the line is escaped to ASCII."""
         text = msgspec.json.encode(item).decode()
         # JSON allows some characters that could control the terminal.
         if not text.isprintable():
@@ -81,7 +84,7 @@ class Output:
     def print_csv_header(self) -> None:
         """Print the first line of CSV, if the output is CSV."""
         if self.csv_columns:
-            start_csv(csv_line(self.csv_columns))
+            print_start_of_csv(csv_line(self.csv_columns))
 
     def print_csv_row(self, row: Mapping[str, Any]) -> None:
         """Print a line of CSV, from the values by column."""
@@ -90,7 +93,7 @@ class Output:
         click.echo(line.encode(), nl=False)
 
     def print_event(self, event: Mapping[str, Any]) -> None:
-        """Print an event as one line."""
+        """Print an event as one line of text, JSON or CSV."""
         if self.csv_columns:
             self.print_csv_row(event_row(event, self.node_names, self.node_name))
         elif self.is_json:
@@ -99,6 +102,7 @@ class Output:
             click.echo(self._event_line(with_known_nodes(event, self.node_names)))
 
     def _event_line(self, event: Mapping[str, Any]) -> str:
+        """Return the time, the type, the subject and the text of an event, in columns."""
         time = time_text(event["ts"])
         subject = subject_text(event, self.node_name)
         colour = _EVENT_COLOURS.get(event_class_of(event))
@@ -108,8 +112,9 @@ class Output:
         if "shard" in event:
             subject += f" s{event['shard']}"
         type_name = event["event"]["type"]
-        short_type = SHORT_TYPES.get(type_name) or escape_unprintable(type_name)
-        return f"{time}  {short_type:<5} {subject:<12} {text}"
+        # A newer daemon can send a type that has no label here.
+        type_label = TYPE_LABELS.get(type_name) or escape_unprintable(type_name)
+        return f"{time}  {type_label:<5} {subject:<12} {text}"
 
     def print_gap(self, gap: Mapping[str, Any]) -> None:
         """Print that events are missing."""
@@ -122,7 +127,10 @@ class Output:
             click.echo(_coloured(f"-- {_gap_text(gap)} ({reason})", "red"))
 
     def print_finding(self, text: str, severity: str, is_open: bool) -> None:
-        """Print the line of a finding, or the title of an incident. ``text`` starts with the severity."""
+        """Print the line of a finding, or the title of an incident, in the colour of its severity while it is open.
+
+        :param text: starts with the severity, padded to ``SEVERITY_WIDTH``. Further lines are indented as far.
+        """
         colour = _SEVERITY_COLOURS.get(severity) if is_open else _GREY
         wrapped = _wrapped(text, sys.stdout, indent=SEVERITY_WIDTH)
         click.echo(_coloured(wrapped, colour))
@@ -131,14 +139,15 @@ class Output:
         """Print the title of an incident, and the lines with its details."""
         self.print_finding(title, severity, is_open)
         for line in details:
-            # A command stays one line, so that it can be copied.
-            if line.startswith("$ ", DETAIL_INDENT):
+            is_shell_command = line[DETAIL_INDENT:].startswith("$ ")
+            # A command is not wrapped, so that it can be copied.
+            if is_shell_command:
                 click.echo(escape_unprintable(line))
             else:
                 click.echo(_wrapped(line, sys.stdout, indent=DETAIL_INDENT))
 
     def print_report(self, markdown: str) -> None:
-        """Print a report. A file or a pipe receives it unchanged, in UTF-8."""
+        """Print a report. Only a terminal gets escapes for unprintable characters; a file or a pipe gets UTF-8."""
         if self.is_json:
             self.print_json({"report": markdown})
         elif sys.stdout.isatty():
@@ -148,8 +157,8 @@ class Output:
             click.echo(markdown.encode(), nl=False)
 
     def print_table(self, columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
-        """Print a table that fits into the terminal. If that is too narrow, each cell gets a line of its own."""
-        # Two columns are no wider than a list.
+        """Print a table that fits into the terminal. In a narrow terminal, each cell gets a line of its own."""
+        # A table of two columns stays a table, because a list would be just as wide.
         if self._is_narrow and len(columns) > 2:
             _print_list(columns, rows)
             return
@@ -164,22 +173,22 @@ class Output:
     # Standard error.
 
     def print_message(self, text: str) -> None:
-        """Print a message for people, but not with ``--json``."""
+        """Print a remark about the results, such as their number. With ``--json``, nothing is printed."""
         if not self.is_json:
             click.echo(_coloured(_wrapped(text, sys.stderr), _GREY), err=True)
 
     def print_warning(self, text: str) -> None:
-        """Print why the output may not be what the user expects, also with ``--json``."""
+        """Print why the results may not be what the user expects. This is printed even with ``--json``."""
         click.echo(_wrapped(f"vizctl: warning: {text}", sys.stderr), err=True)
 
-    def print_stale(self, answer: Mapping[str, Any]) -> None:
+    def warn_if_stale(self, answer: Mapping[str, Any]) -> None:
         """Warn if the answer says that the daemon stores no new events. Call it before the answer is printed."""
         stale = answer.get("stale")
         if stale:
             self.print_warning(f"nothing is known about the time after {time_text(stale['since_ms'])}. {stale['text']}")
 
-    def print_outside(self, answer: Mapping[str, Any]) -> None:
-        """Warn if an answer is about a time range of which the daemon knows nothing."""
+    def warn_if_outside_history(self, answer: Mapping[str, Any]) -> None:
+        """Warn if the answer says that its time range is outside the daemon's history."""
         outside = answer.get("outside")
         if outside:
             # Both texts start with a space.
@@ -192,7 +201,7 @@ class Output:
         self.print_message(f"{message.reason}; reconnecting in {message.retry_s:.1f} s")
 
 
-def start_csv(text: str) -> None:
+def print_start_of_csv(text: str) -> None:
     """Print the first lines of CSV. A file or a pipe gets a byte-order mark, without which Excel misreads UTF-8."""
     encoded = text.encode()
     if not sys.stdout.isatty():
@@ -215,12 +224,13 @@ def _print_list(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
         indent = ""
         for column, cell in zip(columns, row, strict=True):
             text = escape_unprintable(f"{column} {cell}".strip())
-            for line in textwrap.wrap(text, width, initial_indent=indent, subsequent_indent="  "):
+            for line in textwrap.wrap(text, width, initial_indent=indent, subsequent_indent=_LIST_INDENT):
                 click.echo(line)
-            indent = "  "
+            indent = _LIST_INDENT
 
 
 def _gap_text(gap: Mapping[str, Any]) -> str:
+    """Return the times of a gap and the number of its events, as far as they are known."""
     span = ""
     if gap.get("from_ms") is not None:
         span = f" from {time_text(gap['from_ms'])} to {time_text(gap.get('to_ms'))}"
@@ -236,7 +246,7 @@ def _escape_for_json(character: str) -> str:
 
 
 def _wrapped(text: str, stream: TextIO, indent: int = 0) -> str:
-    """Return printable text. For a terminal, it has line breaks between words."""
+    """Return ``text`` with unprintable characters escaped. If ``stream`` is a terminal, it is wrapped to its width."""
     if not stream.isatty():
         return escape_unprintable(text)
     return "\n".join(wrap(text, shutil.get_terminal_size().columns, indent))

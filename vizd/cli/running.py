@@ -25,17 +25,21 @@ TERMINATED = 143
 READER_CHECK_S = 0.25
 """How often an endless command checks that its output still has a reader, such as ``head``."""
 CANCEL_TIMEOUT_S = 2
-"""After SIGTERM, a command has this long to end. It cannot be cancelled while it writes to a full pipe."""
+"""After SIGTERM, a command has this long to end by itself. Then the process exits anyway, because a command can't be
+cancelled while it is blocked in a write to a full pipe."""
 
 
 def exit_with_error(text: str, status: int = 1) -> NoReturn:
-    """Print an error, and exit."""
+    """Print an error as one line on standard error, and exit."""
     click.echo(f"vizctl: {escape_unprintable(text)}", err=True)
     sys.exit(status)
 
 
 def run_to_end(work: Coroutine[Any, Any, None], is_endless: bool = False) -> None:
-    """Run ``work``, and return if it succeeds. After an error, a signal or a closed pipe, exit the process.
+    """Run ``work``, and return if it succeeds. After a signal or a closed pipe, exit the process without a message.
+
+    A ``DaemonError``, a ``ValueError`` or an ``OSError`` is printed, and the process exits with 1. Any other exception
+    is passed on.
 
     :param is_endless: whether the command runs until Ctrl-C, so that Ctrl-C is not an error. Such a command also
         ends when the reader of its output does.
@@ -56,13 +60,16 @@ def run_to_end(work: Coroutine[Any, Any, None], is_endless: bool = False) -> Non
         _discard_output()
         sys.exit(PIPE_CLOSED)
     except OSError as error:
-        # The commands handle the errors of files, and the client those of sockets. That leaves the output.
+        # This must be about standard output: the commands handle the errors of files, and the client those of sockets.
         _discard_output()
         exit_with_error(f"standard output: {error.strerror or error}")
 
 
 async def _until_reader_is_gone(work: Coroutine[Any, Any, None]) -> None:
-    """Run ``work``, and raise ``BrokenPipeError`` when the reader of standard output ends, even without a write."""
+    """Run ``work``, and cancel it when the reader of standard output ends, without waiting for a write to fail.
+
+    :raises BrokenPipeError: the reader has ended.
+    """
     task = _current_task()
 
     async def cancel_when_closed() -> None:
@@ -74,6 +81,7 @@ async def _until_reader_is_gone(work: Coroutine[Any, Any, None]) -> None:
     try:
         await work
     except asyncio.CancelledError:
+        # Any other cancellation is from a signal.
         if watching.done():
             raise BrokenPipeError from None
         raise
@@ -83,31 +91,34 @@ async def _until_reader_is_gone(work: Coroutine[Any, Any, None]) -> None:
 
 def _output_has_reader() -> bool:
     poller = select.poll()
-    # Errors and hang-ups are reported without being asked for.
+    # The mask of events is empty, because errors and hang-ups are reported without being asked for.
     poller.register(STDOUT_FD, 0)
-    return not any(events & (select.POLLERR | select.POLLHUP) for _, events in poller.poll(0))
+    timeout_ms = 0
+    return not any(events & (select.POLLERR | select.POLLHUP) for _, events in poller.poll(timeout_ms))
 
 
 async def _cancel_on_sigterm(work: Coroutine[Any, Any, None]) -> None:
     """Run ``work``. SIGTERM cancels it at an ``await``, as Ctrl-C does, so that it deletes its temporary files.
 
-    An exception from the signal handler could interrupt any statement, and Python ignores it in a finalizer.
+    A signal handler that raises an exception would not do: it could interrupt any statement, even one in a finalizer,
+    where Python ignores exceptions.
     """
     task = _current_task()
     # This also makes every signal wake the loop, even a Ctrl-C that another thread receives.
     task.get_loop().add_signal_handler(signal.SIGTERM, task.cancel)
-    # A loop that is blocked in a write can't cancel anything, so a handler of Python starts a timeout as well. It does
-    # not replace ``task.cancel``: asyncio learns of signals through a socket, whatever their handler is.
+    # A loop that is blocked in a write can't cancel anything, so a plain signal handler starts a timeout as well.
+    # ``task.cancel`` is still called, because asyncio learns of signals through a socket, whatever their handler is.
     signal.signal(signal.SIGTERM, _start_cancel_timeout)
     try:
         await work
     finally:
+        # The work has ended, so stop the timeout. From now on, SIGTERM has nothing to wait for.
         signal.alarm(0)
         signal.signal(signal.SIGTERM, _exit_without_waiting)
 
 
 def _current_task() -> asyncio.Task[None]:
-    # Inside a coroutine there always is one.
+    # ``current_task`` returns ``None`` only outside a task, and the callers are coroutines.
     return cast(asyncio.Task[None], asyncio.current_task())
 
 
@@ -124,6 +135,6 @@ def _exit_without_waiting(*_: object) -> NoReturn:
 
 
 def _discard_output() -> None:
-    """Discard the remaining output. When Python exits, it flushes standard output, and would report another error."""
+    """Send the remaining output to the null device. Otherwise Python's last flush would block, or fail again."""
     null_device = os.open(os.devnull, os.O_WRONLY)
     os.dup2(null_device, sys.stdout.fileno())

@@ -1,7 +1,7 @@
 """Shards as text: the verdict about one shard, and the table of all. The code is pure.
 
-A *status* is an item of ``/api/cluster``. A *row* of the table is an item of ``/api/shards``, which adds measurements
-to the status, or just a status. Older daemons do not judge writes: they say only whether a shard has a leader.
+A *status* is an item of ``/api/cluster``. An item of ``/api/shards`` is a status with measurements added. Either can be
+a *row* of the table. Older daemons do not judge writes: their statuses say only whether a shard has a leader.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -17,7 +17,15 @@ from vizd.cli.text import escape_unprintable
 from vizd.cli.times import duration_text
 from vizd.client.incidents import Incident
 
-__all__ = ["SHARD_COLUMNS", "WRITES_TEXTS", "ShardTable", "shard_problems", "shard_text", "spans_text", "writes_of"]
+__all__ = [
+    "SHARD_COLUMNS",
+    "WRITES_TEXTS",
+    "ShardTable",
+    "shard_problems",
+    "shard_text",
+    "measured_spans_text",
+    "writes_of",
+]
 
 SHARD_COLUMNS = ("shard", "writes", "leader", "replicas", "elections", "fsync", "stalls", "heat")
 WRITES_TEXTS = {
@@ -35,27 +43,27 @@ _WRITES_CELLS: dict[str | None, str] = {"no": "none", "at-risk": "at risk", "fai
 _UNUSED_REASONS = ("not-open", "partly-open", "left")
 """With these values of ``writes_reason``, a shard is not in use, which is no problem. For example, NoriKV opens a shard
 only at its first request."""
-
-# What the ``state`` of a shard means, for older daemons.
 _WRITES_BY_STATE = {"none": "no", "led": "yes"}
+"""For an older daemon: whether a shard counts as taking writes, by the ``state`` of its leadership."""
 _CELLS_BY_STATE = {"none": "no leader", "unknown": "leader not known"}
+"""For an older daemon: the cell in the column ``writes``, by the same ``state``."""
 
 Row = Mapping[str, Any]
-"""A row or a status."""
+"""An item of ``/api/shards``, or the status of a shard."""
 
 
 def writes_of(status: Row) -> str | None:
     """Return whether a shard takes writes: ``yes`` or a key of ``WRITES_TEXTS``; ``None`` with an older daemon."""
     if not status.get("at_risk"):
         return status.get("writes")
-    # This risk is known only from the nodes' counters of failed writes, and other writes may succeed.
+    # The reason ``failing`` gets milder words: nodes have counted failed writes, but other writes may succeed.
     if status.get("writes_reason") == "failing":
         return "failing"
     return "at-risk"
 
 
 def shard_text(status: Row, name_of: NameOf) -> str:
-    """Return why a shard takes no writes, or why this is not known; an empty string if it takes writes."""
+    """Return why a shard takes no writes, or may not take them; an empty string if it takes writes."""
     if "writes" not in status:
         return _leadership_text(status, name_of)
     writes = writes_of(status)
@@ -79,7 +87,7 @@ def _leadership_text(status: Row, name_of: NameOf) -> str:
 
 
 def shard_problems(incidents: Iterable[Incident]) -> dict[int, str]:
-    """Return the ongoing problems of shards themselves, such as ``two leaders``, by shard."""
+    """Return the ongoing problem of each shard, such as ``two leaders``. Problems of its nodes are not included."""
     problems = {}
     for incident in incidents:
         # If an incident names nodes, the problem is theirs, and its shards only suffer from it.
@@ -94,6 +102,7 @@ def shard_problems(incidents: Iterable[Incident]) -> dict[int, str]:
 
 
 def _shards_in(subject: Mapping[str, Any]) -> Sequence[int]:
+    """Return the shards that the ``subject`` of a step names."""
     if subject.get("shards"):
         return subject["shards"]
     if subject.get("shard") is not None:
@@ -101,8 +110,8 @@ def _shards_in(subject: Mapping[str, Any]) -> Sequence[int]:
     return []
 
 
-def spans_text(answer: Mapping[str, Any]) -> str:
-    """Return which times the numbers of ``/api/shards`` cover, such as ``elections of 10 min, storage of 1 min``."""
+def measured_spans_text(answer: Mapping[str, Any]) -> str:
+    """Return the spans that an answer of ``/api/shards`` covers, such as ``elections of 10 min, storage of 1 min``."""
     elections = duration_text(answer["to_ms"] - answer["elections_from_ms"])
     storage = duration_text(answer["to_ms"] - answer["from_ms"])
     return f"elections of {elections}, storage of {storage}"
@@ -133,8 +142,8 @@ class ShardTable:
 
     def __init__(self, labels: Mapping[int, str], states: Mapping[int, str], problems: Mapping[int, str]) -> None:
         """
-        :param labels: the name to show for each node.
-        :param states: the ``state_word`` of each node.
+        :param labels: the text to show for each node, by its number.
+        :param states: the ``state_word`` of each node, by its number.
         :param problems: the result of ``shard_problems``.
         """
         self._labels = labels
@@ -149,7 +158,7 @@ class ShardTable:
         return sorted(rows, key=lambda row: (self._sort_key(row, column), row["shard"]))
 
     def _sort_key(self, row: Row, column: str) -> tuple[Any, ...]:
-        # An empty key comes before any other.
+        # An empty key comes before any other. Rows with the same key are left to the order of their shards.
         match column:
             case "shard":
                 return ()
@@ -160,7 +169,7 @@ class ShardTable:
             case "leader":
                 return name_order(self._label(row["leader"]))
             case "replicas":
-                # The fewest replicas that are up, and then the most that are not.
+                # The fewer replicas are up, the worse. Among equals, the shard that should have more is worse.
                 return self._up_count(row), -len(row.get("replicas", ()))
             case "fsync":
                 return _highest_first(row.get("fsync_p99_ms"))
@@ -183,19 +192,21 @@ class ShardTable:
             return _Condition.HAS_STALLED
         return _Condition.WELL
 
-    def lines(self, rows: Sequence[Row], width: int, kept: str = "") -> list[Text]:
+    def lines(self, rows: Sequence[Row], width: int, kept_column: str | None = None) -> list[Text]:
         """Return the heading and the rows. If they are too wide, cells get shorter, and then columns are left out.
 
-        :param kept: a column that is not left out, such as the one by which the rows are sorted.
+        :param kept_column: a column that is not left out, such as the one by which the rows are sorted.
         """
         long_rows = [self._cells(row, is_short=False) for row in rows]
         lines = table_lines(SHARD_COLUMNS, long_rows, width)
         if max(map(cell_len, lines)) > width:
             short_rows = [self._cells(row, is_short=True) for row in rows]
-            droppable = [column for column in _DROPPED_FIRST if column != kept]
+            droppable = [column for column in _DROPPED_FIRST if column != kept_column]
             lines = table_lines(SHARD_COLUMNS, short_rows, width, droppable)
         row_styles = [_STYLES.get(self._condition(row), "") for row in rows]
-        return [Text(line, style) for line, style in zip(lines, ["bold", *row_styles], strict=True)]
+        heading, *row_lines = lines
+        styled_rows = [Text(line, style) for line, style in zip(row_lines, row_styles, strict=True)]
+        return [Text(heading, "bold"), *styled_rows]
 
     def _cells(self, row: Row, is_short: bool) -> dict[str, str]:
         return {
@@ -256,12 +267,13 @@ class ShardTable:
         return f"{self._label(node)} ({state})"
 
     def _up_count(self, row: Row) -> int:
+        """Return the number of the shard's replicas whose node is known to be up."""
         states = [self._states.get(node) for node in _replica_nodes(row)]
         return states.count("up")
 
 
 def _highest_first(value: float | None) -> tuple[bool, float]:
-    """Return a key by which values fall, and unknown ones are last."""
+    """Return a sort key that puts the highest value first, and unknown values last."""
     if value is None:
         return True, 0
     return False, -value
@@ -272,5 +284,5 @@ def _replica_nodes(row: Row) -> list[int]:
 
 
 def _node_of(replica: int | Mapping[str, Any]) -> int:
-    """A status lists the numbers of its nodes. ``/api/shards`` has a map with measurements for each."""
+    """Return the node of a replica, which is just a number in a status, and a map in ``/api/shards``."""
     return replica if isinstance(replica, int) else replica["node"]

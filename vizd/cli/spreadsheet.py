@@ -21,7 +21,7 @@ __all__ = ["EVENT_COLUMNS", "INCIDENT_COLUMNS", "csv_line", "event_row", "gap_ro
 _COMMON_COLUMNS = ("time", "publisher", "publisher_name", "type", "kind", "shard", "text")
 _FIELD_COLUMNS = [field.name for kind in KINDS for field in kind.all_fields]
 EVENT_COLUMNS = tuple(dict.fromkeys([*_COMMON_COLUMNS, *_FIELD_COLUMNS]))
-"""Fields with the same name share a column."""
+"""The common columns, and one for each field of any kind of event. Fields with the same name share a column."""
 INCIDENT_COLUMNS = (
     "id",
     "severity",
@@ -39,12 +39,13 @@ INCIDENT_COLUMNS = (
     "shards_at_risk",
     "at_risk_s",
 )
+"""Each is either a field of ``Incident``, or computed by ``incident_row``."""
 
 _MAX_EXACT_NUMBER = 10**15 - 1
 """Spreadsheets round numbers with more digits."""
 _FORMULA_START = re.compile(r"""(^|;)(?=[\s"]*[=+\-@\uff1d\uff0b\uff0d\uff20])""")
-"""The place before ``=``, ``+``, ``-`` or ``@``, or their wide forms of East Asia, at the start of a cell. In many
-countries, spreadsheets also start a cell after a semicolon."""
+"""Matches the start of a cell that a spreadsheet would take for a formula: one that starts with ``=``, ``+``, ``-`` or
+``@``, or with the full-width form of one. In many countries, spreadsheets also start a new cell after a semicolon."""
 _ISOLATES = re.compile("[\u2068\u2069]")
 """The daemon puts these invisible characters around a name that is written from right to left."""
 _NUMERIC = re.compile(r"\s*[\d.,][\d\s.,:/eE+%-]*")
@@ -71,7 +72,10 @@ def event_row(event: Mapping[str, Any], names: Mapping[int, str], name_of: NameO
 
 
 def gap_row(gap: Mapping[str, Any], text: str) -> dict[str, Any]:
-    """Return the values of a gap, in the columns of events."""
+    """Return the values of a gap by column, for the CSV of events.
+
+    :param text: describes the gap, in the column ``text``.
+    """
     row = {"type": "gap", "kind": gap["reason"], "text": text}
     if gap.get("from_ms") is not None:
         row["time"] = time_text(gap["from_ms"])
@@ -79,7 +83,10 @@ def gap_row(gap: Mapping[str, Any], text: str) -> dict[str, Any]:
 
 
 def incident_row(incident: Incident) -> dict[str, Any]:
-    """Return the values of an incident by column. A missing value is an empty cell, and other keys are ignored."""
+    """Return the values of an incident by column.
+
+    The map lacks the columns that have no value, and it also has the incident's fields that are no columns.
+    """
     row: dict[str, Any] = {**incident, "from": time_text(incident["from_ms"])}
     to_ms = incident["to_ms"]
     if to_ms is not None:
@@ -105,7 +112,7 @@ def csv_line(values: Iterable[Any]) -> str:
 
 
 def _cell(value: Any) -> Any:
-    """Return a value in a form that a spreadsheet shows unchanged."""
+    """Return a value in a form that a spreadsheet neither runs nor changes."""
     if isinstance(value, bool):
         return str(value).lower()
     if isinstance(value, int) and abs(value) > _MAX_EXACT_NUMBER:

@@ -26,11 +26,13 @@ UNKNOWN = "-"
 """The cell for a value that is ``None``."""
 _SEPARATOR = "  "
 _HEADINGS = {"fsync": "fsync p99"}
-"""The heading of any other column is its name."""
+"""The headings that differ from the names of their columns."""
 _LEFT_ALIGNED = ("node", "state", "writes", "leader", "replicas")
 """The columns with words, in both tables. The others have numbers, and are aligned to the right."""
 _STATE_WORDS = {"not-reporting": "no data", "alive": "up", "connected": "up", "disconnected": "no data", "": UNKNOWN}
-"""Any other verdict or state is shown as it is."""
+"""The words that the page shows for some verdicts and states of nodes. Any other is shown as it is."""
+_MAX_EXACT_MS = 10_000
+"""From this duration on, a cell has seconds instead of milliseconds."""
 
 
 def count_text(count: int | None) -> str:
@@ -44,7 +46,7 @@ def ms_text(ms: float | None) -> str:
     """Return a text such as ``1,240 ms``, or ``12 s`` from 10 s on."""
     if ms is None:
         return UNKNOWN
-    if ms < 10_000:
+    if ms < _MAX_EXACT_MS:
         return f"{ms:,.0f} ms"
     return duration_text(ms)
 
@@ -57,7 +59,7 @@ def percent_text(ratio: float | None) -> str:
 
 
 def rate_text(per_s: float | None) -> str:
-    """Return a text such as ``0.5/s`` or ``1,240/s``."""
+    """Return a text such as ``0.5/s`` or ``1,240/s``. Only a rate below 10 can have a decimal."""
     if per_s is None:
         return UNKNOWN
     if per_s < 10:
@@ -66,7 +68,10 @@ def rate_text(per_s: float | None) -> str:
 
 
 def state_word(state: str) -> str:
-    """Return the word for the verdict about a node, such as ``up``. An older daemon has only a state in its place."""
+    """Return the word that a table shows for a node, such as ``up``.
+
+    :param state: the daemon's verdict about the node. An older daemon gives no verdict, so it is the node's state.
+    """
     return _STATE_WORDS.get(state, state)
 
 
@@ -89,7 +94,8 @@ def table_lines(
     """Return the heading and a line for each row.
 
     :param rows: the text of each cell, by column.
-    :param droppable: the columns that are left out, in this order, until the lines fit into ``width``.
+    :param droppable: the columns that are left out, in this order, until the lines fit into ``width``. If that is not
+        enough, the lines are wider.
     """
     heading = {column: _HEADINGS.get(column, column) for column in columns}
     printable_rows = [{column: escape_unprintable(row[column]) for column in columns} for row in rows]
@@ -107,7 +113,7 @@ def table_lines(
 def _line(row: Mapping[str, str], widths: Mapping[str, int]) -> str:
     cells = []
     for column, width in widths.items():
-        # ``str.ljust`` counts characters, but some characters are two cells wide.
+        # ``str.ljust`` counts characters, but some characters are twice as wide in a terminal.
         padding = " " * (width - cell_len(row[column]))
         if column in _LEFT_ALIGNED:
             cells.append(row[column] + padding)

@@ -3,14 +3,17 @@
 import textwrap
 from typing import Literal
 
-__all__ = ["escape_unprintable", "file_text", "join_sentences", "quantity_text", "wrap"]
+__all__ = ["escape_unprintable", "file_name_text", "join_sentences", "quantity_text", "wrap"]
 
 _NARROW_INDENT = 2
 """Replaces an indent that would take more than half of a line."""
 
 
 def escape_unprintable(text: str) -> str:
-    """Return ``text`` with unprintable characters escaped, because the names of nodes could control the terminal."""
+    """Return ``text`` with unprintable characters escaped.
+
+    Any publisher can choose the name of its node, and control characters in a name would be executed by the terminal.
+    """
     if text.isprintable():
         return text
     return "".join(map(_escape_character, text))
@@ -23,9 +26,9 @@ def _escape_character(character: str) -> str:
 
 
 def wrap(text: str, width: int, indent: int = 0) -> list[str]:
-    """Return printable lines. They are broken only at spaces, so a long word exceeds the width.
+    """Return ``text`` as lines, with unprintable characters escaped. Only a long word makes a line exceed ``width``.
 
-    :param indent: the number of spaces before each line but the first, if the width leaves room for it.
+    :param indent: the number of spaces before each line but the first. It is reduced if it exceeds half of ``width``.
     """
     if width < 2 * indent:
         indent = _NARROW_INDENT
@@ -44,14 +47,14 @@ def join_sentences(*sentences: str) -> str:
 
 
 def quantity_text(count: int, noun: str) -> str:
-    """Return a text such as ``1 window`` or ``1,200 windows``."""
+    """Return a text such as ``1 window`` or ``1,200 windows``, for a noun whose plural ends in a plain s."""
     if count == 1:
         return f"1 {noun}"
     return f"{count:,} {noun}s"
 
 
-def file_text(name: str, direction: Literal["input", "output"] = "input") -> str:
-    """Return how a message names the file in an argument.
+def file_name_text(name: str, direction: Literal["input", "output"] = "input") -> str:
+    """Return a file name for a message: in quotes, or ``standard input`` or ``standard output`` for ``-``.
 
     :param direction: the standard stream that ``-`` stands for.
     """

@@ -11,33 +11,36 @@ from vizd.client.messages import Connected
 from vizd.client.timestamps import MAX_MS, time_text
 from vizd.util.time_units import DAY_MS
 
-__all__ = ["DATE", "INSTANT", "TIME_OF_DAY", "UNITS_MS", "DaemonClock", "Time", "duration_text", "span_text"]
+__all__ = ["DATE", "TIME_TYPE", "TIME_OF_DAY", "UNITS_MS", "DaemonClock", "Time", "duration_text", "span_text"]
 
 # The parts of a ``time_text`` such as 2026-01-31T12:00:00.000Z.
 DATE = slice(0, 10)
 TIME_OF_DAY = slice(11, 19)
 
 UNITS_MS = {"ms": 1, "s": 1_000, "m": 60_000, "h": 3_600_000, "d": DAY_MS}
-"""The length of each unit that a user can type."""
+"""The milliseconds in each unit that a user can type."""
 _UNIX_TIME_FORM = re.compile(r"[0-9]{1,100}")
 """The number of digits is limited, because ``int`` refuses very long texts."""
 _AGO_FORM = re.compile(r"-?(?P<amount>\d{1,20}(?:\.\d+)?)(?P<unit>ms|s|m|h|d)")
-"""Such as ``-5m``. It means the past also without the sign."""
+"""Such as ``-5m``, for five minutes ago. The minus sign is optional."""
 _OF_DAY_FORM = re.compile(r"(?P<hours>[01]?\d|2[0-3]):(?P<minutes>[0-5]\d)(?::(?P<seconds>[0-5]\d(?:\.\d+)?))?Z?")
 """Such as ``18:51`` or ``18:51:07.5Z``."""
 _UNIX_SECONDS = range(10**9, 10**10)
-"""These numbers are taken for seconds: the years 2001 to 2286. As milliseconds, they would be in 1970."""
+"""A Unix time in this range is read as seconds, which gives the years 2001 to 2286. Milliseconds would give 1970."""
 _MAX_QUOTE_LENGTH = 60
-"""An error repeats this much of an invalid time."""
+"""An error message quotes at most this many characters of an invalid time."""
 
 
 class DaemonClock:
-    """The clock of the daemon, continued from one reading. Until the first reading, it is that of this machine."""
+    """Estimates the daemon's time: it adds the time that has passed to the last reading of the daemon's clock.
+
+    Until it is given a reading, it shows the time of this machine.
+    """
 
     def __init__(self) -> None:
         self.set(time.time_ns() // 1_000_000)
 
-    def set(self, now_ms: int, is_running: bool = True) -> None:
+    def set(self, now_ms: int, *, is_running: bool = True) -> None:
         """Store a reading, in milliseconds since the Unix epoch.
 
         :param is_running: false stops the clock at this reading.
@@ -46,9 +49,9 @@ class DaemonClock:
         self._read_at_s = time.monotonic()
         self._is_running = is_running
 
-    def follow(self, connected: Connected) -> None:
-        """Store the reading in the first message of a connection. The clock of a file stands still."""
-        # It is 0 if the daemon has not sent it.
+    def set_from(self, connected: Connected) -> None:
+        """Store the reading in the first message of a connection. If the daemon serves a file, the clock stops."""
+        # The field is 0 if the daemon has not sent its time.
         if connected.server_time_ms:
             self.set(connected.server_time_ms, is_running=connected.file is None)
 
@@ -63,6 +66,7 @@ class DaemonClock:
 class Time(NamedTuple):
     """A time as it was typed. Unless it is ``fixed``, its meaning depends on the daemon's clock.
 
+    :ivar kind: ``fixed`` for a date or a Unix time, ``ago`` for ``-5m`` or ``now``, and ``of-day`` for ``18:51``.
     :ivar ms: for ``fixed``, since the Unix epoch; for ``ago``, before now; for ``of-day``, since midnight in UTC.
     """
 
@@ -72,7 +76,8 @@ class Time(NamedTuple):
     def resolve(self, now_ms: int, after_ms: int | None = None) -> int:
         """Return the time in milliseconds since the Unix epoch.
 
-        A time of day means its last occurrence up to ``now_ms``. With ``after_ms``, it means the first from then on.
+        :param after_ms: a time of day means its first occurrence at or after this time; ``None``: its last occurrence
+            up to ``now_ms``.
         """
         if self.kind == "fixed":
             return self.ms
@@ -83,7 +88,9 @@ class Time(NamedTuple):
         return after_ms + (self.ms - after_ms) % DAY_MS
 
 
-class _Instant(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.2.
+class _TimeType(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.2.
+    """Converts the text of an option into a ``Time``."""
+
     name = "time"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Time:
@@ -95,7 +102,7 @@ class _Instant(click.ParamType):  # type: ignore[type-arg] # Only generic since 
             self.fail(f"{text[:_MAX_QUOTE_LENGTH]!r}: use {forms}", param, ctx)
 
 
-INSTANT = _Instant()
+TIME_TYPE = _TimeType()
 """The type of an option with a ``Time``."""
 
 
@@ -103,6 +110,7 @@ def _parse_time(text: str) -> Time:
     """Parse ``now``, Unix time in milliseconds or seconds, ``-5m``, ``18:51``, or ISO 8601. The default zone is UTC.
 
     :raises ValueError: the text has none of these forms.
+    :raises OverflowError: the time is out of range.
     """
     if text == "now":
         return Time("ago", 0)
@@ -112,6 +120,7 @@ def _parse_time(text: str) -> Time:
             return Time("fixed", number * 1_000)
         if number <= MAX_MS:
             return Time("fixed", number)
+        # A larger number is no valid time, unless one of the forms below fits it.
     if match := _AGO_FORM.fullmatch(text):
         return Time("ago", round(float(match["amount"]) * UNITS_MS[match["unit"]]))
     if match := _OF_DAY_FORM.fullmatch(text):
@@ -125,7 +134,7 @@ def _parse_time(text: str) -> Time:
 
 
 def span_text(from_ms: int | None, to_ms: int | None) -> str:
-    """Return `` from A to B``, or the part of it that is given, to be appended to a sentence."""
+    """Return `` from A to B`` with its leading space, to be appended to a sentence. A ``None`` omits its half."""
     text = ""
     if from_ms is not None:
         text += f" from {time_text(from_ms)}"
@@ -135,7 +144,7 @@ def span_text(from_ms: int | None, to_ms: int | None) -> str:
 
 
 def duration_text(ms: float) -> str:
-    """Return a duration in its largest unit and the next, rounded down: ``4 s``, ``1 min 25 s``, ``2 h 5 min``."""
+    """Return a duration in at most two units, rounded down: ``4 s``, ``1 min 25 s``, ``2 h 5 min``."""
     total_seconds = max(0, int(ms // 1_000))
     total_minutes, seconds = divmod(total_seconds, 60)
     total_hours, minutes = divmod(total_minutes, 60)

@@ -7,9 +7,9 @@ import click
 
 from vizd.cli.lookup import resolve_span
 from vizd.cli.options import CommonOptions, with_common_options
-from vizd.cli.output import Output, start_csv
+from vizd.cli.output import Output, print_start_of_csv
 from vizd.cli.running import run_to_end
-from vizd.cli.times import DATE, INSTANT, Time, duration_text, span_text
+from vizd.cli.times import DATE, TIME_TYPE, Time, duration_text, span_text
 from vizd.client.timestamps import time_text
 
 __all__ = ["availability"]
@@ -20,8 +20,8 @@ _DURATION_FIELDS = ("with_writes_ms", "no_writes_ms", "at_risk_ms", "not_known_m
 
 
 @click.command()
-@click.option("--from", "start", type=INSTANT, metavar="TIME", help="default: -30d; without an archive, the history")
-@click.option("--to", "end", type=INSTANT, metavar="TIME", help="default: now")
+@click.option("--from", "start", type=TIME_TYPE, metavar="TIME", help="default: -30d; without an archive, the history")
+@click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="default: now")
 @click.option("--csv", "is_csv", is_flag=True, help="print CSV for a spreadsheet")
 @with_common_options
 def availability(options: CommonOptions, start: Time | None, end: Time | None, is_csv: bool) -> None:
@@ -38,14 +38,14 @@ async def _print_availability(options: CommonOptions, start: Time | None, end: T
     csv = None
     async with options.api() as api:
         from_ms, to_ms = await resolve_span(api, start, end)
-        # This is requested also for CSV, because only the JSON tells whether the daemon has stopped storing events.
+        # The JSON is requested even for CSV, because only it tells whether the daemon has stopped storing events.
         answer = await api.availability(from_ms=from_ms, to_ms=to_ms)
         if is_csv:
             csv = await api.availability_csv(from_ms=from_ms, to_ms=to_ms)
     output = Output(options.is_json)
-    output.print_stale(answer)
+    output.warn_if_stale(answer)
     if csv is not None:
-        start_csv(csv)
+        print_start_of_csv(csv)
     elif output.is_json:
         output.print_json(answer)
     else:
@@ -63,6 +63,7 @@ def _print_days(output: Output, answer: Mapping[str, Any]) -> None:
 
 
 def _row(name: str, times: Mapping[str, Any]) -> list[str]:
+    """Return the cells of ``_COLUMNS`` for a day, or for the total."""
     durations = [_duration_cell(times[field]) for field in _DURATION_FIELDS]
     return [name, _share_text(times["share"]), *durations]
 
@@ -80,7 +81,8 @@ def _share_text(share: float | None) -> str:
     """Return a share in percent, rounded down to three decimals, so that 100 % means that there was no outage."""
     if share is None:
         return "-"
-    # The daemon sends whole millionths. Restoring them keeps the error of a float from being rounded down.
+    # The share is a whole number of millionths, but as a float it can be slightly less. So it is rounded to that number
+    # first, or rounding down would lose a whole step.
     millionths = round(share * 1_000_000)
     thousandths_of_percent = millionths // 10
     percent = thousandths_of_percent / 1_000
@@ -88,7 +90,7 @@ def _share_text(share: float | None) -> str:
 
 
 def _duration_cell(duration_ms: int) -> str:
-    """Return a duration so that a short outage does not look like none."""
+    """Return ``-`` for no time at all, and ``< 1 s`` for a short time, which ``duration_text`` would show as 0 s."""
     if not duration_ms:
         return "-"
     if duration_ms < 1_000:

@@ -1,7 +1,7 @@
 """The commands ``history`` and ``tail``, which print one event per line.
 
-Past events come from ``/api/history``. ``tail`` and ``history --follow`` read the live stream instead, the latter from
-a position in the past.
+``history`` reads past events from ``/api/history``. ``tail`` reads new events from the live stream.
+``history --follow`` reads the live stream, too, but starts it at a position in the past.
 """
 
 import math
@@ -18,7 +18,7 @@ from typing import Any
 
 import click
 
-from vizd.cli.filters import Filter, resolve_filter, with_filter_options
+from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
 from vizd.cli.lookup import daemon_now_ms, load_node_names, read_state_without_events, resolve_span, resolve_time
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
@@ -26,7 +26,7 @@ from vizd.cli.progress import progress_bar
 from vizd.cli.running import STDOUT_FD, run_to_end
 from vizd.cli.spreadsheet import EVENT_COLUMNS
 from vizd.cli.text import quantity_text
-from vizd.cli.times import INSTANT, Time, span_text
+from vizd.cli.times import TIME_TYPE, Time, span_text
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.messages import Batch, Disconnected, Error, Event, Gap
@@ -36,17 +36,17 @@ from vizd.client.timestamps import MAX_MS
 __all__ = ["history", "tail"]
 
 MAX_LAST = 100_000
-"""The events of ``--last`` are kept in memory. This many take about 100 MB."""
+"""The highest value of ``--last``. Its events are kept in memory, and this many take about 100 MB."""
 MAX_POSITION_ATTEMPTS = 3
-"""The log may delete its oldest window while the position of this window is requested."""
+"""The most requests for a position. A request fails if the log has just deleted the window that it asks for."""
 NAMES_INTERVAL_S = 5.0
 """The minimum time between two requests for node names. Until then, a new node is shown by its number."""
 _FIRST_SPAN_MS = 1_000
-"""``--last`` first reads this much of the end of the log."""
+"""``--last`` first reads a span of this length at the end of the log."""
 _SPAN_GROWTH = 4
-"""While ``--last`` has too few events, it reads a span that is this many times as long."""
+"""If a span has too few events for ``--last``, the next one is this many times as long."""
 _GAP_FIELDS = ("from_ms", "to_ms", "windows", "events", "reason")
-"""A gap of the live stream is printed with the fields that one of ``/api/history`` has."""
+"""The fields of a gap in ``/api/history``. A gap of the live stream is printed with the same fields."""
 
 _Item = dict[str, Any]
 """An item of ``Api.history``: a batch, a gap, or the totals at the end."""
@@ -55,16 +55,16 @@ _Item = dict[str, Any]
 @click.command()
 @with_filter_options
 @with_common_options
-def tail(options: CommonOptions, event_filter: Filter) -> None:
+def tail(options: CommonOptions, filter_options: FilterOptions) -> None:
     """Show new events, until Ctrl-C."""
-    run_to_end(_print_stream(options, Subscription(state="none"), event_filter), is_endless=True)
+    run_to_end(_print_stream(options, Subscription(state="none"), filter_options), is_endless=True)
 
 
 @click.command()
 @click.option(
-    "--from", "start", type=INSTANT, metavar="TIME", help="start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
+    "--from", "start", type=TIME_TYPE, metavar="TIME", help="start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
 )
-@click.option("--to", "end", type=INSTANT, metavar="TIME", help="end, in the same form  [now]")
+@click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="end, in the same form  [now]")
 @click.option("--limit", type=click.IntRange(1), metavar="N", help="stop after the window with the Nth event")
 @click.option("--last", type=click.IntRange(1, MAX_LAST), metavar="N", help="only the newest N events")
 @click.option("--follow", is_flag=True, help="continue with new events, until Ctrl-C")
@@ -79,7 +79,7 @@ def history(
     last: int | None,
     follow: bool,
     is_csv: bool,
-    event_filter: Filter,
+    filter_options: FilterOptions,
 ) -> None:
     """Show past events."""
     if follow and (end or limit or last):
@@ -89,15 +89,15 @@ def history(
     if limit and last:
         raise click.UsageError("--last cannot be used with --limit")
     if follow:
-        # With a limit on the lag, the daemon would skip the past.
+        # 0 means no limit on the lag. With a limit, the daemon would skip the past events as too old.
         subscription = Subscription(state="none", max_lag_ms=0)
-        # Without --from, the stream starts at the oldest window.
+        # Without --from, the earliest possible time makes the stream start at the oldest window.
         start = start or Time("fixed", 0)
-        run_to_end(_print_stream(options, subscription, event_filter, start), is_endless=True)
+        run_to_end(_print_stream(options, subscription, filter_options, start), is_endless=True)
     else:
         columns = EVENT_COLUMNS if is_csv else ()
         output = Output(options.is_json, columns)
-        run_to_end(_print_past(options, output, event_filter, start=start, end=end, limit=limit, last=last))
+        run_to_end(_print_past(options, output, filter_options, start=start, end=end, limit=limit, last=last))
 
 
 # Past events.
@@ -106,18 +106,19 @@ def history(
 async def _print_past(
     options: CommonOptions,
     output: Output,
-    event_filter: Filter,
+    filter_options: FilterOptions,
     *,
     start: Time | None,
     end: Time | None,
     limit: int | None,
     last: int | None,
 ) -> None:
+    """Print the events from ``start`` to ``end``, and then their number. ``limit`` and ``last`` are the options."""
     async with options.api() as api:
         if not output.is_json:
             await load_node_names(output, api)
         from_ms, to_ms = await resolve_span(api, start, end)
-        filter_lists = await resolve_filter(output, api, event_filter)
+        filter_lists = await resolve_filter(output, api, filter_options)
         query = {"from_ms": from_ms, "to_ms": to_ms, **filter_lists}
         if last:
             items = _newest_items(api, query, last)
@@ -133,8 +134,8 @@ async def _print_items(
 ) -> _Item:
     """Print the batches and gaps of a history, and return its totals.
 
-    There is a progress bar only if they go to a file. In a terminal the events themselves show the progress, and the
-    reader of a pipe may write to the terminal, too.
+    There is a progress bar only if the events go to a file. In a terminal, the events themselves show the progress.
+    The reader of a pipe may write to the terminal, where its lines would mix with the bar.
     """
     has_bar = sys.stderr.isatty() and _is_output_a_file()
     bar_end_ms = to_ms or 0
@@ -148,6 +149,7 @@ async def _print_items(
             if "gap" in item:
                 output.print_gap(item["gap"])
             elif "events" in item:
+                # Without --from, the bar starts at the first batch.
                 bar_start_ms = bar_start_ms or item["window_start"]
                 update_progress(item["window_start"], bar_start_ms, bar_end_ms)
                 for event in item["events"]:
@@ -162,23 +164,27 @@ def _is_output_a_file() -> bool:
 
 
 def _print_totals(output: Output, totals: _Item, span: str) -> None:
+    """Print the last item of a history. ``span`` is the ``span_text`` of its time range."""
     if output.is_json:
         output.print_json(totals)
     text = quantity_text(totals["total_events"], "event") + span
     if totals["next_from"] is not None:
         text += f"; continue with --from {totals['next_from']}"
     output.print_message(text)
-    output.print_outside(totals)
+    output.warn_if_outside_history(totals)
 
 
 async def _newest_items(api: Api, query: Mapping[str, Any], count: int) -> AsyncGenerator[_Item, None]:
-    """The same as ``Api.history``, with only the newest ``count`` events."""
+    """Yield items as ``Api.history`` does, but with only the newest ``count`` events."""
     for item in await _search_last_events(api, query, count):
         yield item
 
 
 async def _search_last_events(api: Api, query: Mapping[str, Any], count: int) -> deque[_Item]:
-    """Read ever longer ends of a history until one has ``count`` events, because the daemon can only read forwards."""
+    """Return the items with the newest ``count`` events of a history, or all its items if it has fewer.
+
+    The daemon can only read forwards. So this reads a short span at the end, and longer ones until it has enough.
+    """
     stats = await api.stats()
     oldest_ms = max(query["from_ms"] or 0, stats["oldest_event_ms"] or 0)
     newest_ms = min(query["to_ms"] or MAX_MS, stats["newest_event_ms"] or 0)
@@ -220,14 +226,18 @@ def _event_count(item: _Item) -> int:
 
 
 async def _print_stream(
-    options: CommonOptions, subscription: Subscription, event_filter: Filter, start: Time | None = None
+    options: CommonOptions, subscription: Subscription, filter_options: FilterOptions, start: Time | None = None
 ) -> None:
-    """Print the events of the live stream, from ``start`` on; ``None``: only new ones."""
+    """Print the events of the live stream until the task is cancelled.
+
+    :param start: the time of the first events to print; ``None``: only new events.
+    :raises DaemonError: the daemon can't be reached at first, refuses the stream, or sends an error.
+    """
     output = Output(options.is_json)
     async with options.api() as api:
         printer = _BatchPrinter(output, api)
         await printer.load_names()
-        filter_lists = await resolve_filter(output, api, event_filter)
+        filter_lists = await resolve_filter(output, api, filter_options)
         subscription = replace(subscription, **filter_lists)
         from_ms = await resolve_time(api, start)
         if from_ms is not None:
@@ -251,25 +261,26 @@ class _BatchPrinter:
     def __init__(self, output: Output, api: Api) -> None:
         self._output = output
         self._api = api
-        self._names_loaded_s = -math.inf
+        self._names_loaded_at_s = -math.inf
+        """When the names were last requested, by ``time.monotonic``."""
         self._is_stalled = False
-        """Whether the last batch was provisional, so that the user knows already."""
+        """Whether the last batch was provisional. The user has then been told that the daemon can't store events."""
 
     async def load_names(self) -> None:
         """Request the names of all nodes, unless the output is JSON, which has only numbers."""
         if not self._output.is_json:
-            self._names_loaded_s = time.monotonic()
+            self._names_loaded_at_s = time.monotonic()
             await load_node_names(self._output, self._api)
 
     async def print_batch(self, batch: Batch) -> None:
-        """Print the events of a batch. Provisional ones are skipped, because the daemon sends them again."""
+        """Print the events of a batch. A provisional batch is skipped, because the daemon sends its events again."""
         if batch.provisional and not self._is_stalled:
             self._output.print_message("the daemon cannot store events now; new events are shown when they are stored")
         self._is_stalled = batch.provisional
         if batch.provisional:
             return
         if self._needs_names(batch.data.events):
-            # If the daemon is not available, the stream reports it.
+            # If this request fails, the new node is shown by its number. A lost connection is reported by the stream.
             with suppress(DaemonError):
                 await self.load_names()
         for event in batch.data.events:
@@ -278,7 +289,8 @@ class _BatchPrinter:
 
     def _needs_names(self, events: Sequence[Event]) -> bool:
         has_new_node = any(event["node"] not in self._output.node_names for event in events)
-        return has_new_node and time.monotonic() - self._names_loaded_s > NAMES_INTERVAL_S
+        may_request = time.monotonic() - self._names_loaded_at_s > NAMES_INTERVAL_S
+        return has_new_node and may_request
 
 
 async def _position_at(api: Api, from_ms: int) -> str:
@@ -289,6 +301,7 @@ async def _position_at(api: Api, from_ms: int) -> str:
         except DaemonError as error:
             if error.status != HTTPStatus.GONE:
                 raise
+    # The error of the last attempt is passed on.
     return await _request_position(api, from_ms)
 
 

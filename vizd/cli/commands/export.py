@@ -13,7 +13,7 @@ from vizd.cli.options import CommonOptions
 from vizd.cli.output import Output
 from vizd.cli.progress import UpdateProgress, progress_bar
 from vizd.cli.running import STDOUT_FD, exit_with_error
-from vizd.cli.text import file_text, quantity_text
+from vizd.cli.text import file_name_text, quantity_text
 from vizd.cli.times import Time
 from vizd.client.api import Api
 from vizd.client.timestamps import time_text
@@ -38,7 +38,7 @@ class _CountedFile:
 class _Progress:
     """Passes the progress of an export on to its bar, and remembers it for an error message.
 
-    :ivar reached_ms: the time up to which the export has come; 0 before its first report.
+    :ivar reached_ms: the time that the export has reached; 0 before its first report.
     """
 
     def __init__(self) -> None:
@@ -46,8 +46,8 @@ class _Progress:
         self._update_bar: UpdateProgress | None = None
         self._end_ms = 0
 
-    def show(self, update_bar: UpdateProgress, end_ms: int) -> None:
-        """Use this bar from now on. It is full at ``end_ms``."""
+    def attach_bar(self, update_bar: UpdateProgress, end_ms: int) -> None:
+        """Show further reports on this bar, which is full at ``end_ms``."""
         self._update_bar = update_bar
         self._end_ms = end_ms
 
@@ -63,21 +63,23 @@ async def export_file(
 ) -> None:
     """Export a time span or an incident, and print the result. Exit if the file cannot be written.
 
-    :param name: that of the file; ``-`` is standard output.
+    :param name: the file to write; ``-`` is standard output.
     :param incident_id: export this incident; ``None``: the span from ``start`` to ``end``.
     :param force: replace an existing file.
+    :raises DaemonError: a request has failed, or the daemon has nothing to export.
+    :raises ValueError: an option is invalid.
     """
     is_stream = False
     progress = _Progress()
     try:
-        # This already fails for a name that is too long, or in a directory that the user may not read.
+        # Even this check can raise ``OSError``: for a name that is too long, or a directory that the user may not read.
         is_stream = _is_stream(name)
         destination = _open_stream(name) if is_stream else new_file(Path(name), force)
         with progress_bar() as update_bar, destination as opened:
             file = _CountedFile(opened)
             async with options.api() as api:
                 from_ms, to_ms = await resolve_span(api, start, end)
-                progress.show(update_bar, await _end_of_bar_ms(api, to_ms))
+                progress.attach_bar(update_bar, await _end_of_bar_ms(api, to_ms))
                 if incident_id is None:
                     exported = await export(api, file, from_ms=from_ms, to_ms=to_ms, progress=progress.report)
                 else:
@@ -85,7 +87,7 @@ async def export_file(
     except FileExistsError as error:
         exit_with_error(str(error))
     except BrokenPipeError:
-        # The reader has had enough. ``run_to_end`` ends without a message.
+        # The reader of the pipe has ended. ``run_to_end`` then exits without a message.
         raise
     except OSError as error:
         exit_with_error(_write_error_text(name, error, progress.reached_ms, is_deleted=not is_stream))
@@ -93,9 +95,10 @@ async def export_file(
 
 
 async def _end_of_bar_ms(api: Api, to_ms: int | None) -> int:
+    """Return the time at which the progress bar is full: ``to_ms``, or else now; 0 if the bar is not shown anyway."""
     if to_ms:
         return to_ms
-    # Only a terminal shows the bar, so the request is saved otherwise.
+    # Only a terminal shows the bar, so only then is the daemon's time worth a request.
     if sys.stderr.isatty():
         return await daemon_now_ms(api)
     return 0
@@ -112,17 +115,24 @@ def is_standard_output(name: str) -> bool:
 
 
 def _is_stream(name: str) -> bool:
-    """Return whether a file is written directly. Any other is written under a temporary name, and then renamed."""
+    """Return whether a file is standard output or a pipe.
+
+    These are written directly. Any other file is written under a temporary name, and then renamed.
+    """
     return is_standard_output(name) or Path(name).is_fifo()
 
 
 @contextmanager
 def _open_stream(name: str) -> Iterator[BinaryIO]:
+    """Open standard output or a pipe for writing.
+
+    :raises OSError: it can't be opened, or it is a terminal.
+    """
     if is_standard_output(name):
         # A duplicate can be closed without closing standard output.
         stream = os.fdopen(os.dup(STDOUT_FD), "wb")
     else:
-        stream = Path(name).open("wb")  # noqa: SIM115 -- the next line closes it
+        stream = Path(name).open("wb")  # noqa: SIM115 -- the ``with`` below closes it
     with stream:
         if stream.isatty():
             raise OSError("it is a terminal; use a file or a pipe")
@@ -130,7 +140,7 @@ def _open_stream(name: str) -> Iterator[BinaryIO]:
 
 
 def _write_error_text(name: str, error: OSError, reached_ms: int, *, is_deleted: bool) -> str:
-    text = f"{file_text(name, 'output')} cannot be written: {error.strerror or error}"
+    text = f"{file_name_text(name, 'output')} cannot be written: {error.strerror or error}"
     if reached_ms:
         text += f"; the export had reached {time_text(reached_ms)}"
         if is_deleted:

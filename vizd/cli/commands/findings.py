@@ -1,4 +1,7 @@
-"""The command ``findings``, which prints the single problems that the daemon's rules have detected."""
+"""The command ``findings``, which prints each problem that the daemon's rules have detected.
+
+Unlike ``incidents``, it does not group the problems that belong together.
+"""
 
 from collections.abc import Mapping
 from typing import Any
@@ -34,7 +37,7 @@ def findings(options: CommonOptions, follow: bool) -> None:
 async def _print_findings(options: CommonOptions, output: Output) -> None:
     async with options.api() as api:
         answer = await api.insight()
-        output.print_stale(answer)
+        output.warn_if_stale(answer)
         # The age of an open finding is measured by the daemon's clock.
         output.clock.set(await daemon_now_ms(api))
     for finding in answer["findings"]:
@@ -47,18 +50,18 @@ async def _print_findings(options: CommonOptions, output: Output) -> None:
 
 async def _follow_findings(options: CommonOptions, output: Output) -> None:
     """Print the open findings, and then each one that opens, changes or closes."""
-    # This request only serves to report a wrong address at once.
+    # The answer is not used. The request makes a wrong address fail at once, where the stream would keep reconnecting.
     async with options.api() as api:
         await api.insight()
     async with options.subscriber(Subscription(state="none", findings=True)) as stream:
-        # A paused stream has findings, but no events.
+        # The events are not needed. A paused stream leaves them out, and still sends findings.
         await stream.pause()
         async for message in stream:
             match message:
                 case FindingUpdate():
                     _print_finding(output, msgspec.structs.asdict(message))
                 case Connected():
-                    output.clock.follow(message)
+                    output.clock.set_from(message)
                 case Disconnected():
                     output.print_disconnected(message)
 
@@ -74,10 +77,10 @@ def _print_finding(output: Output, finding: Mapping[str, Any]) -> None:
 def _finding_line(finding: Mapping[str, Any], now_ms: int) -> str:
     """Return the severity, the sentence, and in brackets the rule and the times of a finding."""
     severity = finding["severity"].ljust(SEVERITY_WIDTH)
-    doubt = "" if finding["conclusive"] else " (some events are missing)"
+    caveat = "" if finding["conclusive"] else " (some events are missing)"
     start = time_text(finding["first_ms"])
     if finding["open"]:
         times = f"for {duration_text(now_ms - finding['first_ms'])}, since {start}"
     else:
         times = f"closed, from {start} to {time_text(finding['last_ms'])}"
-    return f"{severity}{finding['detail']}{doubt} [{finding['rule']}, {times}]"
+    return f"{severity}{finding['detail']}{caveat} [{finding['rule']}, {times}]"

@@ -1,7 +1,7 @@
 """The commands for incident files: ``export``, ``replay`` and ``open``.
 
-This module has their options and their help. The modules ``export``, ``replay`` and ``open_file`` do the work. The last
-two are imported only when their command runs, because they load gRPC and Twisted.
+This module has their options and their help. The modules ``export``, ``replay`` and ``open_file`` do the work.
+``replay`` loads gRPC and ``open_file`` loads Twisted, so each is imported only when its command runs.
 """
 
 from pathlib import Path
@@ -14,7 +14,7 @@ from vizd.cli.grpc_options import with_force, with_publish_token
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
-from vizd.cli.times import INSTANT, Time
+from vizd.cli.times import TIME_TYPE, Time
 
 __all__ = ["export", "open_command", "replay"]
 
@@ -27,9 +27,9 @@ _FILE = click.Path(dir_okay=False, allow_dash=True, readable=False)
 @click.command()
 @click.argument("file", type=_FILE)
 @click.option(
-    "--from", "start", type=INSTANT, metavar="TIME", help="start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
+    "--from", "start", type=TIME_TYPE, metavar="TIME", help="start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
 )
-@click.option("--to", "end", type=INSTANT, metavar="TIME", help="end, in the same form  [now]")
+@click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="end, in the same form  [now]")
 @click.option("--incident", "incident_id", metavar="ID", help="the time span of this incident; see vizctl incidents")
 @click.option("--force", is_flag=True, help="replace an existing file")
 @with_common_options
@@ -45,7 +45,7 @@ def export(
 
 
 class _Speed(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.2.
-    """A multiple of real time. ``max`` becomes ``None``."""
+    """The type of ``--speed``: a multiple of real time, or ``None`` for ``max``."""
 
     name = "speed"
 
@@ -64,7 +64,9 @@ class _Speed(click.ParamType):  # type: ignore[type-arg] # Only generic since cl
 
 @click.command()
 @click.argument("file", type=_FILE)
-@click.option("--grpc", required=True, metavar="HOST:PORT", help="gRPC port of the daemon, such as 127.0.0.1:9091")
+@click.option(
+    "--grpc", "target", required=True, metavar="HOST:PORT", help="gRPC port of the daemon, such as 127.0.0.1:9091"
+)
 @click.option(
     "--speed", type=_Speed(), default="1", metavar="N", help=f"multiple of real time, up to {MAX_SPEED:g}; or max  [1]"
 )
@@ -75,7 +77,7 @@ class _Speed(click.ParamType):  # type: ignore[type-arg] # Only generic since cl
 def replay(
     options: CommonOptions,
     file: str,
-    grpc: str,
+    target: str,
     speed: float | None,
     keep_times: bool,
     force: bool,
@@ -83,15 +85,16 @@ def replay(
 ) -> None:
     """Publish the events in FILE, as the nodes that published them; - is standard input.
 
-    The daemon must not have a connection to one of these nodes. This is checked at --url, by default port 9090 of the
-    host in --grpc. --ca is for both ports; without --ca the connection to the gRPC port is not encrypted.
+    The daemon must not have a connection to one of these nodes. An older daemon is asked for its nodes at --url, by
+    default port 9090 of the host in --grpc. --ca is for both ports; without --ca the connection to the gRPC port is not
+    encrypted.
     """
     from vizd.cli.commands.replay import replay_file  # Imported here because it loads gRPC, which is slow.
 
     replay_file(
         options,
         file,
-        target=grpc,
+        target=target,
         speed=speed,
         keep_times=keep_times,
         force=force,

@@ -12,7 +12,7 @@ from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
 from vizd.cli.spreadsheet import INCIDENT_COLUMNS, incident_row
 from vizd.cli.text import join_sentences
-from vizd.cli.times import INSTANT, Time, span_text
+from vizd.cli.times import TIME_TYPE, Time, span_text
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.incidents import ClusterSummary, Incident
@@ -23,9 +23,9 @@ __all__ = ["incidents"]
 
 
 @click.command()
-@click.option("--at", type=INSTANT, metavar="TIME", help="as they were then: 18:51, -5m, ISO 8601 or Unix time")
-@click.option("--from", "start", type=INSTANT, metavar="TIME", help="only incidents that lasted until then or longer")
-@click.option("--to", "end", type=INSTANT, metavar="TIME", help="only incidents that had begun by then")
+@click.option("--at", type=TIME_TYPE, metavar="TIME", help="as they were then: 18:51, -5m, ISO 8601 or Unix time")
+@click.option("--from", "start", type=TIME_TYPE, metavar="TIME", help="only incidents that lasted until then or longer")
+@click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="only incidents that had begun by then")
 @click.option("--follow", is_flag=True, help="show open incidents, then each change, until Ctrl-C")
 @click.option("--csv", "is_csv", is_flag=True, help="print CSV for a spreadsheet")
 @with_common_options
@@ -50,7 +50,10 @@ def incidents(
 
 
 def _print_incident(output: Output, incident: Incident, details: list[str]) -> None:
-    """Print an incident. Only its text has ``details``, the lines below the title."""
+    """Print an incident as JSON, CSV or text.
+
+    :param details: the lines to print below the title. JSON and CSV do not use them.
+    """
     if output.is_json:
         output.print_json(incident)
     elif output.csv_columns:
@@ -60,7 +63,7 @@ def _print_incident(output: Output, incident: Incident, details: list[str]) -> N
         output.print_incident(title, details, incident["severity"], is_open=incident["open"])
 
 
-# Once.
+# Without --follow.
 
 
 async def _print_incidents(
@@ -71,25 +74,25 @@ async def _print_incidents(
         at_ms = await resolve_time(api, at)
         answer = await api.incidents(from_ms=from_ms, to_ms=to_ms, at_ms=at_ms)
         now_ms = await daemon_now_ms(api)
-    # With --at, an open incident has lasted until that time.
+    # With --at, the duration of an open incident is counted up to that time, and not up to now.
     if at_ms is not None:
         now_ms = min(at_ms, now_ms)
     output.clock.set(now_ms, is_running=False)
 
-    output.print_stale(answer)
+    output.warn_if_stale(answer)
     output.print_csv_header()
     for incident in answer["incidents"]:
         _print_incident(output, incident, detail_lines(incident))
 
     count = len(answer["incidents"])
-    span = span_text(from_ms, to_ms)
-    if span or not count:
-        output.print_message(_count_text(count) + span)
+    has_range = from_ms is not None or to_ms is not None
+    if has_range or count == 0:
+        output.print_message(_count_text(count) + span_text(from_ms, to_ms))
     # A range outside the daemon's history needs no warning if the archive has answered for it.
     if not any(incident["archived"] for incident in answer["incidents"]):
-        output.print_outside(answer)
+        output.warn_if_outside_history(answer)
     # The summary is about one instant, so it does not belong to a time range.
-    if not span:
+    if not has_range:
         _print_summary(output, answer["summary"])
 
 
@@ -111,18 +114,19 @@ def _print_summary(output: Output, summary: ClusterSummary) -> None:
 
 
 async def _follow_incidents(options: CommonOptions, output: Output) -> None:
+    """Print the open incidents, and then each change. Also report when the daemon stops and resumes storing events."""
     followed = FollowedIncidents()
     was_stale = False
     async with options.api() as api:
-        # This request only serves to report a wrong address or an older daemon at once.
+        # The answer is not used. The request makes a wrong address or an older daemon fail at once.
         await api.incidents(only_open=True)
         async with options.subscriber(Subscription(state="none", incidents=True)) as stream:
-            # A paused stream has incidents, but no events.
+            # The events are not needed. A paused stream leaves them out, and still sends incidents.
             await stream.pause()
             async for message in stream:
                 match message:
                     case Connected():
-                        output.clock.follow(message)
+                        output.clock.set_from(message)
                         for incident in await _ended_incidents(api, followed.open_ids):
                             _print_changes(output, followed, incident)
                     case IncidentUpdate():
@@ -131,7 +135,7 @@ async def _follow_incidents(options: CommonOptions, output: Output) -> None:
                         _print_changes(output, followed, incident)
                     case Summary(stale=stale):
                         if stale and not was_stale:
-                            output.print_stale({"stale": stale})
+                            output.warn_if_stale({"stale": stale})
                         elif was_stale and not stale:
                             output.print_message("the daemon stores events again")
                         was_stale = bool(stale)
@@ -141,7 +145,7 @@ async def _follow_incidents(options: CommonOptions, output: Output) -> None:
 
 def _print_changes(output: Output, followed: FollowedIncidents, incident: Incident) -> None:
     """Print what is new in this version of an incident. As JSON, each version is printed as a whole."""
-    new_lines = followed.new_lines(incident)
+    new_lines = followed.update(incident)
     if output.is_json:
         output.print_json(incident)
     elif new_lines is not None:
@@ -149,12 +153,15 @@ def _print_changes(output: Output, followed: FollowedIncidents, incident: Incide
 
 
 async def _ended_incidents(api: Api, ids: set[str]) -> list[Incident]:
-    """Return those of these incidents that have ended. The stream does not send them after a lost connection."""
+    """Return the incidents among ``ids`` that have ended; none if the request fails.
+
+    A new connection sends only the open incidents, so it would not report one that has ended in between.
+    """
     if not ids:
         return []
     try:
         answer = await api.incidents()
     except DaemonError:
-        # If the daemon is not available, the stream reports it.
+        # A lost connection is reported by the stream, and this is called again after the next one is made.
         return []
     return [incident for incident in answer["incidents"] if incident["id"] in ids and not incident["open"]]

@@ -30,11 +30,11 @@ def notify_test(options: CommonOptions, file: str) -> None:
     try:
         receivers = read_receivers(Path(file))
     except ValueError as error:
-        # The argument is not repeated: by mistake, it may be a URL with a secret.
+        # The message does not quote the argument, in case the user has passed a URL with a secret instead of a file.
         exit_with_error(f"FILE is wrong: {error}")
-    # A new key each time, because a pager does not ring for an alert that is still open.
-    key = f"norikv-vizd-test-{secrets.token_hex(4)}"
-    sample = Message(_TITLE, _BODY, kind="failure", alert=key)
+    # Each test is a new alert, because a pager does not ring again for an alert that is still open.
+    alert_key = f"norikv-vizd-test-{secrets.token_hex(4)}"
+    sample = Message(_TITLE, _BODY, kind="failure", alert=alert_key)
     output = Output(options.is_json)
     has_failed = False
     for receiver in receivers:

@@ -11,7 +11,7 @@ import click
 
 from vizd.cli.output import Output
 from vizd.cli.running import exit_with_error
-from vizd.cli.text import escape_unprintable, file_text, quantity_text
+from vizd.cli.text import escape_unprintable, file_name_text, quantity_text
 from vizd.client.timestamps import time_text
 from vizd.daemon.loaded_file import LoadedFile, load_path
 from vizd.daemon.opened_file import run_server
@@ -25,20 +25,20 @@ _NOTICE = "still loading; a file that is incomplete, or of an earlier version, t
 
 
 def _load_or_exit(name: str) -> LoadedFile:
-    """Load an incident file, and print what is damaged in it. Exit if it cannot be loaded."""
+    """Load an incident file, and warn if it is damaged or lacks verdicts. Exit if it cannot be loaded."""
     notice = threading.Timer(_NOTICE_AFTER_S, click.echo, args=[_NOTICE], kwargs={"err": True})
     if sys.stderr.isatty():
         notice.start()
     try:
         loaded = load_path(name)
     except OSError as error:
-        exit_with_error(f"{file_text(name)} cannot be read: {error.strerror or error}")
+        exit_with_error(f"{file_name_text(name)} cannot be read: {error.strerror or error}")
     except NotAnIncident as error:
-        exit_with_error(f"{file_text(name)}: {error}")
+        exit_with_error(f"{file_name_text(name)}: {error}")
     finally:
         notice.cancel()
     for damage in loaded.info.damage:
-        click.echo(escape_unprintable(f"vizctl: warning: {file_text(name)}: {damage}"), err=True)
+        click.echo(escape_unprintable(f"vizctl: warning: {file_name_text(name)}: {damage}"), err=True)
     if not loaded.info.exact:
         text = "the file has no verdicts of its daemon; those shown are inferred from its events, and can differ"
         click.echo(f"vizctl: warning: {text}", err=True)
@@ -46,10 +46,11 @@ def _load_or_exit(name: str) -> LoadedFile:
 
 
 def serve_file(output: Output, name: str, port: int, *, opens_browser: bool) -> None:
-    """Serve a file until SIGINT or SIGTERM.
+    """Serve a file until SIGINT or SIGTERM. Exit if it cannot be loaded, or the port cannot be used.
 
-    :param name: that of the file; ``-`` is standard input.
+    :param name: the file to serve; ``-`` is standard input.
     :param port: the port on 127.0.0.1; 0 selects a free one.
+    :param opens_browser: whether to show the page in the user's browser.
     """
     loaded = _load_or_exit(name)
     info = loaded.info
@@ -57,7 +58,7 @@ def serve_file(output: Output, name: str, port: int, *, opens_browser: bool) -> 
     incident_count = len(loaded.folds.incidents.between(from_ms=None, to_ms=None))
 
     def announce(url: str) -> None:
-        """Print the URL and what the file has, as soon as the server listens."""
+        """Print the URL and the content of the file, and open the browser. Called as soon as the server listens."""
         if output.is_json:
             output.print_json({"url": url, "events": event_count, "incidents": incident_count} | info.fields())
         else:
@@ -67,7 +68,7 @@ def serve_file(output: Output, name: str, port: int, *, opens_browser: bool) -> 
             f"from {time_text(info.from_ms)} to {time_text(info.to_ms)}; Ctrl-C ends"
         )
         if opens_browser:
-            # In a thread, because a browser in the terminal returns only when it ends.
+            # This needs a thread: with a text browser such as Lynx, the call returns only when the user quits it.
             threading.Thread(target=_open_browser, args=(output, url), daemon=True).start()
 
     try:

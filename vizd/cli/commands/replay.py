@@ -21,10 +21,10 @@ from vizd.cli.options import CommonOptions
 from vizd.cli.output import Output
 from vizd.cli.progress import UpdateProgress, progress_bar
 from vizd.cli.running import INTERRUPTED, exit_with_error
-from vizd.cli.text import file_text, quantity_text
+from vizd.cli.text import file_name_text, quantity_text
 from vizd.cli.times import duration_text
-from vizd.client.address import Token
 from vizd.client.connected_nodes import ListingNotOffered, conflict_message, request_connected_nodes
+from vizd.client.credentials import Token
 from vizd.client.errors import DaemonError
 from vizd.incident_file.chunks import NotAnIncident
 from vizd.incident_file.reader import IncidentReader, Item, open_source
@@ -33,16 +33,18 @@ from vizd.incident_file.replay import CannotReplay, Replay, ReplayResult
 __all__ = ["replay_file"]
 
 _MAX_WAIT_S = 0.2
-"""The maximum time to wait for the replay at once, because Ctrl-C has no effect during the wait."""
+"""The main thread waits for the replay in steps of this length, because Ctrl-C has no effect during a wait."""
 
 
 class _CheckedIncident(IncidentReader):
-    """An incident file whose nodes must not be connected. Each item is checked before it is yielded.
+    """Reads an incident file, and refuses the items of nodes that are connected: a replay would replace such a node.
 
-    :ivar connected: the names of the nodes that are connected to ``target``, by number. While it is empty, all pass.
+    :ivar connected: the names of the nodes that are connected to the daemon, by number. The owner sets it before the
+        items are read. While it is empty, no item is refused.
     """
 
     def __init__(self, file: BinaryIO, target: str) -> None:
+        """:param target: the daemon's gRPC port, for the error message."""
         super().__init__(file)
         self._target = target
         self.connected: dict[int, str] = {}
@@ -80,18 +82,19 @@ def replay_file(
 ) -> NoReturn:
     """Replay a file, print the result, and exit: with 0 only if the file is undamaged and all its events are stored.
 
-    :param name: that of the file; ``-`` is standard input.
+    :param name: the file to read; ``-`` is standard input.
     :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
     :param speed: a multiple of real time; ``None``: as fast as the daemon accepts.
     :param keep_times: keep the times of the events. Otherwise the incident starts now.
-    :param force: publish also as nodes that are connected.
+    :param force: publish even as nodes that are connected, which replaces them.
+    :param publish_token_file: the file with the token for the gRPC port; ``None``: use ``options.token_file``.
     """
     with _exit_on_errors(name):
         token = grpc_token(options, publish_token_file)
         credentials = grpc_credentials(options)
         with open_source(name) as source:
             incident = _CheckedIncident(source, target)
-            # A wrong file is reported first, also if there is no daemon.
+            # The file is checked before the daemon is asked, so that a wrong file is reported even without a daemon.
             incident.check()
             if not force:
                 incident.connected = _connected_nodes(options, target, token, credentials)
@@ -108,7 +111,7 @@ def replay_file(
                 has_finished = _run_replay(replay)
     _print_result(Output(options.is_json), replay.result, incident, speed)
     for damage in incident.damage:
-        click.echo(f"vizctl: {file_text(name)}: {damage}", err=True)
+        click.echo(f"vizctl: {file_name_text(name)}: {damage}", err=True)
     if not has_finished:
         sys.exit(INTERRUPTED)
     if incident.damage or not replay.result.stored:
@@ -124,9 +127,9 @@ def _exit_on_errors(name: str) -> Iterator[None]:
     except KeyboardInterrupt:
         sys.exit(INTERRUPTED)
     except OSError as error:
-        exit_with_error(f"{file_text(name)} cannot be read: {error.strerror or error}")
+        exit_with_error(f"{file_name_text(name)} cannot be read: {error.strerror or error}")
     except NotAnIncident as error:
-        exit_with_error(f"{file_text(name)}: {error}")
+        exit_with_error(f"{file_name_text(name)}: {error}")
     except (CannotReplay, ValueError) as error:
         exit_with_error(str(error))
 
@@ -134,7 +137,9 @@ def _exit_on_errors(name: str) -> Iterator[None]:
 def _connected_nodes(
     options: CommonOptions, target: str, token: Token | None, credentials: grpc.ChannelCredentials | None
 ) -> dict[int, str]:
-    """Return the names of the connected nodes by their numbers. If the daemon does not tell, warn and return none.
+    """Return the names of the connected nodes by their numbers.
+
+    An older daemon is asked on its HTTP port. If that fails, this prints a warning and returns an empty map.
 
     :raises CannotReplay: no daemon answers at ``target``, or it refuses the token.
     """
@@ -142,24 +147,28 @@ def _connected_nodes(
         return request_connected_nodes(target, token, credentials)
     except DaemonError as error:
         raise CannotReplay(f"no daemon at {target} accepted a stream ({error})") from None
-    except ListingNotOffered as warning:
+    except ListingNotOffered as error:
         connected = connected_nodes_over_http(options, target)
         if connected is not None:
             return connected
-        click.echo(f"vizctl: warning: {warning}: update the daemon, or give vizctl its --url", err=True)
+        click.echo(f"vizctl: warning: {error}: update the daemon, or give vizctl its --url", err=True)
         return {}
 
 
 def _show_progress(update_bar: UpdateProgress, incident: IncidentReader, reached_ms: int) -> None:
+    """Move the progress bar. If the header of a damaged file is missing, the span shrinks to ``reached_ms``."""
     header = incident.header
     from_ms = header.get("from_ms", reached_ms)
-    # An export that was requested without an end has no ``to_ms``. It ends at its own time, the header's ``at_ms``.
+    # An export that was requested without an end has no ``to_ms``. It ends when it was made, at ``at_ms``.
     to_ms = header.get("to_ms") or header.get("at_ms", reached_ms)
     update_bar(reached_ms, from_ms, to_ms)
 
 
 def _run_replay(replay: Replay) -> bool:
-    """Run a replay, and return whether it has reached the end of its file. Ctrl-C ends it earlier."""
+    """Run a replay, and return whether it has reached the end of its file. Ctrl-C ends it earlier.
+
+    An error of the replay is raised here.
+    """
     running = replay.start()
     try:
         while not running.done():

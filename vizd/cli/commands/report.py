@@ -10,7 +10,7 @@ import click
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import exit_with_error, run_to_end
-from vizd.cli.text import file_text
+from vizd.cli.text import file_name_text
 
 if TYPE_CHECKING:
     from vizd.daemon.loaded_file import LoadedFile
@@ -20,7 +20,7 @@ __all__ = ["report"]
 _ID_FORM = re.compile(r"\w[\w.-]{0,127}", re.ASCII)
 """What the id of an incident can look like. Any other argument is a file."""
 _MAX_LISTED_IDS = 5
-"""A message about an unknown incident lists this many known ones."""
+"""A message about an unknown incident lists at most this many known ones."""
 
 
 @click.command()
@@ -30,6 +30,7 @@ _MAX_LISTED_IDS = 5
 def report(options: CommonOptions, source: str, incident_id: str | None) -> None:
     """Print the report of an incident in Markdown, or those of all incidents in FILE; - is standard input."""
     output = Output(options.is_json)
+    # --incident selects from a file, so with it the argument is always a file.
     if incident_id or _is_file(source):
         reports = _reports_in_file(output, source, incident_id)
         run_to_end(_print_reports(output, reports))
@@ -61,34 +62,44 @@ def _reports_in_file(output: Output, name: str, incident_id: str | None) -> list
 
     :param incident_id: only this incident; ``None``: all.
     """
-    from vizd.incidents.report import report as write_report  # It loads the code of the daemon, which is slow.
+    # Imported here because it loads the code of the daemon, which is slow.
+    from vizd.incidents.report import report as report_text
 
     incidents = _load_file(output, name).folds.incidents
     oldest_first = sorted(incidents.between(from_ms=None, to_ms=None), key=lambda incident: incident.from_ms)
     all_ids = [incident.id for incident in oldest_first]
     wanted_ids = [incident_id] if incident_id else all_ids
     # ``get`` also finds an incident that has become a part of another one, and is not in the list.
-    reports = [write_report(incident) for incident in map(incidents.get, wanted_ids) if incident]
+    reports = [report_text(incident) for incident in map(incidents.get, wanted_ids) if incident]
     if not reports:
-        if not all_ids:
-            exit_with_error(f"{file_text(name)} has no incident")
-        listed_ids = ", ".join(all_ids[:_MAX_LISTED_IDS])
-        exit_with_error(f"{file_text(name)} has no incident {incident_id!r}; it has {listed_ids}")
+        exit_with_error(_no_incident_text(name, incident_id, all_ids))
     return reports
+
+
+def _no_incident_text(name: str, wanted_id: str | None, all_ids: Sequence[str]) -> str:
+    if not all_ids:
+        return f"{file_name_text(name)} has no incident"
+    listed_ids = ", ".join(all_ids[:_MAX_LISTED_IDS])
+    if len(all_ids) > _MAX_LISTED_IDS:
+        listed_ids += ", ..."
+    return f"{file_name_text(name)} has no incident {wanted_id!r}; it has {listed_ids}"
 
 
 def _load_file(output: Output, name: str) -> "LoadedFile":
     """Load an incident file, and print what is wrong with it. Exit if it cannot be loaded."""
-    from vizd.daemon.loaded_file import load_path  # It loads the code of the daemon, which is slow.
+    # Imported here because it loads the code of the daemon, which is slow.
+    from vizd.daemon.loaded_file import load_path
 
     try:
         loaded = load_path(name)
     except OSError as error:
-        exit_with_error(f"{file_text(name)} cannot be read: {error.strerror or error}")
+        exit_with_error(f"{file_name_text(name)} cannot be read: {error.strerror or error}")
     except ValueError as error:
-        exit_with_error(f"{file_text(name)} cannot be read: {error}")
+        exit_with_error(f"{file_name_text(name)} cannot be read: {error}")
     for damage in loaded.info.damage:
-        output.print_message(f"{file_text(name)} is damaged: {damage}")
+        output.print_message(f"{file_name_text(name)} is damaged: {damage}")
     if not loaded.info.exact:
-        output.print_message(f"{file_text(name)} has no verdicts of its daemon, so they were inferred from its events")
+        output.print_message(
+            f"{file_name_text(name)} has no verdicts of its daemon, so they were inferred from its events"
+        )
     return loaded

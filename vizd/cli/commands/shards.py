@@ -1,6 +1,7 @@
 """The command ``shards``, which prints a table with the verdict and the measurements of each shard.
 
-It also requests the nodes, for their names and states, and the open incidents, for problems such as two leaders.
+Beside the shards, it requests the nodes to show their names and states, and the open incidents to show problems such as
+two leaders.
 """
 
 import shutil
@@ -15,10 +16,10 @@ from vizd.cli.lookup import read_state_without_events, resolve_time
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
-from vizd.cli.shard_text import SHARD_COLUMNS, ShardTable, shard_problems, spans_text
+from vizd.cli.shard_text import SHARD_COLUMNS, ShardTable, measured_spans_text, shard_problems
 from vizd.cli.table_text import state_word, watched_note
 from vizd.cli.text import quantity_text
-from vizd.cli.times import INSTANT, Time
+from vizd.cli.times import TIME_TYPE, Time
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.incidents import Incident
@@ -34,7 +35,9 @@ __all__ = ["shards"]
     default="writes",
     help="the order of the rows; the worst is first  [writes]",
 )
-@click.option("--at", type=INSTANT, metavar="TIME", help="as they were then: 18:51, -5m, ISO 8601 or Unix time  [now]")
+@click.option(
+    "--at", type=TIME_TYPE, metavar="TIME", help="as they were then: 18:51, -5m, ISO 8601 or Unix time  [now]"
+)
 @with_common_options
 def shards(options: CommonOptions, column: str, at: Time | None) -> None:
     """Show each shard with its leader, replicas, elections, fsync p99, stalls and heat."""
@@ -52,7 +55,7 @@ async def _print_shards(options: CommonOptions, column: str, at: Time | None) ->
     table = _new_table(nodes, incidents["incidents"])
     rows = table.sort(answer["shards"], column)
 
-    output.print_stale(answer)
+    output.warn_if_stale(answer)
     if output.is_json:
         for row in rows:
             output.print_json(row)
@@ -66,7 +69,10 @@ async def _print_shards(options: CommonOptions, column: str, at: Time | None) ->
 
 
 async def _read_shards(output: Output, api: Api, at_ms: int | None) -> dict[str, Any]:
-    """Return ``/api/shards``. An older daemon lacks it: then warn, and return the shards of ``/api/cluster``."""
+    """Return the answer of ``/api/shards``. If the daemon is too old for it, warn and return only the shards' statuses.
+
+    :raises DaemonError: the request has failed, or the daemon is also too old for ``/api/cluster``.
+    """
     try:
         return await api.shards(at_ms=at_ms)
     except DaemonError as refusal:
@@ -75,13 +81,14 @@ async def _read_shards(output: Output, api: Api, at_ms: int | None) -> dict[str,
         try:
             cluster = await api.cluster(to_ms=at_ms)
         except DaemonError:
-            # The first error tells the user to update the daemon.
+            # The error of ``/api/shards`` is more useful: it tells the user to update the daemon.
             raise refusal from None
     output.print_warning("this norikv-vizd is an older version, which knows only the leaders of shards")
     return {"shards": [status for status in cluster["statuses"] if "shard" in status]}
 
 
 def _new_table(nodes: Iterable[Mapping[str, Any]], incidents: Iterable[Incident]) -> ShardTable:
+    """Return a table that knows the labels and states of these nodes, and the problems in these incidents."""
     labels = {}
     states = {}
     for node in nodes:
@@ -94,9 +101,9 @@ def _new_table(nodes: Iterable[Mapping[str, Any]], incidents: Iterable[Incident]
 
 
 def _print_table(table: ShardTable, rows: Sequence[Mapping[str, Any]], sorted_column: str) -> None:
-    # A pipe gets all columns.
+    # A file or a pipe has no width, so it gets all columns.
     width = shutil.get_terminal_size().columns if sys.stdout.isatty() else sys.maxsize
-    heading, *lines = table.lines(rows, width, kept=sorted_column)
+    heading, *lines = table.lines(rows, width, kept_column=sorted_column)
     click.secho(heading.plain, bold=True)
     for line in lines:
         # The style of a row is the name of a colour, or empty.
@@ -105,8 +112,9 @@ def _print_table(table: ShardTable, rows: Sequence[Mapping[str, Any]], sorted_co
 
 
 def _footer(answer: Mapping[str, Any]) -> str:
+    """Return the number of shards, and the spans that their measurements cover."""
     count = quantity_text(len(answer["shards"]), "shard")
     # The statuses of an older daemon have no measurements.
     if "to_ms" not in answer:
         return count
-    return f"{count}; {spans_text(answer)}"
+    return f"{count}; {measured_spans_text(answer)}"

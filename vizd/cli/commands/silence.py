@@ -23,13 +23,14 @@ if TYPE_CHECKING:
 __all__ = ["silence"]
 
 _OFF = "off"
-_PART = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,9})?)([smhd])")
+"""In place of a duration, this word ends all silences."""
+_DURATION_PART = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,9})?)([smhd])")
 """A number with its unit. ``1h30m`` has two parts."""
 _LONGEST_DAYS = 7
 _DURATIONS_MS = range(UNITS_MS["s"], _LONGEST_DAYS * UNITS_MS["d"] + 1)
 """The durations that the daemon accepts."""
 _MAX_QUOTE_LENGTH = 60
-"""An error repeats this much of an invalid duration."""
+"""An error message quotes at most this many characters of an invalid duration."""
 
 
 @click.command()
@@ -80,6 +81,7 @@ def silence(
 
 @contextmanager
 def _exit_on_errors() -> Iterator[None]:
+    """Turn the errors of a request into a message and the exit status 1."""
     try:
         yield
     except UnicodeError:
@@ -90,7 +92,7 @@ def _exit_on_errors() -> Iterator[None]:
 
 
 def _print_started(output: Output, started: "BeginSilenceResponse", reason: str) -> None:
-    # The same fields as a silence has in the daemon's summary.
+    """Print the new silence, with the same fields or the same sentence as ``vizctl status`` does."""
     fields = {
         "nodes": list(started.nodes),
         "about": ", ".join(started.labels),
@@ -109,16 +111,16 @@ def _parse_duration(text: str) -> int:
 
     :raises click.UsageError: it has another form, or is too short or too long.
     """
-    shown = repr(text[:_MAX_QUOTE_LENGTH])
-    unparsed = _PART.sub("", text)
+    quote = repr(text[:_MAX_QUOTE_LENGTH])
+    unparsed = _DURATION_PART.sub("", text)
     if unparsed or not text:
         raise click.UsageError(
-            f"{shown} is not a duration: begin with one such as 30m, 2h or 1h30m (s, m, h, d), or off"
+            f"{quote} is not a duration: begin with one such as 30m, 2h or 1h30m (s, m, h, d), or off"
         )
-    parts_ms = [float(number) * UNITS_MS[unit] for number, unit in _PART.findall(text)]
+    parts_ms = [float(number) * UNITS_MS[unit] for number, unit in _DURATION_PART.findall(text)]
     duration_ms = round(sum(parts_ms))
     if duration_ms not in _DURATIONS_MS:
-        raise click.UsageError(f"{shown}: a silence lasts from 1s to {_LONGEST_DAYS}d")
+        raise click.UsageError(f"{quote}: a silence lasts from 1s to {_LONGEST_DAYS}d")
     return duration_ms
 
 

@@ -1,6 +1,7 @@
 """The command ``simulate``: ``python -m vizd.sim`` with the common options.
 
-The simulator parses its own options. This command takes those of ``vizctl``, translates them, and passes on the rest.
+The simulator parses its own options. Click parses only the options of ``vizctl``, which this command translates into
+the simulator's. All other arguments are passed on unchanged.
 """
 
 import sys
@@ -29,7 +30,7 @@ _NAME = "vizctl simulate"
 @with_common_options
 def simulate(options: CommonOptions, arguments: tuple[str, ...], force: bool, publish_token_file: Path | None) -> None:
     """Publish the events of a simulated cluster, until Ctrl-C. Its --help lists the scenarios."""
-    # The user's arguments follow the credentials, because the last value of an option is used.
+    # The user's arguments come after the credentials, so that they can override them: the last value of an option wins.
     all_arguments = [*_credential_arguments(options, publish_token_file), *arguments]
     if options.is_json:
         all_arguments.append("--json")
@@ -42,6 +43,7 @@ def simulate(options: CommonOptions, arguments: tuple[str, ...], force: bool, pu
 
 
 def _credential_arguments(options: CommonOptions, publish_token_file: Path | None) -> list[str]:
+    """Return the simulator's options for the token and the CA. Its token is the one for the gRPC port."""
     arguments = []
     token_file = publish_token_file or options.token_file
     if token_file is not None:
@@ -52,12 +54,16 @@ def _credential_arguments(options: CommonOptions, publish_token_file: Path | Non
 
 
 def _run_simulator(options: CommonOptions, arguments: Sequence[str]) -> int:
-    """Run the simulator, and return its exit status."""
+    """Run the simulator, and return its exit status.
+
+    :raises SystemExit: the simulator has printed its help, or an error about its arguments.
+    """
     # Imported here because they load gRPC, which is slow.
     from vizd.sim.__main__ import main
     from vizd.sim.options import parse_options
 
-    # ``main`` parses the arguments again. This is for the help, and for the port and the CA that they name.
+    # ``main`` parses the arguments itself. They are parsed here as well, to complete the help, and to learn which gRPC
+    # port and which CA they name.
     try:
         simulation = parse_options(arguments, _NAME)
     except SystemExit as early_exit:

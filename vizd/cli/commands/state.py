@@ -8,26 +8,27 @@ from typing import Any, NamedTuple
 
 import click
 
-from vizd.cli.event_text import SHORT_TYPES, NameOf, event_text, subject_text, with_known_nodes
-from vizd.cli.filters import Filter, resolve_filter, with_filter_options
+from vizd.cli.event_text import TYPE_LABELS, NameOf, event_text, subject_text, with_known_nodes
+from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
 from vizd.cli.lookup import load_node_names, resolve_time
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
 from vizd.cli.shard_text import shard_text
-from vizd.cli.times import INSTANT, Time
+from vizd.cli.times import TIME_TYPE, Time
 from vizd.client.timestamps import time_text
 
 __all__ = ["state"]
 
 _COLUMNS = ("type", "subject", "", "since")
+"""The column with the text of the event or the verdict has no heading."""
 
 
 class _Subject(NamedTuple):
     """What an event or a verdict is about.
 
-    :ivar type: that of the event. A verdict about a node counts as ``Swim``, and one about a shard as ``Raft``.
-    :ivar number: that of the shard for ``Raft``, and otherwise that of the node, if there is one.
+    :ivar type: the event's type. A verdict about a node counts as ``Swim``, and one about a shard as ``Raft``.
+    :ivar number: the shard if the type is ``Raft``, and otherwise the node; ``None`` if the event names no node.
     """
 
     type: str
@@ -44,30 +45,32 @@ class _Row(NamedTuple):
 
 
 @click.command()
-@click.option("--at", type=INSTANT, metavar="TIME", help="time of the state: 18:51, -5m, ISO 8601 or Unix time  [now]")
+@click.option(
+    "--at", type=TIME_TYPE, metavar="TIME", help="time of the state: 18:51, -5m, ISO 8601 or Unix time  [now]"
+)
 @with_filter_options
 @with_common_options
-def state(options: CommonOptions, at: Time | None, event_filter: Filter) -> None:
+def state(options: CommonOptions, at: Time | None, filter_options: FilterOptions) -> None:
     """Show the verdicts about nodes and shards, and the newest event of each key."""
-    run_to_end(_print_state(options, at, event_filter))
+    run_to_end(_print_state(options, at, filter_options))
 
 
-async def _print_state(options: CommonOptions, at: Time | None, event_filter: Filter) -> None:
+async def _print_state(options: CommonOptions, at: Time | None, filter_options: FilterOptions) -> None:
     output = Output(options.is_json)
     async with options.api() as api:
         at_ms = await resolve_time(api, at)
-        filter_lists = await resolve_filter(output, api, event_filter)
+        filter_lists = await resolve_filter(output, api, filter_options)
         answer = await api.state(at_ms=at_ms, **filter_lists)
         if not output.is_json:
             await load_node_names(output, api)
-    output.print_stale(answer)
+    output.warn_if_stale(answer)
     if output.is_json:
         # Each event gets a line, and the rest of the answer follows in the last one.
         for event in answer.pop("events"):
             output.print_json(event)
         output.print_json(answer)
     else:
-        output.print_table(_COLUMNS, _rows(output, answer, is_filtered=not event_filter.is_empty))
+        output.print_table(_COLUMNS, _rows(output, answer, is_filtered=not filter_options.is_empty))
         _print_notes(output, answer)
 
 
@@ -77,7 +80,7 @@ def _rows(output: Output, answer: Mapping[str, Any], is_filtered: bool) -> list[
     An event only shows what one node has reported. So if the daemon has a verdict about the same subject, the verdict
     replaces the event.
 
-    :param is_filtered: leave out the verdicts about subjects that have no event in the answer.
+    :param is_filtered: whether the request had a filter. A verdict is then shown only in place of a matching event.
     """
     verdicts = _verdict_rows(answer, output.node_name)
     shown_verdicts = set() if is_filtered else set(verdicts)
@@ -110,7 +113,7 @@ def _verdict_rows(answer: Mapping[str, Any], name_of: NameOf) -> dict[_Subject, 
 
 
 def _since(status: Mapping[str, Any]) -> str:
-    """Return when a status has last changed. Without that time, return when its state has started."""
+    """Return when a status has last changed. An older daemon tells only when its ``state`` has started."""
     return time_text(status.get("changed_ms", status["since_ms"]))
 
 
@@ -123,7 +126,7 @@ def _subject_of(event: Mapping[str, Any]) -> _Subject:
 def _event_row(event: Mapping[str, Any], name_of: NameOf) -> _Row:
     type_name = event["event"]["type"]
     return _Row(
-        type=SHORT_TYPES.get(type_name, type_name),
+        type=TYPE_LABELS.get(type_name, type_name),
         subject=subject_text(event, name_of),
         text=event_text(event, name_of),
         since=time_text(event["ts"]),
@@ -131,6 +134,7 @@ def _event_row(event: Mapping[str, Any], name_of: NameOf) -> _Row:
 
 
 def _print_notes(output: Output, answer: Mapping[str, Any]) -> None:
+    """Print the time of the state, and why it may be outdated or incomplete."""
     output.print_message(f"{len(answer['events']):,} keys as of {time_text(answer['at'])}")
     if answer["unknown"]:
         names = ", ".join(output.node_name(node) for node in answer["unknown"])

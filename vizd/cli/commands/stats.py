@@ -15,7 +15,8 @@ __all__ = ["stats"]
 _MIB = 1024 * 1024
 _INGEST_PROBLEMS = ("lost", "duplicates", "invalid", "unknown")
 """The counters of events that were not stored. Their names in the answer are also the words that are printed."""
-_NO_HEADINGS = ("", "")
+_DAEMON_COLUMNS = ("", "")
+"""The table about the daemon has a name and a value in each row, and needs no headings."""
 _PUBLISHER_COLUMNS = ("node", "name", "stream", "stored", "lost", "invalid", "clock skew")
 
 
@@ -33,14 +34,14 @@ async def _print_stats(options: CommonOptions) -> None:
     if output.is_json:
         output.print_json(answer)
         return
-    output.print_table(_NO_HEADINGS, _daemon_rows(answer))
+    output.print_table(_DAEMON_COLUMNS, _daemon_rows(answer))
     if answer["publishers"]:
         click.echo()
         output.print_table(_PUBLISHER_COLUMNS, map(_publisher_row, answer["publishers"]))
 
 
 def _daemon_rows(answer: Mapping[str, Any]) -> list[tuple[str, str]]:
-    """Return the name and the value of each line about the daemon."""
+    """Return the name and the value of each row about the daemon. The fields ``buffer_*`` describe its log."""
     problems = ", ".join(f"{answer['ingest'][name]:,} {name}" for name in _INGEST_PROBLEMS)
     content = f"{answer['buffer_events']:,} events in {answer['buffer_size']:,} windows"
     retention = duration_text(answer["retention_ms"])
@@ -57,7 +58,7 @@ def _daemon_rows(answer: Mapping[str, Any]) -> list[tuple[str, str]]:
 
 
 def _publisher_row(publisher: Mapping[str, Any]) -> list[str]:
-    """Return the cells of ``_PUBLISHER_COLUMNS``."""
+    """Return the cells of ``_PUBLISHER_COLUMNS`` for one node. Its field ``received`` counts the stored events."""
     stream = "connected" if publisher["connected"] else "disconnected"
     skew = "-" if publisher["skew_ms"] is None else f"{publisher['skew_ms']:,} ms"
     return [

@@ -33,7 +33,7 @@ class ExitStatus(IntEnum):
 
 
 _BY_SEVERITY = {"well": ExitStatus.OK, "warning": ExitStatus.WARNING, "critical": ExitStatus.CRITICAL}
-"""Any other severity of a verdict is ``UNKNOWN``."""
+"""The exit status for each severity of a verdict. Any other severity gives ``UNKNOWN``."""
 
 
 @click.command()
@@ -71,14 +71,17 @@ async def _read_status(options: CommonOptions) -> tuple[Verdict, list[Silence]]:
     except (DaemonError, ValueError) as error:
         return Verdict("unknown", str(error)), []
     except (LookupError, TypeError, AttributeError):
-        # The JSON has another shape. A traceback would end with the status 1, which means a warning.
+        # The JSON has another shape. An uncaught exception would exit with 1, which means a warning about the cluster.
         return Verdict("unknown", f"{options.url}: the answer is not understood; is this norikv-vizd?"), []
 
 
 async def _read_model(api: Api) -> Model:
-    """Return a model with just enough for its verdict. Problems of the severity ``info`` are left out."""
+    """Return a model of ``top`` with only the data that its verdict needs.
+
+    Problems of the severity ``info`` do not count, because a monitoring system has no status for them.
+    """
     model = Model()
-    # A new model waits for a live stream, and this one gets none.
+    # A new model reports that its live stream is still connecting. This command uses no stream.
     model.connection_error = None
     try:
         answer = await api.incidents(only_open=True)
@@ -95,7 +98,7 @@ async def _read_model(api: Api) -> Model:
 
 
 async def _read_older_daemon(api: Api, model: Model) -> None:
-    """Fill the model from a daemon without ``/api/incidents``. Its findings and its connected nodes have to do."""
+    """Fill the model from a daemon without ``/api/incidents``: with its nodes and findings, in place of a summary."""
     model.has_statuses = False
     model.update_coverage(await api.coverage())
     insight = await api.insight()
@@ -105,7 +108,7 @@ async def _read_older_daemon(api: Api, model: Model) -> None:
 
 
 async def _read_verdict(api: Api, model: Model) -> Verdict:
-    """Return the verdict of ``top``, but never that all is well while the daemon itself has a problem."""
+    """Return the verdict of ``top``. If that is ``well`` but the daemon is not healthy, return ``unknown`` instead."""
     verdict = verdict_of(model)
     if verdict.severity != "well":
         return verdict

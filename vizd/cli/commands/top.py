@@ -101,7 +101,7 @@ def _cluster_map(model: Model, now_ms: int) -> dict[str, object]:
     verdict = verdict_of(model)
     rates = model.rates.per_second(now_ms)
     labels = model.labels
-    led_counts = model.led_shards()
+    led_counts = model.led_counts()
     return {
         "at_ms": now_ms,
         "severity": verdict.severity,
@@ -109,8 +109,8 @@ def _cluster_map(model: Model, now_ms: int) -> dict[str, object]:
         "nodes": [_node_map(node, labels[node.number], led_counts[node.number]) for node in model.members],
         "leaderless": model.leaderless,
         "leader_unknown": model.unknown_leaders,
-        "without_writes": model.with_writes("no"),
-        "writes_unknown": model.with_writes("unknown"),
+        "without_writes": model.shards_by_writes("no"),
+        "writes_unknown": model.shards_by_writes("unknown"),
         "at_risk": model.at_risk,
         "findings": [finding.id for finding in model.open_findings],
         "events_per_s": {name: counts[-1] for name, counts in rates.items()},

@@ -25,7 +25,7 @@ def watch(options: CommonOptions, addresses: tuple[str, ...], target: str, publi
 
     The default ports are 7447 and 8080. The nodes and the daemon can start later.
     """
-    # gRPC would log each connection that a node ends. It reads this variable when it is loaded.
+    # By default, gRPC logs each connection that a node ends. It reads this variable only while it is imported.
     os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
     from vizd.watch.watcher import Watcher  # Imported here because it loads gRPC, which is slow.
 
@@ -44,9 +44,10 @@ def watch(options: CommonOptions, addresses: tuple[str, ...], target: str, publi
         # This blocks until Ctrl-C or an error, because the watcher never ends by itself.
         watcher.start().result()
     except KeyboardInterrupt:
+        # This is the normal end of the command.
         pass
     except ValueError as error:
-        # The watcher learns that the target is a URL only when it creates its first publisher.
+        # The target is a URL instead of HOST:PORT. The watcher notices this only when it creates its first publisher.
         exit_with_error(f"--grpc: {error}", click.UsageError.exit_code)
     finally:
         watcher.stop()

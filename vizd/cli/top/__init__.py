@@ -1,6 +1,8 @@
 """``vizctl top``: the current status of the cluster on one screen of a terminal.
 
-``run`` reads from the daemon and from the keyboard, and fills the ``model``, which includes the event ``rates``. The
-other modules are pure: ``verdict``, ``node_table`` and ``sections`` turn the model into the parts of the screen, and
-``screen`` fits these into the terminal.
+``run`` reads from the daemon and from the keyboard, and writes to the terminal. The other modules do no I/O:
+
+- ``model`` holds what the daemon has sent, and ``rates`` counts its events.
+- ``verdict``, ``node_table`` and ``sections`` turn the model into the parts of the screen.
+- ``screen`` fits these parts into the size of the terminal.
 """

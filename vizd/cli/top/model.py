@@ -3,7 +3,7 @@
 The live stream brings the summary, incidents, findings and events. The *statuses*, which are the daemon's verdicts
 about each node and shard, are polled from ``/api/cluster``. A summary such as "Node 2 died" must not appear above a
 table in which node 2 is still up, nor the reverse. So a new summary waits for the next answer with statuses, and a
-status waits for the summary that counts it.
+status waits until the summary that is shown *counts* it: until that summary is no older than the status.
 """
 
 from collections import Counter, deque
@@ -30,15 +30,15 @@ MAX_FINDINGS = 1_000
 MAX_INCIDENTS = 1_000
 
 MAX_WAITING = 100
-"""The number of messages that wait for statuses. Beyond it the oldest one is shown without them."""
+"""The most messages that wait for statuses. If another one arrives, the oldest is shown without waiting further."""
 TIMELINE_MS = 60_000
-"""How much of the timeline is read: the time after which a report of write pressure expires."""
+"""The span of the timeline that is read. A report of write pressure stays valid for this long."""
 STEP_MS = 5_000
 """The resolution in which the timeline is read."""
 _RECENT_STEPS = 3
-"""The running step, and the two before it."""
+"""A measurement is current if it is from the running step of the timeline, or from the two before it."""
 _ALL_STEPS = TIMELINE_MS // STEP_MS + 1
-"""The first and the last one are incomplete."""
+"""The steps that ``TIMELINE_MS`` touches. It starts and ends in the middle of a step, which adds one."""
 _CURRENT_STEPS = {
     "fsync_p99": _RECENT_STEPS,
     "requests": _RECENT_STEPS,
@@ -48,7 +48,7 @@ _CURRENT_STEPS = {
     "request_mean_ms": _RECENT_STEPS,
     "pressure": _ALL_STEPS,
 }
-"""The arrays of the timeline that are used, each with the number of its last steps that are current."""
+"""The measurements that are taken from the timeline, each with the number of newest steps whose values are current."""
 
 Status = Mapping[str, Any]
 """An item of ``/api/cluster``, about a node or a shard."""
@@ -58,16 +58,17 @@ Status = Mapping[str, Any]
 class NodeRow:
     """What is known about one node.
 
+    :ivar name: the name that the node has given itself; empty if it is not known.
     :ivar state: the state in its status, such as ``alive``; empty if it has no status.
-    :ivar verdict: the verdict in its status, such as ``unreachable``. It is also empty with an older daemon; the
-        properties then judge by ``state`` and ``is_connected``.
+    :ivar verdict: the verdict in its status, such as ``unreachable``; empty if it has no status, or the daemon is too
+        old for verdicts. The properties then judge by ``state`` and ``is_connected``.
     :ivar label: the short name in its status, or empty.
     :ivar is_connected: whether the node publishes; ``None`` if it never did.
     :ivar fsync_ms: the duration of its newest fsync.
     :ivar measures: the current values, by the name of their array in ``/api/timeline``.
-    :ivar since_ms: when its state started.
+    :ivar since_ms: when its state started; ``None`` if it never had a status.
     :ivar is_watched: whether a watcher publishes for it, so that it has no measurements of its storage.
-    :ivar compactions: the shard and the level of each running one.
+    :ivar compactions: the shard and the level of each running compaction. The shard is ``None`` if it is not reported.
     :ivar lost: the number of its events that were lost.
     """
 
@@ -98,15 +99,17 @@ class NodeRow:
 
     @property
     def sends_data(self) -> bool:
-        """Whether its measurements are current."""
+        """Whether the node's events reach the daemon, so that its measurements are current."""
         if self.verdict:
             return self.verdict in ("up", "partitioned")
         return not self.is_disconnected
 
     @property
     def state_word(self) -> str:
-        """Its verdict as the page names it. Without one, its state, or else whether it is connected."""
-        connection = {True: "connected", False: "disconnected", None: ""}[self.is_connected]
+        """The word in the column ``state``: for the node's verdict, or else its state, or else its connection."""
+        connection = ""
+        if self.is_connected is not None:
+            connection = "connected" if self.is_connected else "disconnected"
         return state_word(self.verdict or self.state or connection)
 
     def measure(self, name: str) -> float | None:
@@ -119,18 +122,20 @@ class NodeRow:
 class Model:
     """The status of the cluster, from one daemon.
 
-    :ivar nodes: by number.
-    :ivar shards: their statuses, by number.
-    :ivar change: the ``change`` of the newest answer of ``/api/cluster``, after which the next request continues.
+    :ivar nodes: all nodes that were mentioned, by number. ``members`` has those that are shown.
+    :ivar shards: the status of each shard, by number.
+    :ivar change: the daemon's number for the last change in the newest answer of ``/api/cluster``. The next request
+        asks for the changes after it; ``None``: for all statuses.
     :ivar moves: for each shard that is moving, the kind of its last event, such as ``SnapshotStart``.
     :ivar summary: the newest summary of the daemon; ``None``: it has sent none on this connection.
-    :ivar findings: the open ones, by id.
-    :ivar incidents: the open ones, by id.
+    :ivar findings: the open findings, by id.
+    :ivar incidents: the open incidents, by id.
     :ivar shard_measurements: the newest answer of ``/api/shards``; ``None`` if there is none.
+    :ivar rates: the numbers of events in the last seconds.
     :ivar has_statuses: false for a daemon without ``/api/cluster``.
     :ivar connection_error: why there is no connection; ``None`` if there is one.
     :ivar gap_count: the number of gaps in the stream.
-    :ivar is_truncated: whether the state that the stream has sent was not complete.
+    :ivar is_truncated: whether keys were missing in the state with which the stream has started.
     """
 
     def __init__(self) -> None:
@@ -155,16 +160,17 @@ class Model:
     # The live stream.
 
     def process_message(self, message: Message, now_ms: int) -> None:
-        """Process a message of the live stream."""
+        """Process a message of the live stream, which has arrived at ``now_ms`` by the daemon's clock."""
         match message:
             case Connected():
                 self.connection_error = None
-                # The daemon sends the open findings again. If it is another daemon, it numbers its changes differently.
+                # The daemon sends the open findings again.
                 self.findings.clear()
+                # This may be another daemon, which numbers its changes differently.
                 self.change = None
             case Disconnected(reason=reason):
                 self.connection_error = reason
-                self._forget_present()
+                self._forget_what_can_expire()
             case Gap():
                 self.gap_count += 1
             case Summary() | IncidentUpdate():
@@ -174,8 +180,8 @@ class Model:
             case Batch():
                 self._process_batch(message, now_ms)
 
-    def _forget_present(self) -> None:
-        """Forget what can end while there is no connection. The next connection brings what still holds."""
+    def _forget_what_can_expire(self) -> None:
+        """Forget the data that can become false while there is no connection. The next connection sends it again."""
         self.summary = None
         self.shard_measurements = None
         self.incidents.clear()
@@ -193,9 +199,15 @@ class Model:
             self.findings[finding.id] = finding
 
     def _show_or_delay(self, message: Summary | IncidentUpdate) -> None:
-        """Let a summary of another instant wait for the statuses that it counts. Later messages keep their order."""
-        is_ahead = isinstance(message, Summary) and self.summary is not None and message.at_ms != self.summary.at_ms
-        if is_ahead or self._waiting_messages:
+        """Show a message now, or make it wait for the next statuses.
+
+        A summary waits if it describes another instant than the one that is shown. Any message after it waits, too, so
+        that the order is kept.
+        """
+        is_other_instant = (
+            isinstance(message, Summary) and self.summary is not None and message.at_ms != self.summary.at_ms
+        )
+        if is_other_instant or self._waiting_messages:
             self._waiting_messages.append(message)
             excess = len(self._waiting_messages) - MAX_WAITING
             self.show_waiting(max(0, excess))
@@ -204,11 +216,11 @@ class Model:
 
     @property
     def waiting_count(self) -> int:
-        """The number of messages that wait for an answer of ``/api/cluster`` that is requested after them."""
+        """The number of messages that wait. Read it before a request for statuses, and pass it to ``show_waiting``."""
         return len(self._waiting_messages)
 
     def show_waiting(self, count: int) -> None:
-        """Show the first ``count`` messages that wait, and the incidents that belong to the last summary of them."""
+        """Show the first ``count`` messages that wait, and the incidents after them up to the next summary."""
         waiting = self._waiting_messages
         for _ in range(min(count, len(waiting))):
             self._show(waiting.popleft())
@@ -245,7 +257,7 @@ class Model:
     def _process_move(self, event: Mapping[str, Any]) -> None:
         shard = event["event"]["data"]["shard"]
         step = kind_of(event)
-        # This is the last step of a move.
+        # A move ends with its cutover.
         if step == "Cutover":
             self.moves.pop(shard, None)
         elif shard in self.moves or len(self.moves) < MAX_SHARDS:
@@ -289,8 +301,8 @@ class Model:
             node.measures = _current_values(arrays_by_node.get(node.number, {}))
 
     def update_statuses(self, cluster: Mapping[str, Any]) -> None:
-        """Process an answer of ``/api/cluster``. Changes after the instant of the summary wait for a later one."""
-        # The first answer has all statuses, and no earlier ones could be shown in their place.
+        """Process an answer of ``/api/cluster``. A status that is newer than the summary waits for a later call."""
+        # The first answer is shown at once, because there are no older statuses to show in its place.
         is_first = self.change is None
         if is_first:
             self._forget_statuses()
@@ -317,7 +329,7 @@ class Model:
             node.label = ""
 
     def _is_counted(self, status: Status) -> bool:
-        """Return whether the summary that is shown counts a status. Without a summary, no status waits."""
+        """Return whether the summary that is shown counts a status. This is true if there is no summary to wait for."""
         if self.summary is None or self.summary.at_ms is None:
             return True
         return status["changed_ms"] <= self.summary.at_ms
@@ -349,14 +361,14 @@ class Model:
     @property
     def members(self) -> list[NodeRow]:
         """The nodes that are shown."""
-        # Events and coverage also name nodes that the daemon has forgotten. These have no verdict.
+        # Events and ``/api/coverage`` also mention nodes that the daemon has forgotten. Those nodes have no verdict.
         if self._has_verdicts:
             return [node for node in self.nodes.values() if node.verdict]
         return list(self.nodes.values())
 
     @property
     def labels(self) -> dict[int, str]:
-        """A different text for each node."""
+        """The text to show for each node, by its number. No two nodes have the same."""
         names = {number: node.name or f"node {number}" for number, node in self.nodes.items()}
         labels = {number: node.label for number, node in self.nodes.items()}
         return distinct_labels(names, labels)
@@ -397,14 +409,14 @@ class Model:
         """The shards that probably take no writes, or to which writes may fail. Their ``writes`` is ``unknown``."""
         return self._shards_with("at_risk", True)
 
-    def with_writes(self, writes: str) -> list[int]:
-        """Return the shards with this value of ``writes``."""
+    def shards_by_writes(self, writes: str) -> list[int]:
+        """Return the shards whose status has this value in ``writes``: ``yes``, ``no`` or ``unknown``."""
         return self._shards_with("writes", writes)
 
-    def _shards_with(self, name: str, value: object) -> list[int]:
-        return sorted(number for number, status in self.shards.items() if status.get(name) == value)
+    def _shards_with(self, field_name: str, value: object) -> list[int]:
+        return sorted(number for number, status in self.shards.items() if status.get(field_name) == value)
 
-    def led_shards(self) -> Counter[int]:
+    def led_counts(self) -> Counter[int]:
         """Return the number of shards that each node leads."""
         return Counter(status["leader"] for status in self.shards.values() if status["leader"] is not None)
 

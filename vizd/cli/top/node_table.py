@@ -39,21 +39,21 @@ _DROPPED_FIRST = (
 )
 """The columns that a narrow table loses, in this order."""
 _STATE_RANKS = {"dead": 0, "unreachable": 1, "partitioned": 2, "left": 4}
-"""The order of the nodes that have a problem, the worst first."""
+"""The order of the nodes that have a problem, by their ``state_word``. The lowest rank is first."""
 _OTHER_STATE_RANK = 3
 """Any other problem, such as ``no data``, still comes before a node that has left in order."""
 _MIN_LABEL_WIDTH = 12
-"""A label can take a third of the table, but at least this many characters."""
+"""A label is shortened to a third of the table's width, but never to fewer characters than this."""
 
 
 def node_lines(model: Model, now_ms: int, width: int, *, scroll: int, max_rows: int) -> list[Text]:
     """Return the section with the nodes. Those with a problem come first.
 
     :param scroll: the number of nodes to skip. The last node is never skipped.
-    :param max_rows: no more nodes can be on the screen, so no more are formatted.
+    :param max_rows: the most nodes that could fit on the screen. Further ones are not formatted, which saves time.
     """
     labels = model.labels
-    led_counts = model.led_shards()
+    led_counts = model.led_counts()
     label_width = max(_MIN_LABEL_WIDTH, width // 3)
 
     def order(node: NodeRow) -> tuple[bool, int, tuple[int, str]]:
@@ -83,7 +83,7 @@ def _useful_columns(nodes: Sequence[NodeRow]) -> list[str]:
     # Only a watcher counts requests.
     if not any(node.is_watched or "requests" in node.measures for node in nodes):
         unused |= {"requests", "failed", "mean latency"}
-    # A watcher can't see the storage. The column of fsyncs stays, and says so.
+    # A watcher can't see the storage. The column of fsyncs stays, so that its cells can say "not available".
     if nodes and all(node.is_watched for node in nodes):
         unused |= {"write pressure", "compacts"}
     if not any(node.measure("writes_unanswered") for node in nodes):
@@ -107,6 +107,7 @@ def _state_cell(node: NodeRow, now_ms: int) -> str:
     if node.is_healthy or node.since_ms is None:
         return node.state_word
     age_ms = now_ms - node.since_ms
+    # Less than a second would be printed as "0 s".
     if age_ms < 1_000:
         return node.state_word
     # Of "3 min 25 s", only the first two words are kept.
@@ -115,6 +116,7 @@ def _state_cell(node: NodeRow, now_ms: int) -> str:
 
 
 def _measurement_cells(node: NodeRow) -> dict[str, str]:
+    """Return the cells from ``fsync`` to ``lost``, by column."""
     fsync = "not available" if node.is_watched else ms_text(node.measure("fsync_p99"))
     reports_compactions = node.sends_data and not node.is_watched
     compactions = count_text(len(node.compactions)) if reports_compactions else UNKNOWN

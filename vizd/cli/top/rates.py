@@ -9,7 +9,7 @@ from vizd.events.catalogue import TYPES
 __all__ = ["RATES_KEPT_S", "EventRates"]
 
 RATES_KEPT_S = 60
-"""The longest time that a sparkline shows."""
+"""For how many seconds the counts are kept. This is the longest time that a sparkline can show."""
 _TYPE_NAMES = {f"{event_type.count_name}_count": event_type.name for event_type in TYPES}
 """The name of the type for each key in the ``summary`` of a batch."""
 
@@ -28,7 +28,11 @@ class EventRates:
         self._seconds: deque[_Second] = deque()
 
     def add(self, summary: Mapping[str, int], now_ms: int) -> None:
-        """Count the ``summary`` of a batch. It includes the events that a budget has left out."""
+        """Add the counts of a batch to the current second, and forget the seconds that are too old.
+
+        :param summary: the field of a batch that counts its events by type, even those that a budget has left out.
+        :param now_ms: when the batch has arrived, in milliseconds since the Unix epoch.
+        """
         now_s = now_ms // 1_000
         if not self._seconds or self._seconds[-1].unix_s != now_s:
             self._seconds.append(_Second(now_s, Counter()))
@@ -41,7 +45,10 @@ class EventRates:
             self._seconds.popleft()
 
     def per_second(self, now_ms: int) -> dict[str, list[int]]:
-        """Return the count of each complete second, oldest first, by type. Types without events are left out."""
+        """Return the counts of the last ``RATES_KEPT_S`` complete seconds, oldest first, by the name of their type.
+
+        A type is included only if one of the stored seconds has an event of it.
+        """
         now_s = now_ms // 1_000
         counts_by_second = {second.unix_s: second.counts for second in self._seconds}
         history = [counts_by_second.get(unix_s, Counter()) for unix_s in range(now_s - RATES_KEPT_S, now_s)]

@@ -32,14 +32,15 @@ REFRESH_S = 0.25
 POLL_STATUSES_S = 0.5
 """The pause between two requests for changes of nodes and shards. It can be short, because most answers are empty."""
 POLL_NODES_S = 2.0
-"""The same for the measurements of the nodes, whose answers are larger."""
+"""The pause between two requests for the measurements of the nodes. It is longer, because the answers are larger."""
 POLL_SHARDS_S = 5.0
-"""The same for the measurements of the shards, whose answers are the largest."""
+"""The pause between two requests for the measurements of the shards, which have the largest answers."""
 _UNLIMITED_HEIGHT = 10_000
 """The height for a screen that is printed. Nothing has to be left out there, because the terminal can scroll."""
 _JOB_CONTROL = (signal.SIGTSTP, signal.SIGCONT)
-"""At these signals, ``top`` restores the terminal and takes it again. After SIGTSTP (Ctrl-Z) it stops in between. A
-SIGCONT alone follows a SIGSTOP, which can't be handled, and the shell may have changed the terminal meanwhile."""
+"""At these signals, ``top`` restores the terminal and then sets it up again. For SIGTSTP (Ctrl-Z), the process stops in
+between. SIGCONT is handled because of SIGSTOP: that signal stops the process without notice, and the shell may change
+the terminal's settings before it continues."""
 
 _KEY = re.compile(rb"\x1b[\[O].|.", re.DOTALL)
 """An escape sequence such as that of an arrow key, or one byte."""
@@ -49,7 +50,7 @@ _PAUSE_KEY = b"p"
 _DOWN_KEYS = (b"\x1b[B", b"\x1bOB", b"j")
 _UP_KEYS = (b"\x1b[A", b"\x1bOA", b"k")
 _READ_BYTES = 64
-"""Enough for the keys of one moment. Any further ones are read next."""
+"""The most bytes that are read from the keyboard at once. Any further ones remain for the next read."""
 
 
 class _Moment(NamedTuple):
@@ -62,10 +63,11 @@ class _Moment(NamedTuple):
 class Top:
     """A running ``top``. ``read_stream`` and ``poll_api`` keep its model current, and ``run_screen`` shows it.
 
-    :ivar clock: that of the daemon.
+    :ivar model: what is known about the cluster.
+    :ivar clock: the daemon's clock.
     """
 
-    def __init__(self, options: CommonOptions, console: Console, is_live: bool) -> None:
+    def __init__(self, options: CommonOptions, console: Console, *, is_live: bool) -> None:
         """:param is_live: whether the screen fills the terminal and is redrawn. Otherwise it is printed."""
         self.model = Model()
         self.clock = DaemonClock()
@@ -73,8 +75,8 @@ class Top:
         self._console = console
         self._is_live = is_live
         self._has_unicode = (console.encoding or "").lower().startswith("utf")
-        self._paused_at: _Moment | None = None
-        """What is shown while the screen is paused."""
+        self._paused_moment: _Moment | None = None
+        """What is shown while the screen is paused; ``None`` while it is not."""
         self._scroll = 0
         """The number of nodes that the table skips."""
         self._released_by: signal.Signals | None = None
@@ -85,7 +87,7 @@ class Top:
 
     def render(self) -> Group:
         """Return the current screen."""
-        moment = self._paused_at or _Moment(self.model, self.clock.now_ms())
+        moment = self._paused_moment or _Moment(self.model, self.clock.now_ms())
         width, height = self._size
         lines = draw(
             moment.model,
@@ -94,7 +96,7 @@ class Top:
             height,
             url=self._options.url,
             scroll=self._scroll,
-            is_paused=self._paused_at is not None,
+            is_paused=self._paused_moment is not None,
             has_unicode=self._has_unicode,
             is_live=self._is_live,
         )
@@ -110,10 +112,13 @@ class Top:
     # The daemon.
 
     async def read_stream(self, stream: Subscriber) -> None:
-        """Process the messages of the live stream until it is closed."""
+        """Process the messages of the live stream until it is closed.
+
+        :raises DaemonError: the stream has failed, and reconnecting would not help.
+        """
         async for message in stream:
             if isinstance(message, Connected):
-                self.clock.follow(message)
+                self.clock.set_from(message)
                 self._connected.set()
             self.model.process_message(message, self.clock.now_ms())
 
@@ -129,14 +134,17 @@ class Top:
         # The requests need the daemon's time, which the first message of the stream has.
         await self._connected.wait()
         while True:
-            # The live stream reports a lost connection.
+            # A failed request is simply repeated. If the daemon is gone, the live stream shows that on the screen.
             with contextlib.suppress(DaemonError):
                 await read(api)
             await asyncio.sleep(interval_s)
 
     async def read_statuses(self, api: Api) -> None:
-        """Request the changes of nodes and shards, and show them with the summary that has waited for them."""
-        # A summary that arrives during the request can count statuses that the answer lacks.
+        """Request the changes of nodes and shards, and show them with the summary that has waited for them.
+
+        ``vizd.cli.top.model`` explains why the two wait for each other.
+        """
+        # Count before the request: a summary that arrives during it can be newer than the answer, and has to wait on.
         waiting_count = self.model.waiting_count
         try:
             cluster = await api.cluster(after=self.model.change)
@@ -147,7 +155,8 @@ class Top:
             self.model.has_statuses = False
             return
         finally:
-            # Also after an error, or the summary would freeze. It is shown first, because it releases the statuses.
+            # The summary is shown even after an error, or it would freeze. It comes before ``update_statuses``, which
+            # shows only the statuses that the summary counts.
             self.model.show_waiting(waiting_count)
         self.model.update_statuses(cluster)
         self.model.has_statuses = True
@@ -168,8 +177,8 @@ class Top:
 
     # The keyboard.
 
-    def _read_keys(self, keyboard: int) -> None:
-        for key in _KEY.findall(os.read(keyboard, _READ_BYTES)):
+    def _read_keys(self, keyboard_fd: int) -> None:
+        for key in _KEY.findall(os.read(keyboard_fd, _READ_BYTES)):
             self._process_key(key)
 
     def _process_key(self, key: bytes) -> None:
@@ -185,11 +194,11 @@ class Top:
         self._needs_redraw.set()
 
     def _toggle_pause(self) -> None:
-        if self._paused_at is None:
+        if self._paused_moment is None:
             # A copy, because the model continues to follow the daemon.
-            self._paused_at = _Moment(copy.deepcopy(self.model), self.clock.now_ms())
+            self._paused_moment = _Moment(copy.deepcopy(self.model), self.clock.now_ms())
         else:
-            self._paused_at = None
+            self._paused_moment = None
 
     # The terminal.
 
@@ -214,17 +223,17 @@ class Top:
                 signal.raise_signal(signal.SIGTSTP)
 
     def _release_terminal(self, number: signal.Signals) -> None:
-        """Have the terminal restored, because of a signal of ``_JOB_CONTROL``."""
+        """Handle a signal of ``_JOB_CONTROL``: make ``_draw_until_released`` restore the terminal and return."""
         if self._released_by is None:
             self._released_by = number
         self._needs_redraw.set()
 
     async def _draw_until_released(self) -> None:
-        """Take the terminal and draw the screen, until the end or ``_release_terminal``."""
+        """Set up the terminal and draw, until ``top`` ends or ``_release_terminal`` is called. Then restore it."""
         loop = asyncio.get_running_loop()
-        with _single_keys() as keyboard, Live(console=self._console, screen=True, auto_refresh=False) as live:
-            if keyboard is not None:
-                loop.add_reader(keyboard, self._read_keys, keyboard)
+        with _single_keys() as keyboard_fd, Live(console=self._console, screen=True, auto_refresh=False) as live:
+            if keyboard_fd is not None:
+                loop.add_reader(keyboard_fd, self._read_keys, keyboard_fd)
             try:
                 while not self._ended.is_set() and self._released_by is None:
                     live.update(self.render(), refresh=True)
@@ -232,8 +241,8 @@ class Top:
                     with contextlib.suppress(TimeoutError):
                         await asyncio.wait_for(self._needs_redraw.wait(), REFRESH_S)
             finally:
-                if keyboard is not None:
-                    loop.remove_reader(keyboard)
+                if keyboard_fd is not None:
+                    loop.remove_reader(keyboard_fd)
 
 
 @contextlib.contextmanager
@@ -245,10 +254,10 @@ def _single_keys() -> Iterator[int | None]:
     if not sys.stdin.isatty():
         yield None
         return
-    keyboard = sys.stdin.fileno()
-    settings = termios.tcgetattr(keyboard)
+    keyboard_fd = sys.stdin.fileno()
+    settings = termios.tcgetattr(keyboard_fd)
     try:
-        tty.setcbreak(keyboard)
-        yield keyboard
+        tty.setcbreak(keyboard_fd)
+        yield keyboard_fd
     finally:
-        termios.tcsetattr(keyboard, termios.TCSADRAIN, settings)
+        termios.tcsetattr(keyboard_fd, termios.TCSADRAIN, settings)

@@ -19,16 +19,16 @@ __all__ = ["KEYS", "draw", "is_large"]
 
 KEYS = "q quit   p pause   up/down scroll"
 _MIN_HEIGHT_WITH_KEYS = 5
-"""A lower screen needs its last line for the cluster."""
+"""A screen with fewer lines does not list the keys, because it needs all its lines for the cluster."""
 _WIDE = 120
-"""From this width on, the incident is beside the cluster."""
+"""From this width on, a screen with a problem has two columns."""
 _TALL = 30
 """From this height on, a wide screen has the table of shards."""
 _MAX_LEFT_WIDTH = 80
-"""The left column has sentences, which are hard to read in longer lines. Below this width it gets two fifths."""
+"""The left column gets two fifths of the screen, up to this width. Its sentences are hard to read in longer lines."""
 _COLUMN_GAP = "   "
 _PRINTED_TABLE_LINES = 22
-"""A printed screen has no height. Its table of shards has a heading, 20 rows and a note."""
+"""The lines of the table of shards in a printed screen, whose height sets no limit: a heading, 20 rows and a note."""
 _MIN_SECTION_LINES = 2
 """A heading is of no use without a line below it."""
 
@@ -42,14 +42,16 @@ class _Priority(IntEnum):
     DETAILS = auto()
     EXTRAS = auto()
     LOWEST = auto()
-    """Such a section gets more than its wanted lines only after all others."""
+    """A section with this priority also gets its further lines last, after all other sections have got theirs."""
 
 
 class _Section(NamedTuple):
     """A part of the screen.
 
-    :ivar wanted: it gets up to this many lines before any section gets more.
-    :ivar command: shows all of it. If lines are left out, the last one names this command.
+    :ivar lines: all its lines, including the heading.
+    :ivar wanted: the number of lines that show its most important part. Each section gets these before any gets more.
+    :ivar command: the command that prints the whole content, if there is one. If the section is cut short, its last
+        line names this command.
     """
 
     lines: list[Text]
@@ -59,7 +61,7 @@ class _Section(NamedTuple):
 
 
 def is_large(width: int, height: int) -> bool:
-    """Return whether a screen has the table of shards."""
+    """Return whether a screen is large enough for the table of shards."""
     return width >= _WIDE and height >= _TALL
 
 
@@ -77,8 +79,10 @@ def draw(
 ) -> list[Text]:
     """Return the lines of the screen: at most ``height``, each at most ``width`` wide.
 
-    :param url: that of the daemon.
+    :param now_ms: the daemon's time, from which ages and event rates are computed.
+    :param url: the daemon's URL.
     :param scroll: the number of nodes to skip.
+    :param is_paused: whether the line about the connection says ``paused`` instead of ``live``.
     :param has_unicode: whether characters other than ASCII can be used.
     :param is_live: whether the screen is redrawn, and not printed. Its last line then lists the keys.
     """
@@ -87,7 +91,7 @@ def draw(
     has_key_line = is_live and height >= _MIN_HEIGHT_WITH_KEYS
     content_height = height - 1 if has_key_line else height
 
-    # A long verdict must leave most of the screen to its details.
+    # A long verdict is cut at a third of the screen, to leave room for the sections below it.
     lines = sections.verdict_lines(model, width, max_lines=max(1, height // 3))
     lines.append(sections.connection_line(model, now_ms, url, is_paused))
     lines += sections.silence_lines(model, width)
@@ -127,9 +131,16 @@ def _body(
     has_table: bool,
     is_live: bool,
 ) -> list[Text]:
-    """Return the sections below the top lines, in at most ``room`` lines."""
+    """Return the sections below the top lines, in at most ``room`` lines.
+
+    They form three groups: the urgent ones, those about the cluster, and the background. One column has them in this
+    order. With two columns, the cluster is on the right.
+
+    :param has_table: whether to include the table of shards. The other options are those of ``draw``.
+    """
     has_two_columns = width >= _WIDE and bool(model.incidents or model.findings)
-    left_width = right_width = width
+    left_width = width
+    right_width = width
     if has_two_columns:
         left_width = min(_MAX_LEFT_WIDTH, width * 2 // 5)
         right_width = width - left_width - len(_COLUMN_GAP)
@@ -180,7 +191,10 @@ def _background_sections(model: Model, now_ms: int, width: int, *, has_unicode: 
 
 
 def _room_beside(neighbours: Sequence[_Section], room: int) -> int:
-    """Return the lines for the table of shards, if no other section of its column takes more than a third of all."""
+    """Return how many lines the other sections of a column leave for the table of shards.
+
+    Each of them is counted with at most a third of ``room``, so that a long one does not displace the table.
+    """
     return room - sum(min(len(section.lines), room // 3) for section in neighbours)
 
 
@@ -189,8 +203,9 @@ def _fit(column: Sequence[_Section], room: int) -> list[Text]:
     lines = []
     for section, count in zip(column, _share_lines(column, room), strict=True):
         lines += section.lines[:count]
-        # The command does not replace the only line below a heading.
-        if section.command and _MIN_SECTION_LINES < count < len(section.lines):
+        is_cut_short = count < len(section.lines)
+        # The hint at the command must not replace the only line below the heading.
+        if section.command and is_cut_short and count > _MIN_SECTION_LINES:
             lines[-1] = sections.more_line(section.command)
     return lines
 
@@ -198,12 +213,13 @@ def _fit(column: Sequence[_Section], room: int) -> list[Text]:
 def _share_lines(column: Sequence[_Section], room: int) -> list[int]:
     """Return how many lines each section gets.
 
-    First each gets the lines that it wants, by priority. With the rest, the shortest sections are completed first.
+    First each section gets its ``wanted`` lines, in the order of priority. The remaining lines then complete the
+    sections, the shortest first, but those of the ``LOWEST`` priority last.
     """
     counts = [0] * len(column)
 
     def grow(index: int, limit: int) -> None:
-        """Give a section free lines, until it has ``limit`` or all of its own."""
+        """Give a section free lines, until it has ``limit`` or is complete. It gets none if only its heading fits."""
         length = len(column[index].lines)
         free = room - sum(counts)
         count = min(length, limit, counts[index] + free)
@@ -224,7 +240,7 @@ def _share_lines(column: Sequence[_Section], room: int) -> list[int]:
 def _join_columns(left: list[Text], right: list[Text], left_width: int) -> list[Text]:
     lines = []
     for left_line, right_line in zip_longest(left, right, fillvalue=Text()):
-        # A new line, because the style of the left one would also cover what is appended to it.
+        # Start with an empty ``Text``, or the style of the left line would also cover what is appended to it.
         line = Text().append_text(left_line)
         line.truncate(left_width, pad=True)
         line.append(_COLUMN_GAP)

@@ -1,7 +1,7 @@
 """The content of the screen of ``top``, except its table of nodes. The functions are pure.
 
-Each public function that ends in ``_lines`` returns one section, which is empty if there is nothing to show. ``screen``
-decides how many of its lines fit.
+Each public function whose name ends in ``_lines`` returns one section, which is empty if there is nothing to show.
+``screen`` decides how many of its lines fit.
 """
 
 from collections import defaultdict
@@ -10,9 +10,9 @@ from typing import Any
 
 from rich.text import Text
 
-from vizd.cli.event_text import SHORT_TYPES
+from vizd.cli.event_text import TYPE_LABELS
 from vizd.cli.incident_text import impact_texts, silence_text
-from vizd.cli.shard_text import WRITES_TEXTS, ShardTable, shard_problems, spans_text, writes_of
+from vizd.cli.shard_text import WRITES_TEXTS, ShardTable, measured_spans_text, shard_problems, writes_of
 from vizd.cli.table_text import watched_note
 from vizd.cli.text import escape_unprintable, wrap
 from vizd.cli.times import TIME_OF_DAY, duration_text
@@ -38,22 +38,22 @@ __all__ = [
 ]
 
 _STYLES = {"critical": "bold red", "warning": "yellow", "unknown": "magenta", "well": "green"}
-"""By the severity of a ``Verdict``."""
+"""The style of a line, by the severity of its ``Verdict``, finding or list of shards."""
 _SYMBOLS = {"critical": "!!", "warning": "! ", "unknown": "? ", "well": "ok"}
-"""They show the severity also without colours."""
+"""The start of such a line, which shows the severity even without colours."""
 _INDENT = 3
 """The width of a symbol with its space."""
-_TENTHS_OF_DAY = slice(TIME_OF_DAY.start, TIME_OF_DAY.stop + 2)
+_TIME_WITH_TENTHS = slice(TIME_OF_DAY.start, TIME_OF_DAY.stop + len(".1"))
 """The part of a ``time_text`` such as 12:00:00.1."""
 _BARS = "▁▂▃▄▅▆▇█"
 _ASCII_BARS = "_.-=+*%#"
 _RATE_LABEL_WIDTH = 16
-"""The part of a line that a sparkline leaves to its type and its rate."""
+"""The width that is reserved before a sparkline, for the event type and its rate."""
 
 _MAX_SILENCES = 2
-"""More would take lines from the problems of the cluster."""
+"""More silences would take lines from the problems of the cluster."""
 _MAX_FINDINGS = 100
-"""More fit on no screen, and would make a printed one very long."""
+"""More findings would fit on no screen, and would make a printed screen very long."""
 _MAX_FINDINGS_BESIDE_INCIDENT = 5
 """The incident already tells most of what its findings say."""
 _MAX_LISTED_SHARDS = 100
@@ -61,11 +61,11 @@ _MAX_LISTED_SHARDS = 100
 _MAX_SHARDS_WITH_LEADERS = 64
 """The leaders of more shards would fill a small screen."""
 _MAX_REASONS = 3
-"""The number of reasons that are shown for each list of shards."""
+"""The most reasons that are shown below each list of shards."""
 _MIN_TABLE_ROWS = 3
-"""The table of shards asks for this many rows even if there is no room."""
+"""The table of shards has this many rows even if there seems to be no room. ``screen`` cuts off what does not fit."""
 _TABLE_FRAME_LINES = 2
-"""Its heading and the note below it."""
+"""The lines of that table that are no rows: its heading, and the note below it."""
 _WRITES_SEVERITIES = {"no": "critical", "at-risk": "critical", "failing": "critical", "unknown": "unknown"}
 """The results of ``writes_of`` whose shards are listed, in this order, each with the severity of its line."""
 
@@ -81,6 +81,7 @@ def more_line(command: str) -> Text:
 
 
 def _titled(title: str, lines: list[Text]) -> list[Text]:
+    """Return ``lines`` below a heading. Without lines, there is no heading either."""
     if not lines:
         return []
     return [heading(title), *lines]
@@ -96,6 +97,7 @@ def _item(bullet: str, text: str, width: int, style: str = "") -> list[Text]:
 
 
 def _symbol(severity: str) -> str:
+    """Return the symbol of a severity. One that has none, such as ``info``, is shown as a warning."""
     return _SYMBOLS.get(severity, _SYMBOLS["warning"])
 
 
@@ -110,7 +112,7 @@ def verdict_lines(model: Model, width: int, max_lines: int) -> list[Text]:
 
 
 def connection_line(model: Model, now_ms: int, url: str, is_paused: bool) -> Text:
-    """Return whether the screen is current and complete."""
+    """Return the line that says whether the screen is current, and whether events are missing."""
     if model.connection_error is not None:
         return Text(escape_unprintable(f"not connected: {model.connection_error}"), _STYLES["unknown"])
     if model.summary is not None and model.summary.stale is not None:
@@ -168,9 +170,12 @@ def impact_lines(model: Model, width: int) -> list[Text]:
 
 
 def _past_impact(model: Model, impact: Impact) -> Impact:
-    """Return an impact without the parts that still last. The effects name those, and their durations are outdated."""
+    """Return a copy of an impact without the outages that still last.
+
+    The incident's effects already describe these outages, and their durations in the impact would be outdated.
+    """
     impact = impact.copy()
-    if model.with_writes("no"):
+    if model.shards_by_writes("no"):
         impact["shards"] = 0
     if model.at_risk:
         impact["unknown_shards"] = 0
@@ -186,7 +191,7 @@ def step_lines(model: Model, width: int) -> list[Text]:
     lines = []
     for step in incident["steps"]:
         style = "dim" if step["over"] else ""
-        lines += _item(time_text(step["at_ms"])[_TENTHS_OF_DAY], step["text"], width, style)
+        lines += _item(time_text(step["at_ms"])[_TIME_WITH_TENTHS], step["text"], width, style)
     for change in incident["changes"]:
         # The bullet is as wide as the time of a step.
         lines += _item("changed   ", change["text"], width)
@@ -201,8 +206,8 @@ def finding_lines(model: Model, now_ms: int, width: int) -> list[Text]:
     for finding in findings[:limit]:
         age = duration_text(now_ms - finding.first_ms)
         bullet = f"{_symbol(finding.severity)} {age:>6} "
-        doubt = "" if finding.conclusive else " (some events are missing)"
-        lines += _item(bullet, finding.detail + doubt, width, _STYLES.get(finding.severity, ""))
+        caveat = "" if finding.conclusive else " (some events are missing)"
+        lines += _item(bullet, finding.detail + caveat, width, _STYLES.get(finding.severity, ""))
     if len(findings) > limit:
         lines.append(more_line("vizctl findings"))
     return _titled(f"findings ({len(findings)})", lines)
@@ -226,7 +231,8 @@ def shard_lines(model: Model, width: int, with_leaders: bool) -> list[Text]:
     if not model.shards and not model.moves:
         return []
     lines = [heading(f"shards ({len(model.shards):,})")]
-    if any("writes" in status for status in model.shards.values()):
+    daemon_judges_writes = any("writes" in status for status in model.shards.values())
+    if daemon_judges_writes:
         lines += _write_problem_lines(model, width)
         lines += _other_problem_lines(model, width)
     else:
@@ -330,17 +336,17 @@ def shard_table_lines(model: Model, width: int, room: int) -> list[Text]:
     if len(rows) > len(shown):
         notes.append(f"{len(rows) - len(shown):,} more: vizctl shards")
     if model.shard_measurements:
-        notes.append(spans_text(model.shard_measurements))
+        notes.append(measured_spans_text(model.shard_measurements))
     return [*table.lines(shown, width), Text("; ".join(notes), "dim")]
 
 
 def _shard_rows(model: Model) -> list[Mapping[str, Any]]:
-    """Return the status of each shard, with its measurements if it has some."""
+    """Return the status of each shard, joined with its measurements if there are any."""
     rows = dict(model.shards)
     if model.shard_measurements:
         for measured in model.shard_measurements["shards"]:
             status = model.shards.get(measured["shard"])
-            # The status is newer, so its fields win, except for the replicas: only the measured ones have values.
+            # The status is newer, so its fields win. The exception is ``replicas``, where a status has no measurements.
             if status is not None:
                 rows[measured["shard"]] = {**measured, **status, "replicas": measured["replicas"]}
     return list(rows.values())
@@ -356,7 +362,7 @@ def rate_lines(model: Model, now_ms: int, width: int, has_unicode: bool) -> list
     lines = []
     for type_name, counts in rates.items():
         sparkline = _sparkline(counts, width - _RATE_LABEL_WIDTH, bars)
-        lines.append(Text(f"{SHORT_TYPES[type_name]:<5} {counts[-1]:>7,} {sparkline}"))
+        lines.append(Text(f"{TYPE_LABELS[type_name]:<5} {counts[-1]:>7,} {sparkline}"))
     total = sum(counts[-1] for counts in rates.values())
     return _titled(f"events ({total:,}/s)", lines)
 

@@ -14,14 +14,14 @@ from vizd.client.messages import Summary
 __all__ = ["Verdict", "verdict_of"]
 
 _MAX_NAMES = 3
-"""A sentence names this many nodes or shards, and counts the others."""
+"""A sentence names at most this many nodes or shards, and counts the others."""
 
 
 class Verdict(NamedTuple):
     """How the cluster is doing.
 
-    :ivar severity: that of the worst problem, such as ``critical``. Without a problem it is ``well``, or ``unknown``
-        if data is missing.
+    :ivar severity: the severity of the worst problem, such as ``critical``. Without a problem it is ``well``, or
+        ``unknown`` if data is missing.
     :ivar text: the reason, in sentences.
     """
 
@@ -53,25 +53,26 @@ def _are_all_nodes_up(summary: Summary) -> bool:
 def _are_all_shards_well(summary: Summary) -> bool:
     shards = summary.shards
     # Older daemons count only the shards with a leader.
-    working = shards.get("with_writes", shards["led"])
+    working_count = shards.get("with_writes", shards["led"])
     # A cluster without any shard is well, but not one in which no shard works.
-    if not working:
+    if working_count == 0:
         return shards["total"] == 0
     # NoriKV opens a shard at its first request, so an unopened one is no problem while others work.
-    return shards["total"] == working + shards.get("unopened", 0)
+    return shards["total"] == working_count + shards.get("unopened", 0)
 
 
 # Without a summary.
 
 
 def _infer_verdict(model: Model) -> Verdict:
+    """Return the worst open finding. Without one, all is well unless data is missing."""
     if model.findings:
         worst, *others = model.open_findings
         more = f" And {len(others)} more." if others else ""
         return Verdict(worst.severity, worst.detail + more)
-    doubt = _missing_data_text(model)
-    if doubt is not None:
-        return Verdict("unknown", doubt)
+    missing_data = _missing_data_text(model)
+    if missing_data is not None:
+        return Verdict("unknown", missing_data)
     return Verdict("well", "No findings.")
 
 
@@ -82,6 +83,7 @@ def _missing_data_text(model: Model) -> str | None:
     if not model.nodes:
         return "No node has published anything yet."
     labels = model.labels
+    # A node that has left the cluster in order is not expected to send data.
     absent = [labels[node.number] for node in model.nodes.values() if node.is_disconnected and node.state != "left"]
     if absent:
         return f"No findings, but there is no data from {_join_names(absent)}."
