@@ -18,26 +18,31 @@ from vizd.client.subscription import Subscription
 __all__ = ["top"]
 
 MAX_KBPS = 2_000
-"""The budget of the live stream, so that a busy cluster does not overload ``top``. The event rates stay exact."""
+"""The limit on the bandwidth of the live stream, so that a busy cluster does not overload ``top``. The event rates stay
+exact, because the daemon also counts the events that it leaves out."""
 FIRST_DATA_S = 1.5
-"""The time to collect data before the first screen is printed."""
+"""The time to collect data before the first screen or line of JSON is printed. A live screen is drawn at once."""
 PLAIN_REFRESH_S = 5.0
 """The time between two screens in a terminal that cannot redraw. It is long, because each is printed below the last."""
 JSON_REFRESH_S = 1.0
 """The time between two lines of JSON. Each has the event rates of one second."""
 _MEMBERSHIPS = ("alive", "suspect", "dead", "left")
-"""The states of a node that come from Swim."""
+"""The states of a node that come from Swim. Only these appear in the field ``membership``."""
 
 
 @click.command()
-@click.option("--once", is_flag=True, help="print one screen and exit; the default if the output is not a terminal")
+@click.option(
+    "--once",
+    is_flag=True,
+    help="print one screen and exit; the default if the output is not a terminal, except with --json",
+)
 @with_common_options
 def top(options: CommonOptions, once: bool) -> None:
     """Show the summary, the open incident, nodes, shards and event rates on one screen."""
-    run_to_end(_run_top(options, new_console(), once), is_endless=True)
+    run_to_end(_run_top(options, new_console(), once=once), is_endless=True)
 
 
-async def _run_top(options: CommonOptions, console: Console, once: bool) -> None:
+async def _run_top(options: CommonOptions, console: Console, *, once: bool) -> None:
     can_redraw = console.is_terminal and not console.is_dumb_terminal
     is_live = can_redraw and not once and not options.is_json
     screen = Top(options, console, is_live=is_live)
@@ -46,38 +51,32 @@ async def _run_top(options: CommonOptions, console: Console, once: bool) -> None
         # This request also reports a wrong address or token before the screen is drawn.
         screen.model.update_coverage(await api.coverage())
         async with options.subscriber(subscription) as stream:
-            reading = asyncio.create_task(screen.read_stream(stream))
-            polling = asyncio.create_task(screen.poll_api(api))
             if is_live:
                 show = screen.run_screen()
             elif options.is_json:
-                show = _print_json_maps(screen, once)
+                show = _print_json_lines(screen, once=once)
             else:
-                show = _print_screens(screen, console, once)
-            try:
-                await _show_while_reading(show, reading)
-            finally:
-                await _cancel(reading, polling)
+                show = _print_screens(screen, console, once=once)
+            # Only ``show`` ends by itself. If one of the others fails, ``top`` ends instead of showing outdated data.
+            await _run_until_one_ends(screen.read_stream(stream), *screen.polling_loops(api), show)
 
 
-async def _show_while_reading(show: Coroutine[Any, Any, None], reading: "asyncio.Task[None]") -> None:
-    """Run ``show`` to its end. If the live stream fails before, raise its error."""
-    showing = asyncio.create_task(show)
-    await asyncio.wait([showing, reading], return_when=asyncio.FIRST_COMPLETED)
-    if not showing.done():
-        await _cancel(showing)
-        reading.result()
-    showing.result()
+async def _run_until_one_ends(*coroutines: Coroutine[Any, Any, None]) -> None:
+    """Run coroutines until one of them ends, and then cancel the others. If that one has failed, raise its error."""
+    tasks = [asyncio.create_task(coroutine) for coroutine in coroutines]
+    try:
+        ended, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        for task in tasks:
+            task.cancel()
+        # Wait for their cleanup, so that the terminal is restored before an error is printed.
+        await asyncio.gather(*tasks, return_exceptions=True)
+    for task in ended:
+        task.result()
 
 
-async def _cancel(*tasks: "asyncio.Task[None]") -> None:
-    """Cancel tasks, and wait until they have ended."""
-    for task in tasks:
-        task.cancel()
-    await asyncio.gather(*tasks, return_exceptions=True)
-
-
-async def _print_screens(screen: Top, console: Console, once: bool) -> None:
+async def _print_screens(screen: Top, console: Console, *, once: bool) -> None:
+    """Print one screen. A terminal that cannot redraw gets further ones, unless ``once`` is set."""
     await asyncio.sleep(FIRST_DATA_S)
     while True:
         console.print(screen.render())
@@ -86,7 +85,7 @@ async def _print_screens(screen: Top, console: Console, once: bool) -> None:
         await asyncio.sleep(PLAIN_REFRESH_S)
 
 
-async def _print_json_maps(screen: Top, once: bool) -> None:
+async def _print_json_lines(screen: Top, *, once: bool) -> None:
     output = Output(is_json=True)
     await asyncio.sleep(FIRST_DATA_S)
     while True:
@@ -118,6 +117,7 @@ def _cluster_map(model: Model, now_ms: int) -> dict[str, object]:
 
 
 def _node_map(node: NodeRow, label: str, led_count: int) -> dict[str, object]:
+    """Return one item of ``nodes``. ``led_count`` is the number of shards that the node leads."""
     membership = node.state if node.state in _MEMBERSHIPS else ""
     fsync_ms = node.fsync_ms if node.sends_data else None
     return {

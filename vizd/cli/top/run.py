@@ -9,9 +9,9 @@ import signal
 import sys
 import termios
 import tty
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from http import HTTPStatus
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from rich.console import Console, Group
 from rich.live import Live
@@ -61,7 +61,7 @@ class _Moment(NamedTuple):
 
 
 class Top:
-    """A running ``top``. ``read_stream`` and ``poll_api`` keep its model current, and ``run_screen`` shows it.
+    """A running ``top``. ``read_stream`` and the ``polling_loops`` keep its model current, and ``run_screen`` shows it.
 
     :ivar model: what is known about the cluster.
     :ivar clock: the daemon's clock.
@@ -122,13 +122,13 @@ class Top:
                 self._connected.set()
             self.model.process_message(message, self.clock.now_ms())
 
-    async def poll_api(self, api: Api) -> None:
-        """Request the data that the live stream does not have, until the task is cancelled."""
-        await asyncio.gather(
+    def polling_loops(self, api: Api) -> list[Coroutine[Any, Any, None]]:
+        """Return the endless coroutines that request what the live stream does not have. The caller runs them."""
+        return [
             self._repeat(api, self.read_statuses, POLL_STATUSES_S),
             self._repeat(api, self.read_nodes, POLL_NODES_S),
             self._repeat(api, self.read_shards, POLL_SHARDS_S),
-        )
+        ]
 
     async def _repeat(self, api: Api, read: Callable[[Api], Awaitable[None]], interval_s: float) -> None:
         # The requests need the daemon's time, which the first message of the stream has.
