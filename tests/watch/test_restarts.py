@@ -19,4 +19,4 @@ class ProcessTests(SynchronousTestCase):
         ):
             process = Process(before, 0)
             process.has_refused = has_refused
-            self.assertEqual(process.continue_with(view, after_s * 1_000), is_same, (before, view))
+            self.assertEqual(process.is_source_of(view, after_s * 1_000), is_same, (before, view))

@@ -1,12 +1,13 @@
 """How the fields of a message are declared, and how they are read from an object of the daemon.
 
-A message is a ``msgspec.Struct``, and an object in it a ``TypedDict``. The type of a field is what a client accepts,
-also from older and newer daemons. ``Annotated`` adds notes on what this daemon sends, which a client does not check:
+A message is a ``msgspec.Struct``. An object inside it is a ``TypedDict``, or another struct. The type of a field is
+what a client accepts, also from older and newer daemons. ``Annotated`` adds notes on what this daemon sends, which a
+client does not check:
 
-- a string: the description
+- a string: the description of the field
 - a ``Format``: a kind of value that has a schema of its own, such as a time
 - a tuple: the possible values
-- a type: the exact type, if it is narrower
+- a type: the type that this daemon sends, if it is narrower. It has to be the first note
 - ``IF_SET``: the field is left out if it is empty, as with ``NotRequired``
 - ``ALWAYS``: this daemon always sends the field. It is ``NotRequired`` only because older ones do not.
 """
@@ -70,7 +71,9 @@ class FieldType:
 
     :ivar base: a class, such as ``int``, ``list`` or a ``TypedDict``.
     :ivar item: for a ``list`` or a ``dict``, the type of its values.
+    :ivar format: the kind of value, if it has a schema of its own.
     :ivar choices: the possible values; empty: all values of ``base``.
+    :ivar description: the text for users, in Markdown; can be empty.
     :ivar is_nullable: whether the value can be ``null``.
     :ivar is_optional: whether the field can be missing.
     """
@@ -85,7 +88,7 @@ class FieldType:
 
 
 def field_type(hint: Any) -> FieldType:
-    """Return what an annotation declares."""
+    """Return what the annotation of a field declares. It is taken apart from the outside in."""
     origin = get_origin(hint)
     arguments = get_args(hint)
     if origin is NotRequired:
@@ -93,7 +96,7 @@ def field_type(hint: Any) -> FieldType:
         is_always_sent = ALWAYS in get_args(inner_hint)
         return replace(field_type(inner_hint), is_optional=not is_always_sent)
     if origin in (Union, UnionType):
-        # The only unions are those with ``None``.
+        # The messages have no other unions than ``X | None``.
         [inner_hint] = [argument for argument in arguments if argument is not NoneType]
         return replace(field_type(inner_hint), is_nullable=True)
     if origin in (list, tuple):
@@ -111,19 +114,20 @@ def field_type(hint: Any) -> FieldType:
 
 
 def _with_note(field: FieldType, note: Any) -> FieldType:
-    """Return a field with one of the notes that the docstring of this module lists."""
+    """Return ``field`` as changed by one note of ``Annotated``. The docstring of this module lists the notes."""
     if isinstance(note, str):
         return replace(field, description=note)
     if isinstance(note, Format):
         return replace(field, format=note)
     if isinstance(note, tuple):
         return replace(field, choices=note)
+    # The daemon leaves the field out instead of sending ``null``.
     if note is IF_SET:
         return replace(field, is_optional=True, is_nullable=False)
-    # ``field_type`` has looked for this note already, at the ``NotRequired`` around it.
+    # This note only cancels the ``NotRequired`` around it, which ``field_type`` handles.
     if note is ALWAYS:
         return field
-    # A narrower type replaces all that was declared before it.
+    # Any other note is a narrower type. It replaces all that was declared before it.
     return field_type(note)
 
 
@@ -135,11 +139,12 @@ def declared_fields(declaration: type) -> Mapping[str, FieldType]:
 
 
 def sent_fields(declaration: type, source: object, position_text: Callable[[Any], str] = str) -> dict[str, Any]:
-    """Return the declared fields as JSON values, each from the attribute of ``source`` with its name.
+    """Return the fields of ``declaration`` as JSON values. Each is read from the attribute of ``source`` with its name.
 
-    An optional field is left out if that attribute is empty or missing.
+    An optional field is left out if that attribute is missing, or if its value is empty, false, 0 or ``None``.
 
-    :param position_text: returns a position as the text that clients use.
+    :param declaration: a ``Struct`` or a ``TypedDict``.
+    :param position_text: turns a position of the log into the text that clients receive.
     """
     return {
         name: _json_value(field, getattr(source, name), position_text)
@@ -154,7 +159,8 @@ def message_fields(message: msgspec.Struct) -> dict[str, Any]:
 
 
 def _json_value(field: FieldType, value: Any, position_text: Callable[[Any], str]) -> Any:
-    # A map is already in the form in which it is sent.
+    """Return the value of a field in the form in which it is sent."""
+    # ``None`` and maps are sent as they are.
     if value is None or isinstance(value, dict):
         return value
     if field.format is Format.POSITION:

@@ -241,7 +241,7 @@ class ReachabilityNode(TypedDict):
     connected: Annotated[bool, "whether its stream is open"]
 
 
-# ``from`` is a keyword, so the class syntax can't declare this field.
+# ``from`` is a keyword, so the class syntax can't declare this field. ``Report`` inherits it instead.
 _From = TypedDict("_From", {"from": Annotated[U32, "the node that reports"]})
 
 

@@ -27,8 +27,9 @@ __all__ = [
 ]
 
 Event = dict[str, Any]
+"""One event. ``docs/reference/events.md`` has the fields of each type."""
 GAP_REASONS = ("trimmed", "paused", "slow", "restart", "corrupt", "budget")
-"""``docs/reference/websocket.md``, "Gaps", explains each of them."""
+"""The values of ``Gap.reason``. The section "Gaps" of ``docs/reference/websocket.md`` explains each of them."""
 _InHistory = Annotated[bool, IF_SET, "part of a requested history, not of the live stream"]
 
 
@@ -158,3 +159,4 @@ class FindingUpdate(_Message, tag="finding", frozen=True, kw_only=True):
 
 
 FromDaemon = Connected | Batch | Gap | PositionAt | Pong | Error | HistoryEnd | FindingUpdate | IncidentUpdate | Summary
+"""Any message of the daemon. msgspec tells them apart by their field ``type``."""

@@ -1,11 +1,14 @@
 """Watches NoriKV nodes that publish nothing: it asks them on their own ports, and publishes the answers as events.
 
-``watcher`` resolves the entries of ``--watch``, and starts an ``address_watcher`` for each IP address. That one asks
-with a ``probe``, at the pace of a ``port_loop``, and gets ``answers``. It finds out with ``clusters`` and ``restarts``
-which process has answered, and reports a ``trouble`` if the address can't be watched.
+The events of a node go to a *stand-in*: a stream to the daemon that has the node's name and number.
 
-``node_reporter`` makes the events, with ``changes`` and ``request_counter``. It publishes them through the
-``daemon_link`` on a *stand-in*: a stream with the name and the ``node_number`` of the node.
+- ``address`` parses the entries of ``--watch``. ``watcher`` resolves them to IP addresses.
+- ``address_watcher`` watches one IP address, and decides which node is there. ``clusters`` helps it to recognize a node
+  of another cluster, and ``restarts`` a new process.
+- ``probe`` sends the questions, ``port_loop`` sets their pace, and ``answers`` parses what comes back.
+- ``changes`` and ``request_counter`` turn the answers into events. ``node_number`` gives each node its number in them.
+- ``node_reporter`` publishes the events, on streams that ``daemon_link`` opens.
+- ``trouble`` reports an address that can't be watched.
 
-``docs/reference/watching.md`` has the user's view.
+``docs/reference/watching.md`` describes the watcher for users.
 """

@@ -14,8 +14,10 @@ GRPC_PORT = 7447
 HTTP_PORT = 8080
 
 MAX_ADDRESSES = 100
-"""Each one takes up to four connections. With 1,024 shards on each node, this many need most of a core."""
+"""The most addresses that one watcher asks. Each takes up to four connections, and with 1,024 shards on each node, this
+many addresses need most of a processor core."""
 
+_MAX_PORT = 65_535
 _SWIM_OFFSET = 1_000
 """NoriKV listens for Swim on its gRPC port plus this number."""
 _DNS_LABEL = r"[a-z0-9_][a-z0-9_-]{0,62}"
@@ -27,7 +29,7 @@ _ADDRESS = re.compile(
     """,
     re.ASCII | re.VERBOSE,
 )
-"""``HOST[:GRPC_PORT[:HTTP_PORT]]`` in lower case. An IPv6 address is in brackets, and one of IPv4 matches as a name."""
+"""``HOST[:GRPC_PORT[:HTTP_PORT]]`` in lower case. An IPv6 address is in brackets. An IPv4 address matches ``name``."""
 _MAX_HOST_LENGTH = 200
 """With its port and some words, a host has to fit into the 256 bytes of a string in an event."""
 
@@ -65,7 +67,7 @@ class NodeAddress:
 
 
 def is_ipv6(host: str) -> bool:
-    """Return whether a host is an IPv6 address."""
+    """Return whether a host, given without a port, is an IPv6 address. No other host has a colon."""
     return ":" in host
 
 
@@ -78,6 +80,7 @@ def parse_addresses(text: str) -> tuple[NodeAddress, ...]:
     addresses = tuple(dict.fromkeys(map(_parse_address, words)))
     if not 1 <= len(addresses) <= MAX_ADDRESSES:
         raise ValueError(f"use 1 to {MAX_ADDRESSES} addresses, such as 10.0.1.10,10.0.1.11")
+    # Equal addresses are already merged, so two with the same host and gRPC port differ in their HTTP port.
     seen: set[str] = set()
     for address in addresses:
         if address.grpc in seen:
@@ -95,8 +98,8 @@ def _parse_address(text: str) -> NodeAddress:
         raise _not_an_address(text)
     grpc_port = int(match["grpc"] or GRPC_PORT)
     http_port = int(match["http"] or HTTP_PORT)
-    if not all(0 < port < 2**16 for port in (grpc_port, http_port)):
-        raise ValueError(f"{text!r} has an invalid port: use 1 to 65535")
+    if not all(1 <= port <= _MAX_PORT for port in (grpc_port, http_port)):
+        raise ValueError(f"{text!r} has an invalid port: use 1 to {_MAX_PORT}")
     return NodeAddress(host, grpc_port, http_port)
 
 

@@ -1,8 +1,9 @@
 """Watches the node at one IP address: asks its two ports, and decides which node and which process answers there.
 
-The gRPC port says which node is there, and whether it has restarted. While it answers, the HTTP port adds terms and
-requests. Each port has a ``PortLoop`` of its own, and a ``NodeReporter`` publishes the answers on the node's
-*stand-in*: a stream with its name and its number.
+The gRPC port answers with the node's *view* of the cluster, which shows which node is there, and whether it has
+restarted. While that port answers, the HTTP port is asked for Raft terms and for counts of requests. Each port has a
+``PortLoop`` of its own, and a ``NodeReporter`` publishes the answers on the node's *stand-in*: a stream to the daemon
+with the node's name and number.
 
 Before a node is accepted at an address, the watcher checks that the address is no load balancer, that no other address
 has this node, and that the node belongs to the watched cluster.
@@ -30,27 +31,27 @@ __all__ = ["CONNECTED_CHECK_S", "AddressWatcher", "Roster"]
 CONNECTED_CHECK_S = 0.1
 """How often a watcher checks whether its stream to the daemon is open again."""
 _CONFIRMATIONS = 4
-"""When a new name answers, the address is asked up to this many more times. A load balancer that chooses among three
+"""When a new node answers, the address is asked up to this many more times. A load balancer that chooses among three
 nodes at random passes this check once in ``3 ** _CONFIRMATIONS`` times."""
-_BALANCED_S = 60.0
+_LOAD_BALANCER_S = 60.0
 """An address counts as a load balancer for this time after it has answered with two names."""
 _SETTLED_EPOCH = 60
 """A process with this epoch has run for about a minute, and the verdicts no longer doubt it because of its start."""
 _SILENT_S = 3.0
-"""Swim can have suspected a node that has not answered for this time."""
+"""After a silence of this length, Swim may have suspected the node, so its next answer is published as ``Alive``."""
 
 _log = logging.getLogger("vizd.watch")
 
 
-def _now_ms() -> int:
+def _monotonic_ms() -> int:
     return time.monotonic_ns() // 1_000_000
 
 
 @dataclass(slots=True)
 class Roster:
-    """What the addresses of one watcher know of each other.
+    """What all ``AddressWatcher`` objects of one ``Watcher`` share, so that they know of each other.
 
-    :ivar watchers: those of all addresses that are asked.
+    :ivar watchers: one for each IP address that is asked.
     :ivar owners: for the name of each accepted node, the watcher of its address.
     :ivar refusing: the names of the nodes that refuse connections.
     """
@@ -63,13 +64,14 @@ class Roster:
 class AddressWatcher:
     """Watches one IP address of an *entry*: a host with its ports, as the user has listed it in ``--watch``.
 
-    The owner of this object sets ``shown``, ``is_listed`` and ``is_spare`` each time that it resolves the entry.
+    ``vizd.watch.watcher`` sets ``shown_address``, ``is_listed`` and ``is_spare`` each time that it resolves the entry.
 
     :ivar address: the IP address, with the ports.
-    :ivar shown: the address in events and messages: the entry itself, unless that has several nodes.
-    :ivar is_listed: the entry still resolves to this address. Otherwise only its present node is watched.
-    :ivar is_spare: another address of the entry is shown in the same way, and reports the trouble of both.
-    :ivar answered_s: when its node last answered; at first, when the watch started.
+    :ivar shown_address: how events and messages name this address: as the entry, unless that has several nodes.
+    :ivar is_listed: whether the entry still resolves to this address. If not, no new node is accepted here.
+    :ivar is_spare: whether this is the unused IPv6 address of an entry that also has one of IPv4. Both are shown as the
+        entry, so only the other one reports troubles.
+    :ivar answered_at_s: when its node last answered, by ``time.monotonic``; at first, when the watch started.
     """
 
     def __init__(self, entry: NodeAddress, ip: str, stream: Publisher, link: DaemonLink, roster: Roster) -> None:
@@ -78,10 +80,10 @@ class AddressWatcher:
         :param stream: the watcher's own stream for the entry. The address is asked only while it is open.
         """
         self.address = replace(entry, host=ip)
-        self.shown = entry
+        self.shown_address = entry
         self.is_listed = True
         self.is_spare = False
-        self.answered_s = time.monotonic()
+        self.answered_at_s = time.monotonic()
         self._entry = entry
         self._stream = stream
         self._roster = roster
@@ -94,17 +96,18 @@ class AddressWatcher:
         """Set when the first question has ended, with or without an answer."""
         self._cluster_names: set[str] = set()
         """The names in the newest view, also if its node is not accepted."""
-        self._balanced_until_s = 0.0
+        self._load_balancer_until_s = 0.0
+        """Until when the address counts as a load balancer, by ``time.monotonic``."""
 
         # The accepted node.
         self._process: Process | None = None
         self._reporter = NodeReporter(link, own_stream=stream, wait_until_answering=self._answering.wait)
         self._is_known_to_daemon = False
-        """The daemon knows that the node has answered. From then on, the node's stream shows when it does not."""
+        """Whether the daemon knows that the node has answered. A later silence then shows in the node's stream."""
         self._former_name: str | None = None
         """The name of the last node that was accepted, also if it has moved."""
         self._view_at_health: View | None = None
-        """The view at the time of the previous HTTP question, if that included ``/health`` and was answered."""
+        """The node's view when it last answered ``/health``; ``None`` if the last round skipped that, or it failed."""
 
     @property
     def has_node(self) -> bool:
@@ -117,14 +120,14 @@ class AddressWatcher:
             TroubleReporter(self._stream),
             wait=self._wait_for_stream,
             ask=self._ask_grpc,
-            shown_address=lambda: self.shown.grpc,
+            shown_address=lambda: self.shown_address.grpc,
             reports_trouble=self._reports_trouble,
         )
         http_loop = PortLoop(
             TroubleReporter(self._stream),
             wait=self._answering.wait,
             ask=self._ask_http,
-            shown_address=lambda: self.shown.http,
+            shown_address=lambda: self.shown_address.http,
             reports_trouble=self._reports_trouble,
         )
         try:
@@ -139,7 +142,10 @@ class AddressWatcher:
     # The gRPC port.
 
     async def _wait_for_stream(self) -> None:
-        """Wait until the entry's own stream is open. Until then, another watcher may be in charge of the node."""
+        """Wait until the entry's own stream is open, and publish nothing for the node meanwhile.
+
+        While that stream is closed, another watcher may be in charge of the node.
+        """
         while not self._stream.connected:
             self._answering.clear()
             self._is_known_to_daemon = False
@@ -147,14 +153,14 @@ class AddressWatcher:
             await asyncio.sleep(CONNECTED_CHECK_S)
 
     async def _ask_grpc(self) -> bool:
-        """Ask for the node's view, and publish what has changed. Return whether the node has answered."""
+        """Ask for the node's view, and publish what has changed. ``PortLoop`` explains the result and the errors."""
         # The stand-in falls silent as soon as an answer is late, and not only when the question times out.
         overdue = asyncio.get_running_loop().call_later(INTERVAL_S, self._answering.clear)
         try:
             view = await self._ask_view()
             is_known_node = self._process is not None and self._process.view.name == view.name
             # Behind a load balancer, the known node is only one of several that answer.
-            if not is_known_node or self._is_balanced:
+            if not is_known_node or self._is_load_balancer:
                 await self._check_new_node(view)
                 self._take_node(view.name)
         except WrongAnswer:
@@ -164,7 +170,7 @@ class AddressWatcher:
             self._answering.clear()
             if isinstance(error, Refused) and self._process is not None:
                 await self._record_refusal(self._process)
-            # The silence of a known node is no trouble of the address: the daemon's verdict about the node tells it.
+            # The silence of a known node is not reported as a trouble, because the daemon's verdict already shows it.
             if self._is_known_to_daemon:
                 return False
             raise
@@ -174,7 +180,7 @@ class AddressWatcher:
         return True
 
     async def _ask_view(self) -> View:
-        """Return the node's view, and let the other addresses know of it for ``_check_cluster``."""
+        """Return the node's view, and keep its names for the ``_check_cluster`` of the other addresses."""
         try:
             view = await self._probe.view()
         finally:
@@ -185,19 +191,19 @@ class AddressWatcher:
     # Which node is at this address.
 
     @property
-    def _is_balanced(self) -> bool:
-        return time.monotonic() < self._balanced_until_s
+    def _is_load_balancer(self) -> bool:
+        return time.monotonic() < self._load_balancer_until_s
 
     async def _check_new_node(self, view: View) -> None:
-        """Check that the node which answers can be taken for a member at this address.
+        """Check that the node which has sent ``view`` can be accepted at this address.
 
-        :raises WrongAnswer: it cannot.
+        :raises WrongAnswer: it can't be accepted. The text says why.
         :raises WatchedElsewhere: it is already watched at another address of this entry.
         """
         if not self.is_listed:
             raise WrongAnswer(f"is no longer an address of {self._entry.host}")
         self._check_name_is_free(view.name)
-        await self._check_one_node(view.name)
+        await self._check_no_load_balancer(view.name)
         await self._check_cluster(view)
         # Another address can have taken the name during the waits.
         self._check_name_is_free(view.name)
@@ -214,33 +220,35 @@ class AddressWatcher:
         if is_foreign(view, self._former_name, name_lists):
             raise WrongAnswer("has a node of another cluster: none of the watched nodes knows it")
 
-    async def _check_one_node(self, name: str) -> None:
-        """Ask again several times, to see whether always the same node answers."""
+    async def _check_no_load_balancer(self, name: str) -> None:
+        """Ask again several times, and check that the node with this name is always the one that answers."""
         # A slow or missing answer ends the check: an overloaded node must be shown soon, and not get more questions.
         deadline_s = time.monotonic() + INTERVAL_S
         with contextlib.suppress(NoAnswer):
             for _ in range(_CONFIRMATIONS):
                 view = await self._probe.view()
                 if view.name != name:
-                    self._balanced_until_s = time.monotonic() + _BALANCED_S
+                    self._load_balancer_until_s = time.monotonic() + _LOAD_BALANCER_S
                     break
                 if time.monotonic() >= deadline_s:
                     break
-        if self._is_balanced:
+        if self._is_load_balancer:
             raise WrongAnswer("leads to several nodes, as a load balancer does: list each node, or a name that has all")
 
     def _check_name_is_free(self, name: str) -> None:
         """Check that no node of this name answers at another address."""
         owner = self._roster.owners.get(name)
+        if owner is None or owner is self:
+            return
         # A node that no longer answers at its other address has moved here.
-        if owner is None or owner is self or not owner._answering.is_set():
+        if not owner._answering.is_set():
             return
         if owner._entry == self._entry:
             raise WatchedElsewhere
         raise WrongAnswer("has the name of a node at another address: list each node once, each with its own name")
 
     def _take_node(self, name: str) -> None:
-        """Become the address of a node, in place of any other one."""
+        """Record that the node is at this address now. Its old address, and the old node here, are given up."""
         owner = self._roster.owners.get(name)
         if owner is not self:
             self._forget_node()
@@ -269,10 +277,13 @@ class AddressWatcher:
 
     async def _accept_view(self, view: View) -> None:
         """Notice a restart, open the stand-in if it is needed, and publish what has changed."""
-        was_silent = time.monotonic() - self.answered_s >= _SILENT_S
-        self.answered_s = time.monotonic()
+        was_silent = time.monotonic() - self.answered_at_s >= _SILENT_S
+        self.answered_at_s = time.monotonic()
         self._roster.refusing.discard(view.name)
-        if self._process is None or not self._process.continue_with(view, _now_ms()):
+        now_ms = _monotonic_ms()
+        if self._process is not None and self._process.is_source_of(view, now_ms):
+            self._process.update(view, now_ms)
+        else:
             await self._follow_new_process(view)
         self._reporter.cancel_failed_stand_in()
         self._answering.set()
@@ -282,17 +293,18 @@ class AddressWatcher:
         self._is_known_to_daemon = True
         self._reporter.publish_view(
             view,
-            address=self.shown.grpc,
+            address=self.shown_address.grpc,
             peer_addresses=self._locate_absent_peers(view),
             refusing=self._roster.refusing,
             is_back=was_silent or not had_stand_in,
         )
 
     async def _follow_new_process(self, view: View) -> None:
+        """Start over with the process that has sent ``view``: the node's first one here, or the one after a restart."""
         is_restart = self._process is not None
         if not is_restart:
-            _log.info("watching %a at %s", view.name, self.shown.grpc)
-        self._process = Process(view, _now_ms())
+            _log.info("watching %a at %s", view.name, self.shown_address.grpc)
+        self._process = Process(view, _monotonic_ms())
         await self._reporter.follow_new_process(is_restart=is_restart)
 
     async def _open_stand_in(self, view: View) -> None:
@@ -303,11 +315,14 @@ class AddressWatcher:
             raise
 
     def _locate_absent_peers(self, view: View) -> dict[str, str]:
-        """Return the watched address of each peer whose address has no node, by name.
+        """Return the peers that belong to a watched address at which no node has answered: their addresses by name.
 
-        Such an address can't tell its node. But the view lists where each peer listens for Swim.
+        Nothing at such an address says which node should be there. But ``view`` lists where each peer listens for
+        Swim, and that can be compared with the watched addresses.
         """
-        vacant = {watcher.address.swim: watcher.shown for watcher in self._roster.watchers if not watcher.has_node}
+        vacant = {
+            watcher.address.swim: watcher.shown_address for watcher in self._roster.watchers if not watcher.has_node
+        }
         if not vacant:
             return {}
         return {
@@ -319,7 +334,7 @@ class AddressWatcher:
     # The HTTP port.
 
     async def _ask_http(self) -> bool:
-        """Ask for the node's health and requests, and publish them. Return whether the node has answered."""
+        """Ask for the node's health and requests, and publish them. ``PortLoop`` explains the result and the errors."""
         process = self._process
         try:
             if process is not None:
@@ -332,18 +347,21 @@ class AddressWatcher:
             return False
         # The node can have restarted during the questions.
         if process is self._process:
-            self._reporter.publish_requests(totals, _now_ms())
+            self._reporter.publish_requests(totals, _monotonic_ms())
         return True
 
     async def _ask_health_if_needed(self, process: Process) -> None:
-        """Ask for ``/health``. While nothing happens, omit it every second time: it matters only in doubt."""
+        """Ask for ``/health``, and publish it. While the cluster is quiet, every second round skips the question.
+
+        Its terms and commit indexes matter only while leaders or nodes change.
+        """
         previous_view = self._view_at_health
         self._view_at_health = None
         if previous_view is not None and self._is_quiet(previous_view, process.view):
             return
         health = await self._probe.health()
         if health.node_id != process.view.name:
-            raise WrongAnswer(f"is the HTTP port of another node than {self.shown.grpc}: check the ports")
+            raise WrongAnswer(f"is the HTTP port of another node than {self.shown_address.grpc}: check the ports")
         # The node can have restarted during the question.
         if process is self._process:
             self._view_at_health = process.view

@@ -28,13 +28,13 @@ __all__ = [
 ]
 
 ALIVE = "follower"
-"""The state of a node that Swim takes to be alive."""
+"""The state that a view gives to a node that Swim takes to be alive. Despite the word, it says nothing about Raft."""
 MAX_SHARDS = 65_536
-"""A view with more is refused, because the daemon's verdicts would not keep them."""
+"""A view with more shards is refused, because the daemon's verdicts would not keep them."""
 MAX_PEERS = 1_000
 """A view with more nodes is refused, because the daemon's timeline would not keep them."""
 _MAX_SHARD_SAMPLES = 1_000
-"""Leaves room for later versions: ``/health`` of NoriKV describes ten shards."""
+"""An answer to ``/health`` with more shards is refused. NoriKV describes ten, so there is room for later versions."""
 
 _REQUEST_METRIC = re.compile(
     rb"^(kv_requests_total(?:_total)?|kv_request_duration_ms_(?:sum|count))\{([^}\n]{0,500})\} (\S+)\r?$", re.MULTILINE
@@ -46,6 +46,7 @@ _OPEN = b"open"
 """Among the counts by ``status``, the key for the requests that have no status yet."""
 _WRONG_METRICS = "does not answer /metrics as a NoriKV node does"
 _Count = Annotated[int, msgspec.Meta(ge=0, lt=2**63 - 1)]
+"""A term or an index of Raft. It is a u64, but msgspec can check only limits that fit into an i64."""
 
 
 class WrongAnswer(Exception):
@@ -55,10 +56,10 @@ class WrongAnswer(Exception):
 class View(NamedTuple):
     """What a node knows of its cluster: the first message of ``WatchCluster``.
 
-    :ivar name: that of the node itself.
+    :ivar name: the name of the node itself.
     :ivar epoch: 0 at the start of the process. It rises each second, and at each change of Swim.
     :ivar peers: the state in Swim of each other node, by name.
-    :ivar shards: for each shard that the node has open, whether it is the leader.
+    :ivar shards: for each shard that the node has open, whether the node is its leader.
     :ivar swim_addresses: where each other node listens for Swim, such as ``10.0.1.11:8447``, by name.
     """
 
@@ -70,12 +71,12 @@ class View(NamedTuple):
 
     @property
     def are_peers_alive(self) -> bool:
-        """Whether its Swim takes all other nodes to be alive."""
+        """Whether the node takes all other nodes to be alive."""
         return all(state == ALIVE for state in self.peers.values())
 
     @property
     def names(self) -> set[str]:
-        """The nodes of its cluster, as far as it knows them."""
+        """The names of all nodes that the node knows, including its own."""
         return {self.name, *self.peers}
 
 
@@ -89,7 +90,11 @@ class ShardSample(msgspec.Struct, frozen=True):
 
 
 class Health(msgspec.Struct, frozen=True):
-    """What is of use in ``/health``. Its ``status`` and ``uptime_seconds`` say nothing about the node."""
+    """The useful fields of ``/health``. Its ``status`` and ``uptime_seconds`` say nothing about the node.
+
+    :ivar node_id: the name of the node.
+    :ivar shard_samples: some of the node's open shards.
+    """
 
     node_id: str
     shard_samples: Annotated[list[ShardSample], msgspec.Meta(max_length=_MAX_SHARD_SAMPLES)]
@@ -98,6 +103,8 @@ class Health(msgspec.Struct, frozen=True):
 class Outcomes(NamedTuple):
     """Numbers of writes, or of reads, by their outcome.
 
+    :ivar not_leader: those that the node has refused because it does not lead their shard.
+    :ivar failed: those that the node has answered with another error.
     :ivar open: those without a counted outcome. They are in progress, hang, were cancelled, or were invalid.
     """
 
@@ -118,7 +125,7 @@ class RequestTotals(NamedTuple):
 def parse_view(message: bytes) -> View:
     """Parse a message of ``WatchCluster``.
 
-    :raises WrongAnswer: it is not the view of a NoriKV node.
+    :raises WrongAnswer: it is not the view of a NoriKV node, or it exceeds a limit.
     """
     try:
         view = ClusterView.FromString(message)
@@ -138,7 +145,10 @@ def parse_view(message: bytes) -> View:
 
 
 def _own_name(view: ClusterView) -> str:
-    """Return the name of the node that has sent a view. It is the first of the nodes, and the only replica listed."""
+    """Return the name of the node that has sent a view.
+
+    A node lists itself as the first of the nodes, and as the only replica of each shard.
+    """
     # A node that leaves may remove itself from ``nodes``, so the shards are more reliable.
     if view.shards:
         return view.shards[0].replicas[0].node_id
@@ -152,7 +162,7 @@ def _is_valid_name(name: str) -> bool:
 def parse_health(body: bytes) -> Health:
     """Parse the answer to ``/health``.
 
-    :raises WrongAnswer: it is not that of a NoriKV node.
+    :raises WrongAnswer: a NoriKV node would not send this answer.
     """
     try:
         return msgspec.json.decode(body, type=Health)
@@ -166,7 +176,7 @@ def parse_metrics(body: bytes) -> RequestTotals:
     A counter has the requests that the node has received, and a histogram those that it has answered, by their status.
     The difference is the number of open requests.
 
-    :raises WrongAnswer: it is not that of a NoriKV node, or it is not complete.
+    :raises WrongAnswer: a NoriKV node would not send this answer, or it is not complete.
     """
     if not body.rstrip().endswith(b"# EOF"):
         raise WrongAnswer(_WRONG_METRICS)
@@ -178,16 +188,18 @@ def parse_metrics(body: bytes) -> RequestTotals:
         labels = dict(_LABEL.findall(label_text))
         counts = writes if labels.get(b"operation") in _WRITE_OPERATIONS else reads
         if name.endswith(b"_sum"):
+            # The histogram's sum of the durations.
             total_ms += value
         elif name.endswith(b"_count"):
-            # Answered requests.
+            # The histogram's count of the answered requests.
             counts[labels.get(b"status", b"")] += int(value)
             counts[_OPEN] -= int(value)
         elif b"status" in labels:
-            # The counter has a status only for a compare-and-swap that has found another version: a correct answer.
+            # The counter has a status only for a compare-and-swap that has found another version. The histogram lacks
+            # that request, but it has got a correct answer, so it is not open.
             counts[_OPEN] -= int(value)
         else:
-            # Received requests.
+            # The counter of the received requests.
             counts[_OPEN] += int(value)
     return RequestTotals(_outcomes(writes), _outcomes(reads), total_ms)
 

@@ -19,6 +19,7 @@ _SWIM_KINDS = {
     "suspect": vizd_pb2.SWIM_KIND_SUSPECT,
     "failed": vizd_pb2.SWIM_KIND_CONFIRM,
 }
+"""The kind of event for each state that a view can give to a peer."""
 
 
 class _RaftPosition(NamedTuple):
@@ -27,23 +28,26 @@ class _RaftPosition(NamedTuple):
 
 
 class Changes:
-    """The events of one stream for a node: at first all that the node says, then what changes.
+    """Makes the events of one stream for a node: at first about all that the node says, then about what changes.
 
-    Each method remembers what it returns, so the caller has to publish all of it.
+    The object remembers the events that it has returned, and does not repeat them. So the caller has to publish all.
     """
 
     def __init__(self, node: int) -> None:
+        """:param node: the number of the node whose answers are processed."""
         self._node = node
         self._leads: dict[int, bool] = {}
-        """For each of the node's shards, whether it is the leader."""
+        """For each of the node's shards, whether the node is its leader."""
         self._elected_terms: dict[int, int] = {}
         """For each shard that the node leads, the term of its election, if that was reported."""
         self._positions: dict[int, _RaftPosition] = {}
-        """By shard."""
+        """The last position that was reported for each shard."""
         self._peer_states: dict[str, str] = {}
+        """The state of each peer in the last view, by name."""
         self._reported_refusing: set[str] = set()
-        """The peers that were reported as down since their ports refuse connections."""
+        """The peers whose ports refuse connections, and whose bad state has been reported since that started."""
         self._nodes_by_address: dict[str, int] = {}
+        """The locations that were reported."""
 
     def alive_events(self) -> list[VizEvent]:
         """Return the event for a node that answers for the first time, or after a silence.
@@ -56,13 +60,17 @@ class Changes:
         """Return the event that a node is watched at an address, unless this stream has reported that."""
         if self._nodes_by_address.get(address) == node:
             return []
-        # A node has only one address.
-        self._nodes_by_address = {known: owner for known, owner in self._nodes_by_address.items() if owner != node}
+        # A node has only one address, so its former one is forgotten.
+        self._nodes_by_address = {
+            other_address: other_node
+            for other_address, other_node in self._nodes_by_address.items()
+            if other_node != node
+        }
         self._nodes_by_address[address] = node
         return [VizEvent(watch=WatchEvt(node=node, located=WatchEvt.Located(address=address)))]
 
     def view_events(self, view: View, refusing: Container[str]) -> list[VizEvent]:
-        """Return the events for the next view.
+        """Return the events about the peers and the shards that have changed since the last view.
 
         :param refusing: the names of the nodes whose ports refuse connections.
         """
@@ -78,13 +86,14 @@ class Changes:
             if name not in previous_states:
                 yield VizEvent(watch=WatchEvt(node=node, peer=WatchEvt.Peer(name=name)))
             # Swim keeps a restarted node as failed, and lists dead ones as alive. So a state counts only if it has
-            # changed, or if the port of that node agrees.
+            # changed, or if it is a bad one and the peer's port also refuses connections.
             has_changed = name in previous_states and previous_states[name] != state
-            is_newly_confirmed = state != ALIVE and name in refusing and name not in self._reported_refusing
-            if is_newly_confirmed:
+            is_newly_refusing = state != ALIVE and name in refusing and name not in self._reported_refusing
+            if is_newly_refusing:
                 self._reported_refusing.add(name)
-            if state in _SWIM_KINDS and (has_changed or is_newly_confirmed):
+            if state in _SWIM_KINDS and (has_changed or is_newly_refusing):
                 yield VizEvent(swim=SwimEvt(node=node, kind=_SWIM_KINDS[state]))
+        # A peer that is no longer listed has left the cluster.
         for name in sorted(previous_states.keys() - view.peers.keys()):
             yield VizEvent(swim=SwimEvt(node=node_number(name), kind=vizd_pb2.SWIM_KIND_LEAVE))
 
@@ -107,7 +116,7 @@ class Changes:
         events = []
         for sample in health.shard_samples:
             shard = sample.shard_id
-            # The shard is newer than the last view. A later answer has it again.
+            # Skip a shard that was opened after the last view. A later answer will have it again.
             if shard not in self._leads:
                 continue
             # The two answers are of different moments, so an election counts only if both show it.

@@ -20,7 +20,7 @@ __all__ = ["DaemonLink"]
 
 DESCRIBE_METHOD = f"{SERVICE}/DescribeNode"
 
-# The watcher logs itself why it waits for the daemon. A line from each of its publishers would only repeat that.
+# ``Watcher`` already logs why it waits for the daemon. A line from each of its publishers would only repeat that.
 _stream_log = logging.getLogger("vizd.watch.streams")
 _stream_log.setLevel(logging.ERROR)
 
@@ -40,8 +40,9 @@ class DaemonLink:
         tls_name: str | None,
     ) -> None:
         """
-        :param thread: the one on which the coroutines of this object run. Its publishers send on it, too.
-        :param credentials: those for TLS; ``None``: no TLS.
+        :param thread: the thread on which the coroutines of this object run. Its publishers send on it, too.
+        :param token: the token for the gRPC port; ``None``: send none.
+        :param credentials: the TLS credentials; ``None``: no TLS.
         :param tls_name: the name that the daemon's certificate must have; ``None``: the host of ``target``.
         """
         self.target = target
@@ -52,11 +53,11 @@ class DaemonLink:
         self._describing = asyncio.Lock()
 
     async def open_stream(
-        self, node: int, name: str, incarnation: int, cleared: Callable[[], Awaitable[object]] = at_once
+        self, node: int, name: str, incarnation: int, wait_to_send: Callable[[], Awaitable[object]] = at_once
     ) -> Publisher:
         """Start a publisher with this number, name and incarnation, and return it without waiting for a connection.
 
-        :param cleared: is awaited before each message, so it can keep the stream silent.
+        :param wait_to_send: is awaited before each message, so it can keep the stream silent.
         :raises ValueError: ``target`` is a URL.
         """
         publisher = Publisher(
@@ -68,8 +69,9 @@ class DaemonLink:
             token=self._token,
             credentials=self._credentials,
             tls_name=self._tls_name,
-            now_ms=lambda: 0,  # The daemon would take any other time for the clock of the node.
-            cleared=cleared,
+            # 0 means that no time is sent. The daemon would take the watcher's time for the clock of the node.
+            now_ms=lambda: 0,
+            cleared=wait_to_send,
             log=_stream_log,
         )
         # This coroutine runs in the publisher's thread, where ``start`` must not be called.

@@ -16,7 +16,8 @@ _FINAL_ROUNDS = 3
 """The 3 of SipHash-1-3. Its 1 is the number of rounds for each word."""
 
 
-@lru_cache(maxsize=4_096)  # Each view lists all nodes again.
+# The hash is slow in Python, and each answer of a node lists the same names again.
+@lru_cache(maxsize=4_096)
 def node_number(name: str) -> int:
     """Return the number of the node with this name: the lower 32 bits of its hash."""
     # Rust appends 0xff to a string that it hashes.
@@ -24,8 +25,10 @@ def node_number(name: str) -> int:
 
 
 def _siphash_1_3(data: bytes) -> int:
-    # Zeros fill the last word, except for its last byte, which has the length.
-    padded = data + bytes(7 - len(data) % 8) + bytes([len(data) % 256])
+    # The data is hashed in words of 8 bytes. Zeros fill the last word, except for its last byte, which has the length.
+    zeros = bytes(7 - len(data) % 8)
+    length_byte = bytes([len(data) % 256])
+    padded = data + zeros + length_byte
     v0, v1, v2, v3 = _INITIAL_STATE
     for (word,) in struct.iter_unpack("<Q", padded):
         v3 ^= word

@@ -1,7 +1,11 @@
 """Publishes what the node at one address answers.
 
-The events go to a *stand-in*: a stream with the name and the number of the node, which is silent or closed when the
-node is. A new incarnation would look like a restart of the node, so the daemon is first asked which process it knows.
+The events go to a *stand-in*: a stream with the name and the number of the node, which is silent while the node is,
+and closed when the node's port is.
+
+A stream with a new incarnation would look like a restart of the node. So before a stand-in is opened, the daemon is
+asked which process it knows, and the stand-in continues that incarnation if the process is still the same.
+
 A node that publishes itself gets no stand-in. Only its requests are published then, on the watcher's own stream.
 """
 
@@ -26,11 +30,15 @@ __all__ = ["NodeReporter"]
 _DESCRIBE_INTERVAL_S = 30.0
 """How often the daemon is asked whether a node that publishes itself still does."""
 _MAX_QUOTE_LENGTH = 150
-"""With its other words, a trouble that quotes the daemon has to fit into the 256 bytes of a string in an event."""
+"""A trouble quotes at most this much of the daemon's error. Its whole text has to fit into 256 bytes of an event."""
 
 
 class _StandIn(NamedTuple):
-    """The stream that publishes for a node, and what it has reported."""
+    """The stream that publishes for a node.
+
+    :ivar node: the node's number.
+    :ivar changes: remembers what this stream has reported.
+    """
 
     node: int
     publisher: Publisher
@@ -52,13 +60,13 @@ class NodeReporter:
         self._wait_until_answering = wait_until_answering
         self._stand_in: _StandIn | None = None
         self._requests: RequestCounter | None = None
-        """``None`` until the daemon has described the present process."""
+        """Counts the requests of the present process; ``None`` until the daemon has been asked about that process."""
         self._incarnation: int | None = None
-        """That of the last stand-in."""
+        """The incarnation of the last stand-in, even if that has ended."""
         self._has_restarted = False
         """Whether the process has changed since the daemon was last asked about the node."""
         self._describe_at_s = 0.0
-        """For a node that publishes itself: when the daemon is asked about it again."""
+        """For a node that publishes itself: when the daemon is asked about it again, by ``time.monotonic``."""
 
     @property
     def has_stand_in(self) -> bool:
@@ -74,7 +82,7 @@ class NodeReporter:
         await self.close_stand_in()
 
     def forget_node(self) -> None:
-        """Stop publishing for the node, without a statement about it."""
+        """Stop publishing for the node, without suggesting to the daemon that the node has ended."""
         self.cancel_stand_in()
         self._incarnation = None
         self._requests = None
@@ -86,6 +94,7 @@ class NodeReporter:
 
         :raises NoAnswer: the daemon can't be asked about the node, or another watcher publishes for it.
         """
+        # The node published itself when the daemon was last asked, and it is too early to ask again.
         if time.monotonic() < self._describe_at_s:
             return
         known = await self._describe_node(view.name)
@@ -100,9 +109,10 @@ class NodeReporter:
         if is_same_process:
             self._incarnation = known.incarnation
         else:
+            # The flag tells the daemon that this stream is a stand-in.
             self._incarnation = STAND_IN | secrets.randbits(FREE_BITS)
         publisher = await self._link.open_stream(
-            known.node, view.name, self._incarnation, cleared=self._wait_until_answering
+            known.node, view.name, self._incarnation, wait_to_send=self._wait_until_answering
         )
         self._stand_in = _StandIn(known.node, publisher, Changes(known.node))
 
@@ -118,6 +128,7 @@ class NodeReporter:
 
         :raises NoAnswer: another watcher publishes for this node.
         """
+        # The daemon has never had a stream of this node.
         if not known.HasField("incarnation"):
             return False
         is_own_stand_in = known.incarnation == self._incarnation
@@ -135,13 +146,13 @@ class NodeReporter:
     # Ending the stand-in.
 
     async def close_stand_in(self) -> None:
-        """End the stream as the end of a process does."""
+        """Close the stream, which the daemon takes as a sign that the node's process has ended."""
         publisher = self._remove_stand_in()
         if publisher is not None:
             await publisher.wait_closed(timeout_s=0)
 
     def cancel_stand_in(self) -> None:
-        """End the stream without a statement about the node."""
+        """Cancel the stream. The daemon takes that for an interruption, which says nothing about the node."""
         publisher = self._remove_stand_in()
         if publisher is not None:
             publisher.cancel()
@@ -152,7 +163,10 @@ class NodeReporter:
             self.cancel_stand_in()
 
     def _remove_stand_in(self) -> Publisher | None:
-        """Return the publisher of the stand-in, if there is one. The next ``open_stand_in`` asks the daemon at once."""
+        """Forget the stand-in, and return its publisher for the caller to end; ``None`` if there is none.
+
+        The next ``open_stand_in`` asks the daemon at once.
+        """
         stand_in = self._stand_in
         self._stand_in = None
         self._describe_at_s = 0.0
@@ -166,7 +180,7 @@ class NodeReporter:
         """Publish what has changed in the node's view, if it has a stand-in.
 
         :param address: where the node is watched.
-        :param peer_addresses: where peers are watched that have no stand-in to tell it, by name.
+        :param peer_addresses: the watched addresses of the peers that have no stand-in of their own, by name.
         :param refusing: the names of the nodes whose ports refuse connections.
         :param is_back: whether to report the node as alive: on a new stand-in, or after a silence.
         """
@@ -189,10 +203,10 @@ class NodeReporter:
             self._stand_in.publisher.emit_all(events)
 
     def publish_requests(self, totals: RequestTotals, now_ms: int) -> None:
-        """Publish the requests since the last totals.
+        """Publish the requests since the last totals: on the stand-in, or without one on the watcher's own stream.
 
-        :param now_ms: a monotonic clock.
+        :param now_ms: when the totals were read, by a monotonic clock.
         """
         if self._requests is not None:
             stream = self._stand_in.publisher if self._stand_in else self._own_stream
-            stream.emit_all(self._requests.events(totals, now_ms))
+            stream.emit_all(self._requests.advance(totals, now_ms))

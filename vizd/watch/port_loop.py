@@ -1,4 +1,7 @@
-"""Asks one port of a watched address again and again: it sets the pace, and reports failed questions as a trouble."""
+"""Asks one port of a watched address again and again.
+
+It sets the pace of the questions, and reports their failure as a *trouble*: a reason why an address can't be watched.
+"""
 
 import asyncio
 import logging
@@ -16,7 +19,7 @@ INTERVAL_S = 1.0
 MAX_PAUSE_S = 5.0
 """The pause after a wrong answer, and the longest one after a slow answer."""
 _PAUSE_FACTOR = 3
-"""The pause after a slow answer is this many times as long, so that the node mostly has no question to answer."""
+"""After a slow answer, the pause is this many times as long as the answer took, to relieve an overloaded node."""
 _AFTER_BUG_S = 30.0
 """The pause after an unexpected exception, so that its traceback does not flood the log output."""
 
@@ -28,14 +31,14 @@ class WatchedElsewhere(Exception):
 
 
 def pause_s(took_s: float) -> float:
-    """Return the time from an answer that took this long to the next question."""
+    """Return the pause before the next question, if the last answer took ``took_s`` seconds."""
     rest_of_interval_s = INTERVAL_S - took_s
     relief_s = min(_PAUSE_FACTOR * took_s, MAX_PAUSE_S)
     return max(rest_of_interval_s, relief_s)
 
 
 class PortLoop:
-    """The questions to one port, one at a time."""
+    """Asks one port, one question at a time, with a pause after each that depends on its outcome."""
 
     def __init__(
         self,
@@ -47,6 +50,7 @@ class PortLoop:
         reports_trouble: Callable[[], bool],
     ) -> None:
         """
+        :param trouble: receives the failures, and their end.
         :param wait: returns when the port may be asked.
         :param ask: asks once. It returns true after an answer, and false after a silence that is no trouble of this
             port. Otherwise it raises ``NoAnswer``, ``WrongAnswer`` or ``WatchedElsewhere``.
@@ -70,13 +74,13 @@ class PortLoop:
             self._trouble.end()
 
     async def _ask_once(self) -> float:
-        """Ask one question, report its trouble or the end of it, and return the seconds until the next question."""
-        asked_s = time.monotonic()
+        """Ask one question, report a trouble or end it, and return the seconds until the next question."""
+        asked_at_s = time.monotonic()
         try:
             has_answered = await self._ask()
         except NoAnswer as error:
             if self._reports_trouble():
-                self._trouble.report_if_lasting(self._shown_address(), str(error), error.cause, since_s=asked_s)
+                self._trouble.report_if_lasting(self._shown_address(), str(error), error.cause, since_s=asked_at_s)
             return INTERVAL_S
         except WrongAnswer as error:
             if self._reports_trouble():
@@ -92,4 +96,4 @@ class PortLoop:
         if not has_answered:
             return INTERVAL_S
         self._trouble.report_answer()
-        return pause_s(time.monotonic() - asked_s)
+        return pause_s(time.monotonic() - asked_at_s)

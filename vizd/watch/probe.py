@@ -24,7 +24,7 @@ __all__ = ["NoAnswer", "Probe", "Refused", "resolve_host"]
 
 WATCH_CLUSTER = "/norikv.v1.Meta/WatchCluster"
 TIMEOUT_S = 10.0
-"""The time for a whole answer. It is long, so that an overloaded node gets no second question meanwhile."""
+"""The time that a whole answer may take. It is long, so that an overloaded node gets no second question meanwhile."""
 _MIB = 1024 * 1024
 MAX_VIEW_BYTES = 4 * _MIB
 """The largest answer of the gRPC port that is accepted. A view with 1,024 shards has 16 kB."""
@@ -32,6 +32,7 @@ MAX_BODY_BYTES = _MIB
 """The largest answer of the HTTP port that is accepted. The metrics have up to 10 kB."""
 
 _HTTP_ADVICE = "open the HTTP port of the node (http_addr). Its gRPC port answers, but does not show failing writes"
+"""What the user should do about any failure to reach the HTTP port."""
 _USER_AGENT = f"norikv-vizd/{__version__}"
 _CHANNEL_OPTIONS = (
     ("grpc.enable_http_proxy", 0),
@@ -49,7 +50,8 @@ _CHANNEL_OPTIONS = (
 class NoAnswer(Exception):
     """The node may be frozen, overloaded or unreachable. The text is a clause that follows the address.
 
-    :ivar cause: ``REFUSED`` if the gRPC port is closed, ``UNANSWERED`` if it is silent or can't be reached; else empty.
+    :ivar cause: ``REFUSED`` if the gRPC port is closed, and ``UNANSWERED`` if it is silent or can't be reached. It is
+        empty for any other failure, including all failures of the HTTP port.
     """
 
     def __init__(self, text: str, cause: str = "") -> None:
@@ -58,7 +60,7 @@ class NoAnswer(Exception):
 
 
 class Refused(NoAnswer):
-    """No process listens on the port."""
+    """The port refuses connections, which usually means that no process listens on it."""
 
 
 async def resolve_host(host: str) -> set[str]:
@@ -74,7 +76,7 @@ async def resolve_host(host: str) -> set[str]:
 
 
 class Probe:
-    """Asks the two ports of one node. Ask each port one question at a time.
+    """Asks the two ports of one node. The caller must not send a port a second question before the first has ended.
 
     ``view``, ``health`` and ``requests`` raise ``NoAnswer`` or ``WrongAnswer``.
 
@@ -83,17 +85,17 @@ class Probe:
 
     def __init__(self, address: NodeAddress, timeout_s: float = TIMEOUT_S, host_name: str | None = None) -> None:
         """
-        :param address: its host is an IP address.
+        :param address: where to connect. Its host must be an IP address.
         :param host_name: the host in the headers, which a proxy in front of the node may need; ``None``: the address.
         """
         self.timeout_s = timeout_s
         self._address = address
-        named = replace(address, host=host_name or address.host)
+        header_address = replace(address, host=host_name or address.host)
         # With these schemes, gRPC resolves no name.
         scheme = "ipv6" if is_ipv6(address.host) else "ipv4"
         self._target = f"{scheme}:{address.grpc}"
-        self._options = (*_CHANNEL_OPTIONS, ("grpc.default_authority", named.grpc))
-        headers = {"Host": named.http, "User-Agent": _USER_AGENT, "Accept-Encoding": "identity"}
+        self._options = (*_CHANNEL_OPTIONS, ("grpc.default_authority", header_address.grpc))
+        headers = {"Host": header_address.http, "User-Agent": _USER_AGENT, "Accept-Encoding": "identity"}
         self._http_requests = {
             path: httpx.Request("GET", f"http://{address.http}{path}", headers=headers)
             for path in ("/health", "/metrics")
@@ -111,8 +113,8 @@ class Probe:
     async def view(self) -> View:
         """Return the node's view of the cluster.
 
-        Each question has its own connection, because an open one can block the shutdown of the node: it waits for the
-        confirmation of each gRPC client, which a frozen or unreachable watcher never sends.
+        Each question has its own connection, because an open one can block the shutdown of the node: the node waits for
+        a confirmation from each gRPC client, which a frozen or unreachable watcher never sends.
         """
         async with grpc.aio.insecure_channel(self._target, self._options) as channel:
             watch_cluster = channel.unary_stream(WATCH_CLUSTER)
@@ -121,10 +123,10 @@ class Probe:
             try:
                 message = await call.read()
             except grpc.aio.AioRpcError as error:
-                raise await self._explain(error.code()) from None
+                raise await self._grpc_error(error.code()) from None
             finally:
                 call.cancel()
-        # A stream without a message is as wrong as an empty view.
+        # A stream that ends without a message is treated as an empty view, which ``parse_view`` refuses.
         if message is grpc.aio.EOF:
             message = b""
         return parse_view(message)
@@ -148,10 +150,12 @@ class Probe:
             # A server that has started to answer is not frozen or unreachable.
             if body:
                 raise WrongAnswer(f"does not end its answer to {path} within {self.timeout_s:g} s") from None
-            raise self._timed_out(port) from None
+            raise self._timeout_error(port) from None
         except httpx.HTTPError:
-            no_connection = await self._explain_connection(port)
-            raise no_connection or NoAnswer("does not answer with HTTP: use the HTTP port of a NoriKV node") from None
+            connection_error = await self._find_connection_error(port)
+            if connection_error is not None:
+                raise connection_error from None
+            raise NoAnswer("does not answer with HTTP: use the HTTP port of a NoriKV node") from None
         return bytes(body)
 
     async def _read_body(self, path: str, into: bytearray) -> None:
@@ -167,45 +171,47 @@ class Probe:
 
     # Why there is no answer.
 
-    async def _explain(self, code: grpc.StatusCode) -> Exception:
+    async def _grpc_error(self, code: grpc.StatusCode) -> Exception:
         """Return the error for a gRPC call that has failed with this status."""
         port = self._address.grpc_port
         if code is grpc.StatusCode.DEADLINE_EXCEEDED:
-            return self._timed_out(port)
+            return self._timeout_error(port)
         if code is grpc.StatusCode.RESOURCE_EXHAUSTED:
             return WrongAnswer(f"answers with more than {MAX_VIEW_BYTES // _MIB} MiB: check that it is a NoriKV node")
         if code not in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.CANCELLED):
             return WrongAnswer(f"answers WatchCluster with {code.name}: use the gRPC port of a NoriKV node")
-        no_connection = await self._explain_connection(port)
-        return no_connection or NoAnswer("does not answer with gRPC: use the gRPC port of a NoriKV node")
+        connection_error = await self._find_connection_error(port)
+        if connection_error is not None:
+            return connection_error
+        return NoAnswer("does not answer with gRPC: use the gRPC port of a NoriKV node")
 
-    def _timed_out(self, port: int) -> NoAnswer:
+    def _timeout_error(self, port: int) -> NoAnswer:
         text = f"does not answer within {self.timeout_s:g} s"
-        return self._unanswered(port, text, "check the node, the port and the network")
+        return self._silence_error(port, text, grpc_advice="check the node, the port and the network")
 
-    def _unanswered(self, port: int, text: str, advice: str) -> NoAnswer:
-        """Return the error for a silent port. ``advice`` is for the gRPC port; the HTTP port always gets the same."""
+    def _silence_error(self, port: int, text: str, grpc_advice: str) -> NoAnswer:
+        """Return the error for a silent port. For the HTTP port, ``_HTTP_ADVICE`` replaces ``grpc_advice``."""
         if port == self._address.grpc_port:
-            return NoAnswer(f"{text}: {advice}", UNANSWERED)
+            return NoAnswer(f"{text}: {grpc_advice}", UNANSWERED)
         return NoAnswer(f"{text}: {_HTTP_ADVICE}")
 
-    async def _explain_connection(self, port: int) -> NoAnswer | None:
-        """Return why no connection can be made; ``None`` if one can.
+    async def _find_connection_error(self, port: int) -> NoAnswer | None:
+        """Try a plain TCP connection, and return why it fails; ``None`` if it succeeds.
 
-        It tries a plain TCP connection, because gRPC and httpx tell the cause only as text.
+        gRPC and httpx have tried to connect before, but they tell the cause of a failure only as text.
         """
         loop = asyncio.get_running_loop()
         try:
             async with asyncio.timeout(self.timeout_s):
                 transport, _ = await loop.create_connection(asyncio.Protocol, self._address.host, port)
         except TimeoutError:
-            return self._timed_out(port)
+            return self._timeout_error(port)
         except ConnectionRefusedError:
             if port == self._address.grpc_port:
                 return Refused("refuses connections: start the node, or check its gRPC port", REFUSED)
             return Refused(f"refuses connections: {_HTTP_ADVICE}")
         except OSError as error:
             error_name = errno.errorcode.get(error.errno or 0)
-            return self._unanswered(port, f"can't be reached ({error_name})", "check the network")
+            return self._silence_error(port, f"can't be reached ({error_name})", grpc_advice="check the network")
         transport.close()
         return None

@@ -2,8 +2,8 @@
 
 ``/metrics`` has totals since the start of the process. An event has the difference between two such readings.
 
-A busy node always has some open requests, so their number says little. Those that hang show in the *floor*: the lowest
-number of open requests in the last few readings. A rise of the floor is reported as unanswered requests.
+A busy node always has some open requests, so their number says little. But requests that hang raise the *floor*: the
+lowest number of open requests in the last few readings. A rise of the floor is reported as unanswered requests.
 """
 
 from collections import deque
@@ -14,13 +14,15 @@ from vizd.wire.vizd_pb2 import RequestsEvt, VizEvent
 __all__ = ["RequestCounter"]
 
 _MAX_INTERVAL_MS = 15_000
-"""Longer than the usual pauses between two questions. The requests of a longer interval would get a wrong time."""
+"""Two readings that are further apart give no event, because it would report old requests as recent ones. The usual
+pauses between two readings are shorter."""
 _MAX_COUNT = 2**31 - 1
-"""The sum of the writes and the reads has to fit into a u32."""
+"""The highest difference that is believed. The sum of the writes and the reads has to fit into a u32 of the event."""
 _FLOOR_READINGS = 3
-"""The floor is taken over this many readings. More would report hanging requests later; fewer, also slow ones."""
+"""The floor is taken over this many readings. With more, hanging requests would be reported later. With fewer,
+requests that are merely slow would be reported, too."""
 _USUAL_FLOOR_READINGS = 30
-"""A floor that was reached within this many readings is usual, and does not count again."""
+"""A rise of the floor counts only above the highest floor of this many readings, so it is not reported twice."""
 
 
 class _OutcomeCounter:
@@ -32,7 +34,7 @@ class _OutcomeCounter:
         self._floors = deque([first.open], maxlen=_USUAL_FLOOR_READINGS)
 
     def advance(self, totals: Outcomes) -> Outcomes | None:
-        """Take the next totals, and return what they add; ``None`` if they can't be of the same process.
+        """Store the next totals, and return how much they have grown; ``None`` if they can't be of the same process.
 
         In the result, ``open`` is the number of requests that now count as unanswered.
         """
@@ -56,28 +58,31 @@ class RequestCounter:
     """Makes the events about the requests of one process, from the differences of its totals."""
 
     def __init__(self, node: int) -> None:
+        """:param node: the node's number in the events."""
         self._node = node
         self._start_from(RequestTotals(), now_ms=None)
 
     def _start_from(self, totals: RequestTotals, now_ms: int | None) -> None:
+        """Make ``totals`` the base of the next difference. ``now_ms`` is ``None`` while there has been no reading."""
         self._writes = _OutcomeCounter(totals.writes)
         self._reads = _OutcomeCounter(totals.reads)
         self._total_ms = totals.total_ms
         self._last_ms = now_ms
 
-    def events(self, totals: RequestTotals, now_ms: int) -> list[VizEvent]:
-        """Take the next totals, and return the event for the time since the last ones.
+    def advance(self, totals: RequestTotals, now_ms: int) -> list[VizEvent]:
+        """Store the next totals, and return a list with the event for the time since the last ones.
 
-        There is no event for the first totals, or if the last ones are too old or from another process.
+        The list is empty for the first totals, or if the last ones are too old or from another process.
 
-        :param now_ms: a monotonic clock.
+        :param now_ms: when the totals were read, by a monotonic clock.
         """
         interval_ms = 0
         if self._last_ms is not None:
             interval_ms = now_ms - self._last_ms
         writes = self._writes.advance(totals.writes)
         reads = self._reads.advance(totals.reads)
-        if writes is None or reads is None or not 0 < interval_ms <= _MAX_INTERVAL_MS:
+        has_valid_interval = 0 < interval_ms <= _MAX_INTERVAL_MS
+        if writes is None or reads is None or not has_valid_interval:
             self._start_from(totals, now_ms)
             return []
         added_ms = totals.total_ms - self._total_ms
@@ -89,7 +94,7 @@ class RequestCounter:
             succeeded=writes.succeeded + reads.succeeded,
             not_leader=writes.not_leader + reads.not_leader,
             failed=writes.failed + reads.failed,
-            total_ms=round(max(0.0, added_ms), 3),
+            total_ms=round(max(0.0, added_ms), ndigits=3),
             writes_succeeded=writes.succeeded,
             writes_not_leader=writes.not_leader,
             writes_failed=writes.failed,

@@ -2,9 +2,9 @@
 
 An *entry* is a host with its ports, as the user has listed it. Its name can have several addresses, which can change.
 
-The daemon accepts one stream for each entry. Its addresses are asked only while this stream is open, so several daemons
-of one log, or several ``vizctl watch``, never ask them at the same time. ``vizd.events.watchers`` describes the
-streams.
+A watcher opens a stream of its own for each entry, and the daemon accepts only one such stream at a time. The entry's
+addresses are asked only while this stream is open. So two watchers never ask them at the same time, whether they run in
+daemons that share a log, or in ``vizctl watch``. ``vizd.events.watchers`` describes the streams.
 """
 
 import asyncio
@@ -34,10 +34,11 @@ _RESOLVE_S = 5.0
 """While all its addresses answer, a name is resolved at this interval. The DNS of Kubernetes lets an answer be cached
 for as long."""
 _MAX_RESOLVING = 4
-"""Names that are resolved at the same time. Each takes a thread, and asyncio has at least five."""
+"""The most names that are resolved at the same time. Each takes a thread of asyncio's pool, which has at least five."""
 _UNLISTED_S = 60.0
-"""An address that its name no longer has is asked until its node has not answered for this time. A headless service
-drops a pod that is not ready, and only the port shows whether it has ended."""
+"""If a name no longer resolves to an address, that address is still asked until it has been silent for this time. A
+headless service of Kubernetes drops a pod that is not ready, and only the pod's port shows whether its node has ended.
+"""
 
 _log = logging.getLogger("vizd.watch")
 
@@ -78,7 +79,7 @@ class Watcher:
         return self._thread.submit(self._run())
 
     def stop(self) -> None:
-        """Stop. The daemon does not take the end of the streams for the end of the nodes."""
+        """Stop watching. The streams are cancelled, so the daemon does not conclude that the nodes have ended."""
         self._thread.stop()
 
     async def _run(self) -> None:
@@ -86,7 +87,9 @@ class Watcher:
         await asyncio.gather(*(self._watch_entry(entry, roster) for entry in self._entries))
 
     async def _watch_entry(self, entry: NodeAddress, roster: Roster) -> None:
+        """Open the stream of an entry, and keep resolving its host until the task is cancelled."""
         name = f"watcher of {entry.grpc}"
+        # The flag tells the daemon that this is the stream of a watcher, and not of a node.
         incarnation = WATCHER | secrets.randbits(FREE_BITS)
         stream = await self._link.open_stream(node_number(name), name, incarnation)
         addresses = _EntryAddresses(entry, stream, self._link, roster)
@@ -94,7 +97,7 @@ class Watcher:
             while True:
                 # Resolve before the stream is open, so that all addresses are in the roster when the first one answers.
                 async with self._resolving:
-                    addresses.follow(await self._resolve(entry.host))
+                    addresses.update(await self._resolve(entry.host))
                 await self._wait_for_stream(entry, stream)
                 # A node that does not answer may have moved to another address.
                 pause_s = _RESOLVE_S if addresses.are_all_answering else INTERVAL_S
@@ -128,31 +131,32 @@ class _EntryAddresses:
         self._link = link
         self._roster = roster
         self._trouble = TroubleReporter(stream)
+        # Both are by IP address.
         self._watchers: dict[str, AddressWatcher] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
     @property
     def are_all_answering(self) -> bool:
         """Whether there are addresses, and each has a node that has answered within ``_RESOLVE_S``."""
-        oldest_s = time.monotonic() - _RESOLVE_S
+        recent_from_s = time.monotonic() - _RESOLVE_S
         watchers = self._watchers.values()
         if not watchers:
             return False
-        return all(watcher.has_node and watcher.answered_s >= oldest_s for watcher in watchers)
+        return all(watcher.has_node and watcher.answered_at_s >= recent_from_s for watcher in watchers)
 
-    def follow(self, resolved: Collection[str]) -> None:
-        """Start and end the watch of addresses, as the entry resolves now."""
+    def update(self, resolved: Collection[str]) -> None:
+        """Adapt to the IP addresses that the entry has now: watch the new ones, and end those that are gone."""
         wanted = self._select_family(resolved)
         for ip, watcher in list(self._watchers.items()):
             watcher.is_listed = ip in wanted
-            has_lost_node = not watcher.has_node or time.monotonic() - watcher.answered_s >= _UNLISTED_S
+            has_lost_node = not watcher.has_node or time.monotonic() - watcher.answered_at_s >= _UNLISTED_S
             if not watcher.is_listed and has_lost_node:
                 self._end_watch(ip)
         new_ips = sorted(wanted - self._watchers.keys())
         room = max(0, MAX_ADDRESSES - len(self._roster.watchers))
         for ip in new_ips[:room]:
             self._start_watch(ip)
-        self._choose_shown()
+        self._choose_shown_addresses()
         self._report_trouble(has_room=len(new_ips) <= room)
 
     def stop(self) -> None:
@@ -180,26 +184,29 @@ class _EntryAddresses:
         self._roster.watchers.discard(watcher)
         self._tasks.pop(ip).cancel()
 
-    def _choose_shown(self) -> None:
+    def _choose_shown_addresses(self) -> None:
         """Decide how messages name each address: by the entry, which users know, unless that has several nodes."""
         listed = [ip for ip, watcher in self._watchers.items() if watcher.is_listed]
         # While the name does not resolve, its addresses keep the names under which they were reported.
         if not listed:
             return
-        # One node has at most one address of each family.
+        # One node has at most one address of each family. So two addresses of the same family mean several nodes.
         families = {is_ipv6(ip) for ip in listed}
         is_one_node = len(families) == len(listed)
         is_dual_stack = is_one_node and len(families) == 2
         for ip, watcher in self._watchers.items():
             if watcher.is_listed:
-                watcher.shown = self._entry if is_one_node else watcher.address
+                watcher.shown_address = self._entry if is_one_node else watcher.address
                 # Both addresses are shown as the entry, so only one of them may report a trouble.
                 watcher.is_spare = is_dual_stack and is_ipv6(ip) and not watcher.has_node
             else:
-                watcher.shown = watcher.address
+                watcher.shown_address = watcher.address
 
     def _report_trouble(self, *, has_room: bool) -> None:
-        """Report that the entry has too many addresses, or none. Each address reports its own troubles."""
+        """Report that the entry has too many addresses or none, or end that report.
+
+        The troubles of a single address are reported by its ``AddressWatcher``.
+        """
         if not has_room:
             reason = f"has addresses that are not watched: a watcher asks at most {MAX_ADDRESSES}"
             self._trouble.report(self._entry.grpc, reason)

@@ -149,8 +149,11 @@ class _WatchedNode:
         node = node_number(name)
         now_ms = self._daemon.now_ms
         self._daemon.refusing.discard(name)
-        is_restart = self._process is None or not self._process.continue_with(view, now_ms)
-        if is_restart:
+        is_restart = False
+        if self._process is not None and self._process.is_source_of(view, now_ms):
+            self._process.update(view, now_ms)
+        else:
+            is_restart = True
             self._process = Process(view, now_ms)
             self._processes += 1
             self.stand_in.end_node()
@@ -167,7 +170,7 @@ class _WatchedNode:
         for each in [name, *(peer for peer in view.peers if not self._daemon.nodes[peer].has_answered)]:
             events += self._changes.location_events(node_number(each), each)
         events += self._changes.health_events(await self.probe.health())
-        events += self._requests.events(await self.probe.requests(), now_ms)
+        events += self._requests.advance(await self.probe.requests(), now_ms)
         self.stand_in.send(events)
 
 
