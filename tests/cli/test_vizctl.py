@@ -304,10 +304,9 @@ class RareAnswerTests(VizctlCase):
         daemon = ScriptedDaemon(self, ["no message"])
         self.assertIn("invalid message", self.trouble("--url", daemon.url, "top", "--json"))
 
-    def test_top_ends_with_an_unexpected_error_of_its_polling(self) -> None:
+    def test_top_ends_if_it_does_not_understand_a_polled_answer(self) -> None:
         daemon = ScriptedDaemon(self, [{"type": "connected", "version": ""}], cluster=[{}])
-        _, messages = self.run_with(daemon, "top", "--json", "--once", status=1)
-        self.assertEqual(messages[-1], "KeyError: 'change'")
+        self.assertIn("an answer is not understood", self.trouble("--url", daemon.url, "top", "--json", "--once"))
 
     def test_without_a_command_the_help_is_printed(self) -> None:
         self.assertRegex(self.vizctl(status=2).stderr, r"(?s)^Usage: vizctl .*\n  history ")

@@ -123,7 +123,10 @@ class Top:
             self.model.process_message(message, self.clock.now_ms())
 
     def polling_loops(self, api: Api) -> list[Coroutine[Any, Any, None]]:
-        """Return the endless coroutines that request what the live stream does not have. The caller runs them."""
+        """Return the endless coroutines that request what the live stream does not have. The caller runs them.
+
+        Each raises ``DaemonError`` if it can't understand an answer.
+        """
         return [
             self._repeat(api, self.read_statuses, POLL_STATUSES_S),
             self._repeat(api, self.read_nodes, POLL_NODES_S),
@@ -134,9 +137,14 @@ class Top:
         # The requests need the daemon's time, which the first message of the stream has.
         await self._connected.wait()
         while True:
-            # A failed request is simply repeated. If the daemon is gone, the live stream shows that on the screen.
-            with contextlib.suppress(DaemonError):
+            try:
                 await read(api)
+            except DaemonError:
+                # A failed request is simply repeated. If the daemon is gone, the live stream shows that on the screen.
+                pass
+            except (LookupError, TypeError) as error:
+                # The JSON has another shape. Asking again would not help.
+                raise DaemonError(f"{self._options.url}: an answer is not understood ({error!r})") from error
             await asyncio.sleep(interval_s)
 
     async def read_statuses(self, api: Api) -> None:
