@@ -193,7 +193,9 @@ def _matching_nodes(word: str, names: Mapping[int, str], labels: Mapping[int, st
     by_number = [] if number is None else [number]
     if word.isdigit() and number in labels:
         return by_number
-    return _nodes_called(word, labels) or _nodes_called(word, names) or by_number
+    by_label = _nodes_called(word, labels)
+    by_name = _nodes_called(word, names)
+    return by_label or by_name or by_number
 
 
 def _nodes_called(word: str, names: Mapping[int, str]) -> list[int]:

@@ -50,7 +50,7 @@ async def _print_findings(options: CommonOptions, output: Output) -> None:
 
 async def _follow_findings(options: CommonOptions, output: Output) -> None:
     """Print the open findings, and then each one that opens, changes or closes."""
-    # The answer is not used. The request makes a wrong address fail at once, where the stream would keep reconnecting.
+    # The answer is not used. The request only checks the address and the token before the stream is opened.
     async with options.api() as api:
         await api.insight()
     async with options.subscriber(Subscription(state="none", findings=True)) as stream:
