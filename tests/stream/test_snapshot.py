@@ -145,7 +145,7 @@ class StateFirstTests(SynchronousTestCase):
         self.assertEqual((len(events_of(heard)), "truncated" in heard[-1]), (5_000, False))
 
     def test_a_state_that_has_dropped_keys_is_truncated(self) -> None:
-        self.projection._max_keys = 10
+        self.projection._entries._max_keys = 10
         self.append(*[heat(slot) for slot in range(20)])
         [batch] = self.connect().hear_all()
         self.assertEqual((len(events_of([batch])), batch["truncated"]), (10, True))
