@@ -16,7 +16,7 @@ from tests.support.processes.daemon import TIMEOUT_S, hear
 from tests.support.stream.budget_case import events_of, heats, slots_of, swims
 from tests.support.web.port_case import UPGRADE, PortCase, read_frame
 from vizd.stream.budget.conflated_stream import KEPT_BATCHES
-from vizd.web.websocket import dashboard
+from vizd.web.websocket import liveness
 
 reactor: Any = installed_reactor
 THIN = "?json=true&max_kbps=20"
@@ -30,7 +30,7 @@ class BudgetCase(PortCase):
 
     def setUp(self) -> None:
         super().setUp()
-        self.patch(dashboard, "INACTIVITY_TIMEOUT_S", 1e9)  # The fake clock leaves no time for pongs.
+        self.patch(liveness, "INACTIVITY_TIMEOUT_S", 1e9)  # The fake clock leaves no time for pongs.
 
     def happen(self, *events: WindowEvent, pass_ms: int = 50) -> None:
         """Let time pass and append a window with events of node 1. Called from a thread."""
