@@ -23,7 +23,8 @@ ROOT = Path(__file__).resolve().parents[1]
 PROTO_FOLDER = ROOT / "protos"
 PROTO = "norikv/viz/v1/vizd.proto"
 WATCH_PROTO = "norikv/viz/watch/cluster_view.proto"
-TABLE = re.compile(r"(?P<comment><!-- table: (?P<name>.+) -->\n)(?:\|.*\n)*")
+TABLE = re.compile(r"(?P<comment><!-- table: (?P<name>.+) -->\n)(?:.+\n)*")
+"""A generated table: its comment, and all lines up to the next empty one."""
 
 
 def generate() -> Iterator[tuple[str, str]]:

@@ -27,6 +27,8 @@ _EXAMPLE_VALUES = {
     "pressure": "92 %", "skew": "3 s ahead", "late": "12 s",
 }  # fmt: skip
 """Examples of ``Case.values``."""
+_WRITTEN_AS_LISTS = {"rules"}
+"""Their cells have several sentences, which are hard to read in columns."""
 
 
 def markdown(name: str) -> str:
@@ -37,8 +39,17 @@ def markdown(name: str) -> str:
     if name not in TABLES:
         raise ValueError(f"there is no generated table {name!r}: use one of {', '.join(TABLES)}")
     headings, *rows = TABLES[name]()
+    if name in _WRITTEN_AS_LISTS:
+        return "".join(_list_item(headings, row) for row in rows)
     head, *lines = (f"| {' | '.join(map(str, row))} |\n" for row in (headings, *rows))
     return "".join([head, "|---" * len(headings) + "|\n", *lines])
+
+
+def _list_item(headings: Sequence[object], row: Sequence[object]) -> str:
+    """Return the first cell as an item, with a nested item for each other cell."""
+    subject, *cells = row
+    nested = (f"  - *{heading}:* {cell}\n" for heading, cell in zip(headings[1:], cells, strict=True))
+    return "".join([f"- {subject}\n", *nested])
 
 
 def _events() -> Rows:
@@ -65,9 +76,9 @@ def _key(kind: Kind) -> str:
 
 
 def _rules() -> Rows:
-    yield "rule", "severity", "opens", "closes", "limits"
+    yield "rule", "Opens", "Closes", "Limits"
     for rule in RULES:
-        yield f"`{rule.name}`", rule.severity, rule.opens_when, rule.closes_when, rule.limitations
+        yield f"**`{rule.name}`** ({rule.severity})", rule.opens_when, rule.closes_when, rule.limitations
 
 
 def _thresholds() -> Rows:
