@@ -18,6 +18,7 @@ from twisted.python.usage import UsageError
 from vizd import __version__
 from vizd.config.environment import service_links, unknown_variables
 from vizd.config.options import OPTIONS, Config, ConfigError, Option
+from vizd.daemon.garbage_collection import GarbageCollection
 from vizd.daemon.signals import handle_hangup, stop_on_signals
 from vizd.daemon.systemd import SupervisorNotifier
 from vizd.monitoring.log_output import create_observer
@@ -135,6 +136,7 @@ def makeService(options: Options, reactor: Any = None) -> IService:
     else:
         daemon = _create_with_shared_log(config, reactor, credentials)
     root = _WithLogObserver(options, reactor)
+    GarbageCollection(reactor).setServiceParent(root)
     daemon.setServiceParent(root)
     # The reactor installs its own signal handlers when it starts, so ours have to be installed after that.
     reactor.callWhenRunning(stop_on_signals, reactor)
