@@ -4,6 +4,7 @@ This module has the actions. ``kinds`` combines them to behaviours.
 """
 
 import asyncio
+import base64
 import contextlib
 import time
 from dataclasses import dataclass
@@ -18,6 +19,8 @@ from bench.invariants.events import Forms
 from bench.invariants.received import record_of
 from bench.invariants.transcript import Note, Transcript
 from bench.invariants.wire import READ_BYTES, Closed, Wire
+from vizd.eventlog.interfaces import EPOCH_BYTES
+from vizd.stream.position import position_from_text
 
 __all__ = ["Client", "Plan"]
 
@@ -66,6 +69,12 @@ def _now_us() -> int:
     return time.time_ns() // 1000
 
 
+def _end_ms(position: str) -> int:
+    """Return the end of the window before a position. It only decides when a client stops; no check relies on it."""
+    epoch = base64.urlsafe_b64decode(position)[:EPOCH_BYTES]
+    return position_from_text(epoch, position).end_ms or 0
+
+
 def _axes(asked: Asked) -> dict[str, Any]:
     axes = {"types": asked.types, "nodes": asked.nodes, "shards": asked.shards}
     return {axis: list(values) for axis, values in axes.items() if values}
@@ -94,7 +103,7 @@ class Client:
         self._finishing = finishing
         self._pings: list[str] = []
         self._pongs: dict[str, int] = {}
-        self._positions = 0
+        self._announced_ms = 0
         self._is_held = False
         self.is_history_open = False
         self._connections = 0
@@ -275,7 +284,8 @@ class Client:
                 note.fields["behind"] = behind
             case "connected" | "gap" | "position" | "budgeted":
                 self.position = note.fields.get("position") or self.position
-                self._positions += note.word == "position"
+                if note.word == "position":
+                    self._announced_ms = _end_ms(note.fields["position"])
             case "history_end":
                 self.is_history_open = False
             case "error":
@@ -290,10 +300,12 @@ class Client:
     # The end of the run.
 
     async def finish(self) -> None:
-        """Receive all remaining messages.
+        """Receive all remaining messages. All events are in the log when this is called.
 
-        A ``position`` message after the pong shows that the client has been at the end of the log for 5 s.
+        The client is done when a ``position`` message names a window that ended after this call. An earlier position
+        is not enough: a client that is behind also receives one after 5 s without a batch, as when the log has stalled.
         """
+        called_ms = _now_us() // 1000
         give_up_s = time.monotonic() + FINISH_TIMEOUT_S
         await self._come_back()
         if self.wire is None:
@@ -307,10 +319,9 @@ class Client:
         while self._pongs.get(_NOTHING, 0) == pongs and self.wire is not None and time.monotonic() < give_up_s:
             self.say({"type": "ping"})  # Again after a reconnect, which empties ``_pings``.
             await self.take(FINISH_TIMEOUT_S, until=lambda: not self._pings, to_the_end=True)
-        before = self._positions
         left_s = give_up_s - time.monotonic()
-        await self.take(left_s, until=lambda: self._positions > before, to_the_end=True)
-        if self._positions > before and self.wire is not None:
+        await self.take(left_s, until=lambda: self._announced_ms > called_ms, to_the_end=True)
+        if self._announced_ms > called_ms and self.wire is not None:
             self.note("finished")
         elif self.plan.receive_bytes is not None and await self._is_served():
             self.note("left")  # A small receive buffer limits the speed. The client is behind, but misses nothing.
