@@ -9,6 +9,7 @@ from typing import Any
 from tests.support.events.decoded import window_event
 from tests.support.folds.logged_cluster import LoggedCluster
 from tests.support.folds.windows import mark
+from tests.support.ports import reserved_port
 from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.processes.incident_files import ReplayCase, events_in, exported
 from tests.support.web.served_log import serve_log
@@ -113,9 +114,10 @@ class ReplayErrorTests(ReplayCase):
         self.addCleanup(publisher.close)
         publisher.send([VizEvent(swim=SwimEvt(node=1, kind=SWIM_KIND_ALIVE))])
         publisher.wait_stored()
-        player = Replay(IncidentReader(exported(first)), "127.0.0.1:1", speed=None)
+        target = f"127.0.0.1:{reserved_port()}"
+        player = Replay(IncidentReader(exported(first)), target, speed=None)
         self.addCleanup(player.close)
-        with self.assertRaisesRegex(CannotReplay, "no daemon at 127.0.0.1:1"):
+        with self.assertRaisesRegex(CannotReplay, f"no daemon at {target}"):
             player.start().result(60)
 
     def test_a_daemon_that_restarts_during_the_replay_receives_all_events(self) -> None:

@@ -12,6 +12,7 @@ from contextlib import redirect_stderr
 import grpc
 
 from tests.support.grpc.scripted_peer import PATIENCE_S, PeerTestCase, aborting, store_all
+from tests.support.ports import reserved_port
 from tests.support.processes.signals import signal_other_thread
 from tests.support.processes.simulator import run_simulator
 from tests.support.tcp_proxy import Proxy
@@ -97,10 +98,11 @@ class CommandTests(PeerTestCase):
         self.end_with(signal.SIGINT, signal_other_thread)
 
     def test_without_a_daemon_it_reports_this_and_fails(self) -> None:
-        ended = run_simulator("--grpc", "127.0.0.1:1", "--seconds", "0.3")
+        target = f"127.0.0.1:{reserved_port()}"
+        ended = run_simulator("--grpc", target, "--seconds", "0.3")
         self.assertEqual(ended.returncode, 1)
         self.assertRegex(
-            ended.stderr, r"python -m vizd.sim: no daemon at 127.0.0.1:1 accepted a stream \(UNAVAILABLE: .*\)\n$"
+            ended.stderr, rf"python -m vizd.sim: no daemon at {target} accepted a stream \(UNAVAILABLE: .*\)\n$"
         )
 
     def test_when_another_process_publishes_as_its_nodes_it_reports_this_and_fails(self) -> None:

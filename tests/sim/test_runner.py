@@ -6,6 +6,7 @@ from functools import partial
 
 from tests.support.durations import timed
 from tests.support.grpc.scripted_peer import PATIENCE_S, Conversation, PeerTestCase, store_each_life
+from tests.support.ports import reserved_port
 from tests.support.sim.fast_cluster import FastCluster
 from vizd.client.stream import StreamTiming
 from vizd.sim import runner as runner_module
@@ -75,7 +76,7 @@ class SimulationRunnerTests(PeerTestCase):
             self.assertTrue(accounting.delivered)
 
     def test_it_stops_without_a_daemon(self) -> None:
-        runner = self.run_against("127.0.0.1:1")
+        runner = self.run_against(f"127.0.0.1:{reserved_port()}")
         with timed("simulator-stop"):
             accounting = runner.stop(0)
         self.assertFalse(accounting.delivered)
@@ -104,5 +105,5 @@ class SimulationRunnerTests(PeerTestCase):
         self.assertEqual(runner.connected_count, 0)
 
     def test_a_runner_that_never_started_has_no_events(self) -> None:
-        runner = SimulationRunner(SimulatedCluster(5, 24, 1_000, 1, wall_ms()), "127.0.0.1:1")
+        runner = SimulationRunner(SimulatedCluster(5, 24, 1_000, 1, wall_ms()), f"127.0.0.1:{reserved_port()}")
         self.assertEqual(runner.stop(PATIENCE_S).total("emitted"), 0)
