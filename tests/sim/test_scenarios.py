@@ -195,6 +195,18 @@ class FlappingTests(TestCase):
         self.assertEqual(record.down, [])
 
 
+class NothingToDisturbTests(TestCase):
+    def test_a_fault_that_needs_a_leader_is_left_out_while_no_shard_has_one(self) -> None:
+        for scenario in ("split-brain", "old-term"):
+            cluster = SimulatedCluster(3, 1, 100, 1, START_MS, scenario)
+            # The fault is due after 5 s.
+            for elapsed_ms in range(990, 5_000, 1_000):
+                cluster.advance(START_MS + elapsed_ms)
+            cluster.parts.groups[0].step_down()
+            cluster.advance(START_MS + 5_900)
+            self.assertTrue(cluster.takes_writes(0), scenario)
+
+
 class SplitBrainTests(TestCase):
     def test_every_minute_a_shard_has_two_leaders_in_one_term_until_the_next_term(self) -> None:
         record = record_of("split-brain")

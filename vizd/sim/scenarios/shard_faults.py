@@ -27,13 +27,20 @@ def _split_votes(cluster: ScenarioCluster) -> None:
 
 
 def _elect_second_leader(cluster: ScenarioCluster) -> None:
-    group = cluster.context.rng.choice(cluster.groups_with_leader())
+    groups = cluster.groups_with_leader()
+    # With few shards, all of them can be between two leaders.
+    if not groups:
+        return
+    group = cluster.context.rng.choice(groups)
     group.elect_second_leader()
     cluster.context.scheduler.after(_VIOLATION_MS, group.step_down)
 
 
 def _elect_in_old_term(cluster: ScenarioCluster) -> None:
-    group = max(cluster.groups_with_leader(), key=lambda group: group.term)
+    groups = cluster.groups_with_leader()
+    if not groups:
+        return
+    group = max(groups, key=lambda group: group.term)
     group.elect_in_old_term(for_ms=_VIOLATION_MS)
 
 
