@@ -206,6 +206,11 @@ class NothingToDisturbTests(TestCase):
             cluster.advance(START_MS + 5_900)
             self.assertTrue(cluster.takes_writes(0), scenario)
 
+    def test_no_engine_can_be_drawn_while_all_nodes_are_down(self) -> None:
+        parts = SimulatedCluster(1, 1, 100, 1, START_MS, "healthy").parts
+        parts.membership.crash(1)
+        self.assertRaises(LookupError, parts.random_engine)
+
 
 class SplitBrainTests(TestCase):
     def test_every_minute_a_shard_has_two_leaders_in_one_term_until_the_next_term(self) -> None:

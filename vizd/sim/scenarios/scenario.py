@@ -62,7 +62,13 @@ class ScenarioCluster:
         return self.context.rng.choice(self.groups)
 
     def random_engine(self) -> StorageEngine:
-        """Return a random open engine of a running node. Unless ``has_open_engine`` is true, this never returns."""
+        """Return a random open engine of a running node.
+
+        :raises LookupError: there is none; see ``has_open_engine``.
+        """
+        if not self.has_open_engine:
+            raise LookupError("no running node has an open engine")
+        # Usually most engines run, so drawing again is faster than listing them.
         while True:
             group = self.random_group()
             node = self.context.rng.choice(group.replicas)
