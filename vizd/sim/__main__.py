@@ -93,13 +93,13 @@ def main(
     _log.setLevel(logging.INFO)
     deadline = _Deadline(options.seconds)
 
-    connected: dict[int, str] = {}
-    connect_errors: list[str] = []
-    if not options.force:
-        try:
-            connected = _wait_for_daemon(options, ask_elsewhere, deadline)
-        except DaemonError as error:
-            connect_errors.append(str(error))
+    try:
+        connected = {} if options.force else _wait_for_daemon(options, ask_elsewhere, deadline)
+    except DaemonError as error:
+        # Scripts expect the counts in this case too. A runner that was never started has counts of 0.
+        accounting = SimulationRunner(_create_cluster(options), options.grpc).stop(timeout_s=0)
+        _print_counts(accounting, options)
+        return _fail(name, _no_daemon_text(options.grpc, [str(error)]))
 
     cluster = _create_cluster(options)
     conflict = conflict_message(options.grpc, connected, cluster.names)
@@ -108,24 +108,25 @@ def main(
     if conflict:
         _log.warning("warning: %s", conflict)
 
-    runner = SimulationRunner(cluster, options.grpc, token=options.token, credentials=options.credentials)
-    # Without a daemon the runner is not started, and gives the report with counts of 0.
-    if not connect_errors:
-        runner.start()
-        deadline.sleep()
-    # After a very short run, the first attempts to connect may have had no result yet.
-    is_still_connecting = not (connect_errors or deadline.is_interrupted or runner.accounting.last_errors)
-    if runner.connected_count or is_still_connecting:
-        accounting = runner.stop(STOP_TIMEOUT_S)
-    else:
-        accounting = runner.stop(STOP_DISCONNECTED_TIMEOUT_S)
-
-    report = json.dumps(accounting.as_dict()) if options.json else accounting.as_text()
-    print(report)  # noqa: T201
-    problem = _find_problem(accounting, connect_errors or accounting.last_errors, options.grpc)
-    if problem:
-        return _fail(name, problem)
+    accounting = _publish(cluster, options, deadline)
+    _print_counts(accounting, options)
+    if any(node.fenced for node in accounting.nodes):
+        return _fail(name, "another process publishes as these nodes")
+    if not accounting.total("streams"):
+        return _fail(name, _no_daemon_text(options.grpc, accounting.last_errors))
     return 0
+
+
+def _publish(cluster: SimulatedCluster, options: argparse.Namespace, deadline: _Deadline) -> Accounting:
+    """Publish the events of the cluster until the deadline, deliver the last ones, and return their counts."""
+    runner = SimulationRunner(cluster, options.grpc, token=options.token, credentials=options.credentials)
+    runner.start()
+    deadline.sleep()
+    # After a very short run, the first attempts to connect may have had no result yet.
+    is_still_connecting = not deadline.is_interrupted and not runner.accounting.last_errors
+    if runner.connected_count or is_still_connecting:
+        return runner.stop(STOP_TIMEOUT_S)
+    return runner.stop(STOP_DISCONNECTED_TIMEOUT_S)
 
 
 def _create_cluster(options: argparse.Namespace) -> SimulatedCluster:
@@ -185,14 +186,14 @@ def _list_connected_nodes(options: argparse.Namespace, ask_elsewhere: ListNodes,
         return connected
 
 
-def _find_problem(accounting: Accounting, errors: Sequence[str], target: str) -> str | None:
-    """Return why the simulation counts as failed, if it does."""
-    if any(node.fenced for node in accounting.nodes):
-        return "another process publishes as these nodes"
-    if not accounting.total("streams"):
-        reason = "; ".join(errors) or "stopped before a stream was open"
-        return f"no daemon at {target} accepted a stream ({reason})"
-    return None
+def _print_counts(accounting: Accounting, options: argparse.Namespace) -> None:
+    text = json.dumps(accounting.as_dict()) if options.json else accounting.as_text()
+    print(text)  # noqa: T201
+
+
+def _no_daemon_text(target: str, errors: Sequence[str]) -> str:
+    reason = "; ".join(errors) or "stopped before a stream was open"
+    return f"no daemon at {target} accepted a stream ({reason})"
 
 
 def _fail(name: str, problem: str) -> int:

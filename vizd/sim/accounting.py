@@ -40,11 +40,6 @@ class NodeAccount:
     last_error: str | None = None
 
     @classmethod
-    def empty(cls, node: int, node_name: str) -> "NodeAccount":
-        """Return the account of a node without incarnations."""
-        return cls(node, node_name)
-
-    @classmethod
     def from_stats(cls, node: int, node_name: str, stats: PublisherStats) -> "NodeAccount":
         """Return the account of one incarnation from the statistics of its publisher."""
         return cls(

@@ -50,7 +50,7 @@ class NodeProcess:
         """That of the current incarnation; ``None`` while the node is down."""
         self._duplicate_publisher: Publisher | None = None
         """The earlier incarnation, while it goes on running beside the current one."""
-        self._incarnations = _Incarnations(closed=NodeAccount.empty(node, node_name), publishers=(self._publisher,))
+        self._incarnations = _Incarnations(closed=NodeAccount(node, node_name), publishers=(self._publisher,))
         self._tasks: set[asyncio.Task[Any]] = set()
         """The starts and ends of incarnations that are in progress."""
 

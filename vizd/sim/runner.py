@@ -8,6 +8,7 @@ import asyncio
 import logging
 import time
 from concurrent.futures import Future
+from contextlib import suppress
 from functools import partial
 
 import grpc
@@ -154,11 +155,9 @@ class SimulationRunner:
                 log_connected_s = now_s + CONNECTED_LOGGED_EVERY_S
                 self._log_connected()
             # Sleep until the next tick, or until the stop.
-            try:
+            with suppress(TimeoutError):
                 async with asyncio.timeout(TICK_S):
                     await self._stopping.wait()
-            except TimeoutError:
-                continue
 
     def _emit_until(self, now_ms: int) -> None:
         """Advance the cluster and publish its events. Start and end the processes of nodes that it has changed."""
