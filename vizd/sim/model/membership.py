@@ -54,13 +54,13 @@ class Membership:
         self._hung_nodes: set[int] = set()
         """The nodes whose disks hang."""
         self._silent_nodes: set[int] = set()
-        """The nodes that answer no probe."""
+        """The nodes that neither send nor answer probes: down, frozen or cut off."""
         self._context = context
         self._nodes = nodes
         self._on_ended = on_ended
         self._on_started = on_started
         self._on_changed = on_changed
-        self._swim = Swim(context, nodes, self._reaches)
+        self._swim = Swim(context, nodes, sends_probes=self._sends_probes, reaches=self._reaches)
         # Each fault occurs once within the first minutes, so that a viewer sees all of them. Later, most are harmless.
         first_faults = (self.suspect_temporarily, self.crash, self.leave)
         later_faults = (*first_faults, self.suspect_temporarily, self.suspect_temporarily)
@@ -98,7 +98,7 @@ class Membership:
         :param for_ms: the time until then; ``None``: a random time in ``_CRASHED_MS``.
         :param then: called when it has returned.
         """
-        if not for_ms:
+        if for_ms is None:
             for_ms = self._context.rng.uniform(*_CRASHED_MS)
         self._end_process(node, for_ms, then, crashed=True)
 
@@ -134,7 +134,7 @@ class Membership:
         def restart() -> None:
             self.down_nodes.discard(node)
             # ``join`` asks whom the node reaches, so it must not count as silent any more.
-            self._update_sets()
+            self._update_derived_sets()
             self._swim.join(node)
             self._on_started(node, crashed)
             self._process_change()
@@ -147,7 +147,7 @@ class Membership:
             self._on_ended(node)
             self._process_change()
 
-    def _update_sets(self) -> None:
+    def _update_derived_sets(self) -> None:
         self._silent_nodes = self.down_nodes | self.frozen_nodes | self._cut_off_nodes
         # This set is changed in place, because Raft groups have a reference to it.
         self.unreachable_nodes.clear()
@@ -155,7 +155,7 @@ class Membership:
 
     def _process_change(self) -> None:
         """Let the other nodes and the cluster notice that a fault has started or ended."""
-        self._update_sets()
+        self._update_derived_sets()
         if self.isolated_nodes:
             # In a partition, each node is missed by the other side.
             self._swim.probe(self._nodes)
@@ -163,9 +163,11 @@ class Membership:
             self._swim.probe(self._silent_nodes)
         self._on_changed()
 
-    def _reaches(self, observer: int, subject: int) -> bool | None:
-        """Return whether ``subject`` answers the probes of ``observer``; ``None`` if ``observer`` sends none."""
-        if observer in self._silent_nodes:
-            return None
-        is_same_side = (observer in self.isolated_nodes) == (subject in self.isolated_nodes)
-        return is_same_side and subject not in self._silent_nodes
+    def _sends_probes(self, node: int) -> bool:
+        return node not in self._silent_nodes
+
+    def _reaches(self, observer: int, subject: int) -> bool:
+        """Return whether ``observer`` gets answers from ``subject``."""
+        if observer in self._silent_nodes or subject in self._silent_nodes:
+            return False
+        return (observer in self.isolated_nodes) == (subject in self.isolated_nodes)

@@ -37,16 +37,26 @@ class Swim:
     """Reports changes of who reaches whom, with the delays of real nodes."""
 
     def __init__(
-        self, context: SimulationContext, nodes: Sequence[int], reaches: Callable[[int, int], bool | None]
+        self,
+        context: SimulationContext,
+        nodes: Sequence[int],
+        *,
+        sends_probes: Callable[[int], bool],
+        reaches: Callable[[int, int], bool],
     ) -> None:
         """
-        :param reaches: returns whether the first node reaches the second; ``None`` if it does not probe at present.
+        :param sends_probes: returns whether a node probes at present. One that is down, frozen or cut off does not.
+        :param reaches: returns whether an observer gets answers from a subject.
         """
         self._context = context
         self._nodes = nodes
+        self._sends_probes = sends_probes
         self._reaches = reaches
         self._missed: dict[int, dict[int, int | None]] = {}
-        """By subject and then by each observer that misses it, when that one confirms it; ``None``: it will not."""
+        """For each subject, the observers that miss it, each with the time at which it will confirm the death.
+
+        The time is ``None`` if the observer has nothing more to report until the subject is back.
+        """
 
     def probe(self, subjects: Iterable[int]) -> None:
         """Let the others notice a change: these nodes may be missing, and the missed ones may be back."""
@@ -68,7 +78,7 @@ class Swim:
         for subject in self._nodes:
             self._forget(node, subject)
             # A node that is already missing is neither suspected nor confirmed, but reported as alive when it is back.
-            if self._reaches(node, subject) is False:
+            if self._probes_in_vain(node, subject):
                 self._missed.setdefault(subject, {})[node] = None
 
     def leave(self, node: int, observers: Collection[int]) -> None:
@@ -83,6 +93,9 @@ class Swim:
         for node in self._nodes:
             self._report(node, node, SWIM_KIND_ALIVE)
 
+    def _probes_in_vain(self, observer: int, subject: int) -> bool:
+        return self._sends_probes(observer) and not self._reaches(observer, subject)
+
     def _choose_observers(self, subject: int, candidates: Sequence[int]) -> list[int]:
         """Return the nodes that miss ``subject`` already, and the first ``candidates`` that can't reach it either."""
         missed = self._missed.get(subject, {})
@@ -90,18 +103,16 @@ class Swim:
         for candidate in candidates:
             if len(observers) >= _MAX_OBSERVERS:
                 break
-            if candidate not in missed and self._reaches(candidate, subject) is False:
+            if candidate not in missed and self._probes_in_vain(candidate, subject):
                 observers.append(candidate)
         return observers
 
     def _update_view(self, observer: int, subject: int) -> None:
         """Let ``observer`` probe ``subject``, and report it if its view changes."""
-        reaches = self._reaches(observer, subject)
-        # An observer that is down, frozen or cut off sends no probes.
-        if reaches is None:
+        if not self._sends_probes(observer):
             return
         missed = self._missed.get(subject, {})
-        if reaches:
+        if self._reaches(observer, subject):
             if observer in missed:
                 self._forget(observer, subject)
                 self._report(observer, subject, SWIM_KIND_ALIVE)
