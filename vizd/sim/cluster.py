@@ -1,7 +1,13 @@
 """A simulated NoriKV cluster: it generates the events that the nodes publish.
 
+The cluster creates the parts in ``model``, connects them, and lets a scenario schedule what happens to them. Each time
+step makes the scheduled calls that are due, and collects the events that the parts report.
+
+These events are far fewer than the requested rate. *Readings*, such as fsyncs, make up the rest: the cluster earns
+*credit* as time passes, each event costs some, and a reading is added whenever the credit suffices for one.
+
 The same seed and start time give the same events, whatever the number and size of the time steps. There is no clock
-and no I/O here; ``runner`` adds both. ``scenarios`` defines what happens in the cluster.
+and no I/O here; ``runner`` adds both.
 """
 
 from collections.abc import Mapping, Set
@@ -163,10 +169,7 @@ class SimulatedCluster:
         if idle_ms > 0:
             scheduler.postpone(idle_ms)
             self._readings_until_ms += idle_ms
-        while True:
-            due_ms = scheduler.next_due_ms()
-            if due_ms is None or due_ms > to_ms:
-                break
+        while (due_ms := scheduler.next_due_ms()) is not None and due_ms <= to_ms:
             self._add_readings_until(due_ms)
             scheduler.run_next_call()
         self._add_readings_until(to_ms)
@@ -194,6 +197,7 @@ class SimulatedCluster:
         ]
 
     def _create_replica(self, node: int, shard: int) -> None:
+        """Give a node an engine for a shard: its retired one if it has had the shard before, and else a new one."""
         engine = self._retired_engines.pop((node, shard), None)
         if engine is None:
             engine_type = RealNodeEngine if self._as_of_today else StorageEngine
@@ -296,6 +300,7 @@ class SimulatedCluster:
         ]
 
     def _update_reading_sources(self) -> None:
+        """Tell ``Readings`` which engines run, and which of them store writes. Call it after each change of these."""
         stopped_nodes = self._membership.down_nodes | self._membership.frozen_nodes
         majorities = [group.majority for group in self._groups]
         sources = []
@@ -318,6 +323,7 @@ class SimulatedCluster:
         self._update_reading_sources()
 
     def _on_nodes_changed(self) -> None:
+        """Apply a fault or its end to the streams, the readings and, after their timeout, the Raft groups."""
         for node, uplink in self.uplinks.items():
             uplink.is_frozen = node in self._membership.frozen_nodes
             if not uplink.is_frozen:

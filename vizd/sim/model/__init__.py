@@ -1,1 +1,10 @@
-"""The parts of a simulated cluster: Raft, Swim, storage engines and disks, in simulated time."""
+"""The parts of a simulated cluster. They run in simulated time, and report the events that real nodes would.
+
+- ``context`` has what all parts share: the scheduler, the random numbers, and the sink for events.
+- ``membership`` has the faults of the nodes, and ``swim`` what the other nodes notice of them.
+- ``raft`` elects the leaders of the shards, and ``shard_moves`` moves their replicas.
+- ``engine`` and ``compaction`` simulate the storage of a ``replica``.
+- ``readings`` makes the frequent events, such as fsyncs, in the form that ``encoded`` defines.
+- ``uplink`` says how the process of a node publishes.
+- ``real_nodes`` has the variants of these parts for ``--as-of-today``.
+"""

@@ -1,7 +1,8 @@
 """The storage engine of one shard on one node, with a write-ahead log (WAL), a memtable and LSM levels.
 
-The engine flushes its memtable from time to time, and each flush is followed by a compaction. Write pressure can lead
-to a stall. The caller takes the frequent readings (fsync, slot heat, write pressure) at the rate that it needs.
+An engine stores no data, and starts nothing by itself. A scenario starts a flush, a rise of the write pressure, or a
+fault of the compactions. The engine then schedules the steps of this work, and reports the event of each step. It is
+*busy* until the last one. Independently, ``readings`` asks it for the frequent events: fsyncs, slot heat and pressure.
 """
 
 from collections.abc import Callable
@@ -50,6 +51,17 @@ _FLUSH_REASONS = (FLUSH_REASON_MEMTABLE_SIZE,) * 6 + (FLUSH_REASON_WAL_AGE,) * 2
 """Each flush draws one of these."""
 _COMPACTED_LEVELS = (*range(LEVELS), 1)
 """The compaction after a flush draws one of these, so L1 is twice as likely as each other level."""
+
+# The ranges of the time before each step of a flush, in the order of the steps.
+_FLUSH_START_MS = (2, 10)
+_FLUSH_COMPLETE_MS = (80, 500)
+_ADMISSION_MS = (5, 40)
+_SEGMENT_REMOVAL_MS = (50, 200)
+
+_USUAL_QUARTER_MS = (300, 1_500)
+"""The range of the duration of each quarter of the compaction after a flush."""
+_CATCH_UP_QUARTER_MS = (150, 300)
+"""The same for the compactions that work off a backlog."""
 
 _BUSY_RETRY_MS = 500
 """A fault that waits for a busy engine tries again after this time."""
@@ -199,7 +211,7 @@ class StorageEngine:
             self._compactor.compact(level=0, quarter_ms=for_ms / 4, then=self._compact_waiting_files)
             self._accumulate_l0_files(_USUAL_L0_FILES)
 
-        self._start_when_idle(start)
+        self._fall_behind(start)
 
     def stop_compacting(self, for_ms: float) -> None:
         """Start no compaction for ``for_ms``. Meanwhile files accumulate in L0, and writes stall in bursts."""
@@ -208,7 +220,7 @@ class StorageEngine:
             self._replica.after(for_ms, self._compact_waiting_files)
             self._accumulate_l0_files(_USUAL_L0_FILES)
 
-        self._start_when_idle(start)
+        self._fall_behind(start)
 
     def hang_compaction(self, for_ms: float) -> None:
         """Run a compaction that makes no progress for ``for_ms``, and then finishes."""
@@ -216,7 +228,7 @@ class StorageEngine:
         def start() -> None:
             self._compactor.compact(level=1, quarter_ms=_QUICK_QUARTER_MS, then=self._become_idle, hangs_ms=for_ms)
 
-        self._start_when_idle(start)
+        self._fall_behind(start)
 
     def fail_compactions(self, for_ms: float) -> None:
         """Let compactions fail for ``for_ms``, with an attempt every ``FAILED_RETRY_MS``. Then let one finish."""
@@ -230,11 +242,12 @@ class StorageEngine:
                 self._flush_memtable(then=self._waiting_files.append)
             self._replica.after(FAILED_RETRY_MS, lambda: compact(attempt + 1))
 
-        self._start_when_idle(lambda: compact(attempt=1))
+        self._fall_behind(lambda: compact(attempt=1))
 
-    def _start_when_idle(self, start_fault: Callable[[], object]) -> None:
+    def _fall_behind(self, start_fault: Callable[[], object]) -> None:
+        """Wait until the engine is idle. Then mark it as busy and behind, and call ``start_fault``."""
         if self.is_busy:
-            self._replica.after(_BUSY_RETRY_MS, lambda: self._start_when_idle(start_fault))
+            self._replica.after(_BUSY_RETRY_MS, lambda: self._fall_behind(start_fault))
         else:
             self.is_busy = True
             self.is_behind = True
@@ -243,6 +256,8 @@ class StorageEngine:
     def _become_idle(self) -> None:
         self.is_busy = False
         self.is_behind = False
+
+    # The steps of a flush.
 
     def _flush_memtable(self, then: Callable[[int], object]) -> None:
         """Flush the memtable in steps, then call ``then`` with the number of the new file."""
@@ -261,7 +276,7 @@ class StorageEngine:
             self._segment += 1
             self._encoded_fsyncs.clear()
             self._replica.report_wal(WalEvt(seg=self._segment, segment_roll=WalEvt.SegmentRoll(bytes=memtable_bytes)))
-            self._replica.after(rng.uniform(80, 500), complete)
+            self._replica.after(rng.uniform(*_FLUSH_COMPLETE_MS), complete)
 
         def complete() -> None:
             self._file += 1
@@ -272,7 +287,7 @@ class StorageEngine:
             self._replica.report_lsm(LsmEvt(l0_admission_start=LsmEvt.L0AdmissionStart(file_number=file)))
             then(file)
 
-        self._replica.after(rng.uniform(2, 10), start)
+        self._replica.after(rng.uniform(*_FLUSH_START_MS), start)
 
     def _admit_and_compact(self, file: int) -> None:
         """Admit a flushed file to L0, remove the WAL segment that it replaces, and compact a level."""
@@ -280,19 +295,21 @@ class StorageEngine:
 
         def admit() -> None:
             self._report_admitted(file)
-            self._replica.after(rng.uniform(50, 200), remove_segment_and_compact)
+            self._replica.after(rng.uniform(*_SEGMENT_REMOVAL_MS), remove_segment_and_compact)
 
         def remove_segment_and_compact() -> None:
             self._replica.report_wal(WalEvt(seg=self._segment - 1, segment_gc=WalEvt.SegmentGc()))
             level = rng.choice(_COMPACTED_LEVELS)
-            self._compactor.compact(level, quarter_ms=rng.uniform(300, 1_500), then=self._become_idle)
+            self._compactor.compact(level, quarter_ms=rng.uniform(*_USUAL_QUARTER_MS), then=self._become_idle)
 
-        self._replica.after(rng.uniform(5, 40), admit)
+        self._replica.after(rng.uniform(*_ADMISSION_MS), admit)
 
     def _report_admitted(self, file: int) -> None:
         slot = self._context.rng.randrange(SLOTS)
         admitted = LsmEvt.L0AdmissionComplete(file_number=file, target_slot=slot)
         self._replica.report_lsm(LsmEvt(l0_admission_complete=admitted))
+
+    # The steps of rising write pressure, and of a backlog.
 
     def _raise_pressure_step(self, max_pressure: float, stalled_ms: float) -> None:
         self._set_pressure(min(max_pressure, self._pressure + _PRESSURE_STEP))
@@ -344,7 +361,7 @@ class StorageEngine:
         del self._waiting_files[:L0_STALL_THRESHOLD]
         self._set_pressure(max(self._usual_pressure, self._pressure - _BACKLOG_PRESSURE_STEP))
         if self._waiting_files or self._pressure > self._usual_pressure:
-            quarter_ms = self._context.rng.uniform(150, 300)
+            quarter_ms = self._context.rng.uniform(*_CATCH_UP_QUARTER_MS)
             self._compactor.compact(level=0, quarter_ms=quarter_ms, then=self._compact_waiting_files)
         else:
             self._become_idle()

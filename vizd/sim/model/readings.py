@@ -16,7 +16,7 @@ from vizd.wire.vizd_pb2 import CacheEvt, VizEvent
 __all__ = ["ReadingSource", "Readings"]
 
 _FSYNC, _HEAT, _PRESSURE, _CACHE = range(4)
-"""The kinds of readings."""
+"""The kinds of readings. They are plain numbers, because they index a list for each event."""
 _GAUGE = EventClass.GAUGE
 """The class of all readings."""
 
@@ -80,8 +80,9 @@ class Readings:
         self._writing_engines: list[StorageEngine] = []
         self._nodes: list[int] = []
         self._count = 0
-        # Each kind has its own counter, so that it covers all engines, whatever the pattern is.
+        """The number of readings that were due so far. It selects the next kind and the next duration."""
         self._counts_by_kind = [0, 0, 0, 0]
+        """These select the next engine or node. With a count of its own, each kind comes to all of them."""
 
     def set_sources(self, sources: Sequence[ReadingSource], nodes: Sequence[int]) -> None:
         """Set the engines and the running nodes that the next readings come from."""
