@@ -5,12 +5,11 @@ restarted. While that port answers, the HTTP port is asked for Raft terms and fo
 ``PortLoop`` of its own, and a ``NodeReporter`` publishes the answers on the node's *stand-in*: a stream to the daemon
 with the node's name and number.
 
-Before a node is accepted at an address, the watcher checks that the address is no load balancer, that no other address
-has this node, and that the node belongs to the watched cluster.
+A node is accepted at an address only if it passes the ``NodeCheck``, and does not answer at another address. The
+``Roster`` records which address has which node.
 """
 
 import asyncio
-import contextlib
 import logging
 import time
 from dataclasses import dataclass, field, replace
@@ -18,8 +17,8 @@ from dataclasses import dataclass, field, replace
 from vizd.client.publisher import Publisher
 from vizd.watch.address import NodeAddress
 from vizd.watch.answers import View, WrongAnswer
-from vizd.watch.clusters import is_foreign
 from vizd.watch.daemon_link import DaemonLink
+from vizd.watch.node_check import NodeCheck
 from vizd.watch.node_reporter import NodeReporter
 from vizd.watch.port_loop import INTERVAL_S, PortLoop, WatchedElsewhere
 from vizd.watch.probe import NoAnswer, Probe, Refused
@@ -30,11 +29,6 @@ __all__ = ["CONNECTED_CHECK_S", "AddressWatcher", "Roster"]
 
 CONNECTED_CHECK_S = 0.1
 """How often a watcher checks whether its stream to the daemon is open again."""
-_CONFIRMATIONS = 4
-"""When a new node answers, the address is asked up to this many more times. A load balancer that chooses among three
-nodes at random passes this check once in ``3 ** _CONFIRMATIONS`` times."""
-_LOAD_BALANCER_S = 60.0
-"""An address counts as a load balancer for this time after it has answered with two names."""
 _SETTLED_EPOCH = 60
 """A process with this epoch has run for about a minute, and the verdicts no longer doubt it because of its start."""
 _SILENT_S = 3.0
@@ -88,16 +82,9 @@ class AddressWatcher:
         self._stream = stream
         self._roster = roster
         self._probe = Probe(self.address, host_name=entry.host)
-
-        # What has answered at this address. The other addresses look at it, too.
+        self._node_check = NodeCheck(self._probe)
         self._answering = asyncio.Event()
         """Set while the gRPC port answers. Otherwise the stand-in sends nothing, not even heartbeats."""
-        self._was_asked = asyncio.Event()
-        """Set when the first question has ended, with or without an answer."""
-        self._cluster_names: set[str] = set()
-        """The names in the newest view, also if its node is not accepted."""
-        self._load_balancer_until_s = 0.0
-        """Until when the address counts as a load balancer, by ``time.monotonic``."""
 
         # The accepted node.
         self._process: Process | None = None
@@ -157,10 +144,10 @@ class AddressWatcher:
         # The stand-in falls silent as soon as an answer is late, and not only when the question times out.
         overdue = asyncio.get_running_loop().call_later(INTERVAL_S, self._answering.clear)
         try:
-            view = await self._ask_view()
+            view = await self._node_check.ask_view()
             is_known_node = self._process is not None and self._process.view.name == view.name
             # Behind a load balancer, the known node is only one of several that answer.
-            if not is_known_node or self._is_load_balancer:
+            if not is_known_node or self._node_check.is_load_balancer:
                 await self._check_new_node(view)
                 self._take_node(view.name)
         except WrongAnswer:
@@ -179,20 +166,7 @@ class AddressWatcher:
         await self._accept_view(view)
         return True
 
-    async def _ask_view(self) -> View:
-        """Return the node's view, and keep its names for the ``_check_cluster`` of the other addresses."""
-        try:
-            view = await self._probe.view()
-        finally:
-            self._was_asked.set()
-        self._cluster_names = view.names
-        return view
-
     # Which node is at this address.
-
-    @property
-    def _is_load_balancer(self) -> bool:
-        return time.monotonic() < self._load_balancer_until_s
 
     async def _check_new_node(self, view: View) -> None:
         """Check that the node which has sent ``view`` can be accepted at this address.
@@ -203,37 +177,11 @@ class AddressWatcher:
         if not self.is_listed:
             raise WrongAnswer(f"is no longer an address of {self._entry.host}")
         self._check_name_is_free(view.name)
-        await self._check_no_load_balancer(view.name)
-        await self._check_cluster(view)
+        await self._node_check.check_no_load_balancer(view.name)
+        others = [watcher._node_check for watcher in self._roster.watchers if watcher is not self]
+        await NodeCheck.check_cluster(view, self._former_name, others)
         # Another address can have taken the name during the waits.
         self._check_name_is_free(view.name)
-
-    async def _check_cluster(self, view: View) -> None:
-        """Check that the node belongs to the same cluster as those at the other addresses."""
-        others = [watcher for watcher in self._roster.watchers if watcher is not self]
-        # At the start, wait briefly for the others. Otherwise the first answer would decide which cluster is meant.
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(INTERVAL_S):
-                for watcher in others:
-                    await watcher._was_asked.wait()
-        name_lists = [watcher._cluster_names for watcher in others if watcher._cluster_names]
-        if is_foreign(view, self._former_name, name_lists):
-            raise WrongAnswer("has a node of another cluster: none of the watched nodes knows it")
-
-    async def _check_no_load_balancer(self, name: str) -> None:
-        """Ask again several times, and check that the node with this name is always the one that answers."""
-        # A slow or missing answer ends the check: an overloaded node must be shown soon, and not get more questions.
-        deadline_s = time.monotonic() + INTERVAL_S
-        with contextlib.suppress(NoAnswer):
-            for _ in range(_CONFIRMATIONS):
-                view = await self._probe.view()
-                if view.name != name:
-                    self._load_balancer_until_s = time.monotonic() + _LOAD_BALANCER_S
-                    break
-                if time.monotonic() >= deadline_s:
-                    break
-        if self._is_load_balancer:
-            raise WrongAnswer("leads to several nodes, as a load balancer does: list each node, or a name that has all")
 
     def _check_name_is_free(self, name: str) -> None:
         """Check that no node of this name answers at another address."""
