@@ -54,42 +54,28 @@ class _OutcomeCounter:
         return added
 
 
-class RequestCounter:
-    """Makes the events about the requests of one process, from the differences of its totals."""
+class _Series:
+    """Readings of one process that follow each other closely."""
 
-    def __init__(self, node: int) -> None:
-        """:param node: the node's number in the events."""
-        self._node = node
-        self._start_from(RequestTotals(), now_ms=None)
+    def __init__(self, first: RequestTotals, now_ms: int) -> None:
+        self._writes = _OutcomeCounter(first.writes)
+        self._reads = _OutcomeCounter(first.reads)
+        self._total_ms = first.total_ms
+        self._read_at_ms = now_ms
 
-    def _start_from(self, totals: RequestTotals, now_ms: int | None) -> None:
-        """Make ``totals`` the base of the next difference. ``now_ms`` is ``None`` while there has been no reading."""
-        self._writes = _OutcomeCounter(totals.writes)
-        self._reads = _OutcomeCounter(totals.reads)
-        self._total_ms = totals.total_ms
-        self._last_ms = now_ms
-
-    def advance(self, totals: RequestTotals, now_ms: int) -> list[VizEvent]:
-        """Store the next totals, and return a list with the event for the time since the last ones.
-
-        The list is empty for the first totals, or if the last ones are too old or from another process.
-
-        :param now_ms: when the totals were read, by a monotonic clock.
-        """
-        interval_ms = 0
-        if self._last_ms is not None:
-            interval_ms = now_ms - self._last_ms
+    def advance(self, totals: RequestTotals, now_ms: int) -> RequestsEvt | None:
+        """Store the next totals, and return the requests since the last ones; ``None`` if the series has ended."""
+        interval_ms = now_ms - self._read_at_ms
+        if not 0 < interval_ms <= _MAX_INTERVAL_MS:
+            return None
         writes = self._writes.advance(totals.writes)
         reads = self._reads.advance(totals.reads)
-        has_valid_interval = 0 < interval_ms <= _MAX_INTERVAL_MS
-        if writes is None or reads is None or not has_valid_interval:
-            self._start_from(totals, now_ms)
-            return []
+        if writes is None or reads is None:
+            return None
         added_ms = totals.total_ms - self._total_ms
         self._total_ms = totals.total_ms
-        self._last_ms = now_ms
-        requests = RequestsEvt(
-            node=self._node,
+        self._read_at_ms = now_ms
+        return RequestsEvt(
             interval_ms=interval_ms,
             succeeded=writes.succeeded + reads.succeeded,
             not_leader=writes.not_leader + reads.not_leader,
@@ -104,4 +90,26 @@ class RequestCounter:
             reads_failed=reads.failed,
             reads_unanswered=reads.open,
         )
+
+
+class RequestCounter:
+    """Makes the events about the requests of one node, from the differences of its totals."""
+
+    def __init__(self, node: int) -> None:
+        """:param node: the node's number in the events."""
+        self._node = node
+        self._series: _Series | None = None
+
+    def advance(self, totals: RequestTotals, now_ms: int) -> list[VizEvent]:
+        """Store the next totals, and return a list with the event for the time since the last ones.
+
+        The list is empty for the first totals, or if the last ones are too old or from another process.
+
+        :param now_ms: when the totals were read, by a monotonic clock.
+        """
+        requests = self._series.advance(totals, now_ms) if self._series else None
+        if requests is None:
+            self._series = _Series(totals, now_ms)
+            return []
+        requests.node = self._node
         return [VizEvent(requests=requests)]
