@@ -2,7 +2,9 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
+from typing import TypeVar
+
+import msgspec
 
 from vizd.incident_file.chunks import DamagedPart, PackedChunk
 
@@ -10,6 +12,8 @@ __all__ = ["ContentCounter", "Exported", "Progress"]
 
 Progress = Callable[[int, int], None]
 """``progress(at_ms, from_ms)`` is called while a file is written: it has the windows from ``from_ms`` to ``at_ms``."""
+
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,6 +33,20 @@ class Exported:
     windows: int
     events: int
     keys: int
+    gaps: int
+
+
+class _Header(msgspec.Struct):
+    """The item of the chunk ``header``, as far as it is needed here."""
+
+    from_ms: int
+
+
+class _Totals(msgspec.Struct):
+    """The item of the chunk ``end``."""
+
+    windows: int
+    events: int
     gaps: int
 
 
@@ -57,20 +75,26 @@ class ContentCounter:
             return
         match chunk.head.kind:
             case "header":
-                header = chunk.items(dict[str, Any])[0]
-                self.from_ms = header["from_ms"]
+                self.from_ms = _first_item(chunk, _Header).from_ms
                 self.to_ms = self.from_ms
             case "state":
                 self._keys += chunk.head.events
             case "index" | "windows":
                 self.to_ms = max(self.to_ms, chunk.head.to_ms or 0)
             case "end":
-                totals = chunk.items(dict[str, int])[0]
+                totals = _first_item(chunk, _Totals)
                 self.exported = Exported(
                     from_ms=self.from_ms,
                     to_ms=self.to_ms,
-                    windows=totals["windows"],
-                    events=totals["events"],
+                    windows=totals.windows,
+                    events=totals.events,
                     keys=self._keys,
-                    gaps=totals["gaps"],
+                    gaps=totals.gaps,
                 )
+
+
+def _first_item(chunk: PackedChunk, item_type: type[T]) -> T:
+    items = chunk.items(item_type)
+    if not items:
+        raise ValueError(f"the chunk {chunk.head.kind!r} is empty")
+    return items[0]

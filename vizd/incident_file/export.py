@@ -10,7 +10,7 @@ from http import HTTPStatus
 
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
-from vizd.incident_file.chunks import ChunkFinder, NotAnIncident, Writable
+from vizd.incident_file.chunks import ChunkFinder, Writable
 from vizd.incident_file.content import ContentCounter, Exported, Progress
 from vizd.legacy.export import export_events
 
@@ -68,7 +68,7 @@ async def _receive(api: Api, pieces: AsyncGenerator[bytes, None], file: Writable
             try:
                 for chunk in finder.feed(piece):
                     counter.add(chunk)
-            except NotAnIncident as error:
+            except ValueError as error:
                 raise DaemonError(f"{api.address.url}: the answer cannot be read: {error}") from None
             has_header = counter.to_ms > 0
             if has_header:
