@@ -130,9 +130,9 @@ class InferredWindows:
 
         :param state: the newest event first.
         """
-        # This also finds the watchers, which the marks have to know.
-        publishing_nodes = [event["node"] for event in state if self._decoder(event)]
-        marks = [mark for node in (*self._quiet_nodes, *publishing_nodes) for mark in self._introduction(node)]
+        # All publishers are registered before the first mark is made, because a mark says whether one is a watcher.
+        publishing_nodes = [event["node"] for event in state if self._register_publisher(event)]
+        marks = [mark for node in (*self._quiet_nodes, *publishing_nodes) for mark in self._introduce(node)]
         draft = self._window(from_ms - 1, from_ms, reversed(state), restated=True)
         return replace(draft, marks=[*marks, *draft.marks])
 
@@ -166,7 +166,10 @@ class InferredWindows:
     def _window(
         self, start_ms: int, end_ms: int, events: Iterable[FileEvent] = (), *, restated: bool = False
     ) -> WindowDraft:
-        """Return the next window. Its bounds are moved if it would not start after the last one, or be empty."""
+        """Make the next window. Its bounds are moved if it would not start after the last one, or have no length.
+
+        :param restated: the events are those of the state, and so not new.
+        """
         self._start_ms = max(start_ms, self._start_ms + 1)
         self._end_ms = max(end_ms, self._start_ms + 1)
         # The window of the state is just before the file, and also gets the changes at its very start.
@@ -175,17 +178,18 @@ class InferredWindows:
 
         facets: list[Facet] = []
         fragments: list[bytes] = []
-        for node, run in groupby(events, lambda event: event.get("node")):
+        for _, run in groupby(events, lambda event: event.get("node")):
             node_events = list(run)
-            decoder = self._decoder(node_events[0])
+            decoder = self._register_publisher(node_events[0])
             if decoder is None:
                 self.skipped += len(node_events)
                 continue
+            node = node_events[0]["node"]
             decoded = decoder.decode(filter(None, map(_parse, node_events)), self._end_ms)
             self.skipped += len(node_events) - len(decoded.facets)
             facets += decoded.facets
             fragments += decoded.fragments
-            marks += self._introduction(node)
+            marks += self._introduce(node)
             marks.append(self._mark(node, events=len(decoded.facets), restated=restated))
         return WindowDraft(
             opened_ms=self._start_ms,
@@ -204,7 +208,7 @@ class InferredWindows:
         closing_marks: dict[int, PublisherMark] = {}
         while self._changes and self._changes[0].at_ms <= until_ms:
             change = self._changes.popleft()
-            marks += self._introduction(change.node)
+            marks += self._introduce(change.node)
             mark = self._mark(change.node, connected=change.connected, lost=change.lost)
             if change.connected is False:
                 closing_marks[change.node] = mark
@@ -214,10 +218,12 @@ class InferredWindows:
             marks.append(mark)
         return marks, list(closing_marks.values())
 
-    def _decoder(self, event: FileEvent) -> Decoder | None:
-        """Return the decoder for the publisher of an event; ``None`` if it has none, or there are too many.
+    def _register_publisher(self, event: FileEvent) -> Decoder | None:
+        """Register the publisher of an event if it is new, and return its decoder.
 
-        The first event of a publisher also decides whether it counts as a watcher.
+        Its first event decides whether it counts as a watcher.
+
+        :return: ``None`` if the event names no valid publisher, or there are too many.
         """
         node = event.get("node")
         # ``isinstance`` would also accept a boolean.
@@ -229,14 +235,14 @@ class InferredWindows:
                 self._watchers.add(node)
         return self._decoders.get(node)
 
-    def _introduction(self, node: Any) -> list[PublisherMark]:
-        """Return the mark that a node has connected at the first call for this node, and later an empty list."""
+    def _introduce(self, node: int) -> list[PublisherMark]:
+        """Return a list with the mark that a node has connected. It is empty if the node was introduced before."""
         if node in self._introduced_nodes:
             return []
         self._introduced_nodes.add(node)
         return [self._mark(node, connected=True)]
 
-    def _mark(self, node: Any, **fields: Any) -> PublisherMark:
+    def _mark(self, node: int, **fields: Any) -> PublisherMark:
         """Return a mark of a node with these further fields."""
         incarnation = WATCHER if node in self._watchers else 1
         publisher = PublisherId(node, self._names.get(node, f"node-{node}"), incarnation)

@@ -325,21 +325,25 @@ class FileLog(BaseLog):
         page = _GrowingPage(start, limits)
         while page.position.seq < stop_seq and page.scan_room > 0 and not page.is_full:
             block = self._block_index(page.position.seq + 1)
-            header = self._headers[block]
-            are_windows_missing = page.position.seq < header.before.seq
-            if are_windows_missing:
-                unreadable_until = header.before
-            else:
-                try:
-                    self._read_block(page, block, stop_seq, wanted)
-                    continue
-                except (ValueError, msgspec.MsgspecError):
-                    unreadable_until = header.after
-            # A page can have a gap only at its start. Otherwise it ends here, and the next page has the gap.
-            if gap is None and page.position.seq == start.seq:
-                return _gap_page(start, unreadable_until, stop, header)
-            break
+            unreadable_until = self._try_block(page, block, stop_seq, wanted)
+            if unreadable_until is not None:
+                # A page can have a gap only at its start. Otherwise it ends here, and the next page has the gap.
+                if gap is None and page.position.seq == start.seq:
+                    return _gap_page(start, unreadable_until, stop, self._headers[block])
+                break
         return Page(gap, page.windows, page.position)
+
+    def _try_block(self, page: _GrowingPage, block: int, stop_seq: int, wanted: _Wanted) -> Position | None:
+        """Do the same as ``_read_block``. If windows are missing or damaged, return the position after them."""
+        header = self._headers[block]
+        are_windows_missing = page.position.seq < header.before.seq
+        if are_windows_missing:
+            return header.before
+        try:
+            self._read_block(page, block, stop_seq, wanted)
+        except (ValueError, msgspec.MsgspecError):
+            return header.after
+        return None
 
     def _read_block(self, page: _GrowingPage, block: int, stop_seq: int, wanted: _Wanted) -> None:
         """Add the wanted windows of a block to a page, from its position on, until it is full.

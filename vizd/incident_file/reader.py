@@ -141,20 +141,19 @@ class IncidentReader:
 
     def _items_of(self, chunk: Chunk) -> Iterator[Item]:
         """Yield the items of a chunk. A header is stored instead."""
-        kind = chunk.head.kind
         for item in chunk.items:
-            if kind == "coverage":
-                yield "coverage", item
-            elif kind == "state":
-                yield "state", item
-            elif not isinstance(item, dict):
-                continue
-            elif kind == "header":
-                self.header = item
-            elif "gap" in item:
-                yield "gap", item["gap"]
-            else:
-                yield "window", item
+            match chunk.head.kind:
+                case "header" if isinstance(item, dict):
+                    self.header = item
+                case "coverage":
+                    yield "coverage", item
+                case "state":
+                    yield "state", item
+                case "windows" if isinstance(item, dict):
+                    if "gap" in item:
+                        yield "gap", item["gap"]
+                    else:
+                        yield "window", item
 
 
 def _damage_text(damaged: DamagedPart) -> str:

@@ -12,6 +12,7 @@ from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import dataclass
+from functools import partial
 from itertools import groupby
 from operator import itemgetter
 from typing import Any, NamedTuple
@@ -101,9 +102,18 @@ class Replay:
         self._target = target
         self._speed = speed
         self._shift = shift
-        self._options: dict[str, Any] = {"token": token, "credentials": credentials, "tls_name": tls_name}
         self._progress = progress
         self._thread = PublisherThread("vizd-replay")
+        self._create_publisher = partial(
+            Publisher,
+            target,
+            thread=self._thread,
+            token=token,
+            credentials=credentials,
+            tls_name=tls_name,
+            timing=_TIMING,
+            log=_log,
+        )
         self._publishers: dict[int, Publisher] = {}
         self._node_names: dict[int, str] = {}
         self._disconnects: dict[int, deque[_Disconnect]] = {}
@@ -164,7 +174,7 @@ class Replay:
             self._disconnects[node["node"]] = deque(sorted(spans))
 
     def _start_clock(self, first_ms: int) -> None:
-        """Let a time of the file be now."""
+        """Make ``first_ms``, a time of the file, due now. All later times are measured from it."""
         self._first_ms = first_ms
         self._started_s = time.monotonic()
         if self._shift:
@@ -208,7 +218,9 @@ class Replay:
 
     async def _send(self, node: int, events: list[VizEvent]) -> None:
         """Send events of one node, and wait until the daemon has received them."""
-        publisher = await self._get_publisher(node)
+        if node not in self._publishers:
+            await self._start_publisher(node)
+        publisher = self._publishers[node]
         publisher.emit_all(events)
         if not await publisher.wait_received():
             raise CannotReplay(f"another process publishes as {self._node_name(node)}")
@@ -232,22 +244,17 @@ class Replay:
     def _node_name(self, node: int) -> str:
         return self._node_names.get(node, f"node-{node}")
 
-    async def _get_publisher(self, node: int) -> Publisher:
-        """Return the publisher of a node. If it has none, start one."""
-        if node in self._publishers:
-            return self._publishers[node]
+    async def _start_publisher(self, node: int) -> None:
+        """Open a stream for a node. If no other one is open, wait until a daemon has accepted it."""
         if len(self._publishers) >= MAX_NODES:
             raise CannotReplay(f"the incident has more than {MAX_NODES} nodes at the same time")
         is_only_stream = not self._publishers
-        publisher = Publisher(
-            self._target, node, self._node_name(node), thread=self._thread, timing=_TIMING, log=_log, **self._options
-        )
+        publisher = self._create_publisher(node, self._node_name(node))
         self._publishers[node] = publisher
         # ``start`` must not be called in the thread of the publisher, and this event loop runs in that thread.
         await asyncio.to_thread(publisher.start)
         if is_only_stream:
             await self._wait_for_welcome(publisher)
-        return publisher
 
     async def _wait_for_welcome(self, publisher: Publisher) -> None:
         give_up_s = time.monotonic() + WELCOME_TIMEOUT_S
