@@ -12,20 +12,20 @@ from vizd.notify.inputs import Settings
 from vizd.notify.receivers import read_receivers
 from vizd.notify.schedule import GIVE_UP_S
 from vizd.notify.service import Notifier
-from vizd.notify.stores import FAILING_ELSEWHERE, Store
+from vizd.notify.stores import MemoryStore, Sender, Store
 from vizd.staleness import Staleness
 
 
-class Unreachable(Store):
+class Unreachable(MemoryStore):
     """A Redis that is away."""
 
-    async def acquire(self, *, is_failing: bool) -> int:
+    async def acquire(self, *, is_failing: bool) -> Sender:
         raise ConnectionError("no connection")
 
 
-class HeldByFailingDaemon(Store):
-    async def acquire(self, *, is_failing: bool) -> int:
-        return FAILING_ELSEWHERE
+class HeldByFailingDaemon(MemoryStore):
+    async def acquire(self, *, is_failing: bool) -> Sender:
+        return Sender(term=None, is_failing=True)
 
 
 class NotifierTests(SynchronousTestCase):
@@ -38,7 +38,7 @@ class NotifierTests(SynchronousTestCase):
         self.clock = ThreadsClock()
         self.cluster = ScriptedCluster()
         self.stale_since_s: float | None = None
-        self.stale_store = Store()
+        self.stale_store = MemoryStore()
 
     def staleness(self) -> Staleness | None:
         if self.stale_since_s is None:
@@ -52,7 +52,7 @@ class NotifierTests(SynchronousTestCase):
             self.receivers,
             self.cluster.folds,
             staleness=self.staleness,
-            store=store or Store(),
+            store=store or MemoryStore(),
             stale_store=self.stale_store,
             reactor=self.clock,
             monotonic=self.clock.seconds,

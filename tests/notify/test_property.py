@@ -18,7 +18,7 @@ from vizd.notify.attempt import Attempt
 from vizd.notify.dispatcher import Dispatcher
 from vizd.notify.inputs import Settings, Situation
 from vizd.notify.notice import Message
-from vizd.notify.stores import LEASE_MS, Store
+from vizd.notify.stores import LEASE_MS, Sender, Store
 
 RUNS = round(8 * SEARCH)
 TROUBLE_S = 1_200
@@ -70,15 +70,15 @@ class LeasedStore(Store):
         self._lease = lease
         self._clock = clock
 
-    async def acquire(self, *, is_failing: bool) -> int:
+    async def acquire(self, *, is_failing: bool) -> Sender:
         lease = self._lease
         if lease.holder is not self:
             if self._clock.seconds() < lease.until_s:
-                return 0
+                return Sender(term=None, is_failing=False)
             lease.holder = self
             lease.term += 1
         lease.until_s = self._clock.seconds() + LEASE_MS / 1_000
-        return lease.term
+        return Sender(lease.term, is_failing)
 
     async def load(self) -> bytes:
         return self._lease.state

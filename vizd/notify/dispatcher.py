@@ -1,7 +1,8 @@
 """Runs one schedule: loads it from a store, hands its messages to the receivers, and stores what they have got.
 
-The schedule has no clock and no I/O. The dispatcher gives it both. A message does not wait for other receivers, and for
-the disk at most ``_SAVE_FIRST_S``.
+The schedule has no clock and no I/O; the dispatcher adds both. At each tick it asks the store whether this daemon is
+the sender, advances the schedule, and starts a delivery to each receiver for which a message is due. Deliveries run
+independently, so a slow receiver delays no other.
 """
 
 from collections.abc import Awaitable, Callable, Iterable, Sequence
@@ -19,7 +20,7 @@ from vizd.notify.inputs import Settings, Situation
 from vizd.notify.notice import Message
 from vizd.notify.schedule import Schedule
 from vizd.notify.state import Addressee
-from vizd.notify.stores import FAILING_ELSEWHERE, Store
+from vizd.notify.stores import Store
 
 __all__ = ["Dispatcher"]
 
@@ -82,14 +83,14 @@ class Dispatcher(Generic[R]):
         self._reactor = reactor
         self._monotonic = monotonic
         self._wall_ms = wall_ms
-        self._term = 0
-        """The last result of ``Store.acquire``."""
+        self._term: int | None = None
+        """The term in which ``schedule`` was loaded; ``None`` while another daemon sends."""
         self._offset_s = 0.0
         """The time of the schedule is the monotonic clock plus this. So it does not jump with the wall clock."""
-        self._caught_up_s: float | None = None
-        """From then on, an incident that the log does not have counts as lost; ``None`` when that has been checked."""
-        self._trouble = ""
-        """The last warning, until a save has succeeded."""
+        self._end_lost_at_s: float | None = None
+        """When the incidents that the log does not have are ended as lost; ``None`` after that."""
+        self._last_warning = ""
+        """It is not logged again until a save has succeeded."""
         self._is_stopped = False
         self._deliveries: dict[str, Deferred[None]] = {}
         """The newest delivery to each receiver, by its key."""
@@ -106,7 +107,7 @@ class Dispatcher(Generic[R]):
             await self._acquire()
         except Exception as error:
             # These are the errors of Redis. Only a daemon that uses it imports their class.
-            self._report_trouble(f"no notifications about incidents are sent at the moment: {error}")
+            self._warn_once(f"no notifications about incidents are sent at the moment: {error}")
             return
         self.ticked_s = self._monotonic()
         schedule = self.schedule
@@ -133,22 +134,18 @@ class Dispatcher(Generic[R]):
     async def _acquire(self) -> None:
         """Become or remain the sender if possible. Load the schedule if another daemon may have changed it."""
         is_failing = self.schedule is not None and self.schedule.is_failing
-        term = await self._store.acquire(is_failing=is_failing)
-        is_sender = term > 0
-        if is_sender:
-            self.is_failing = is_failing
-        else:
-            self.is_failing = term == FAILING_ELSEWHERE
-        if term == self._term:
+        sender = await self._store.acquire(is_failing=is_failing)
+        self.is_failing = sender.is_failing
+        if sender.term == self._term:
             return
-        # The term is set last, so that the next tick loads the schedule again if this one fails.
         self.schedule = None
-        if is_sender:
+        if sender.term is not None:
             self.schedule = await self._load()
             self._offset_s = self.schedule.now_s - self._monotonic()
-            self._caught_up_s = self._monotonic() + _CATCH_UP_S
+            self._end_lost_at_s = self._monotonic() + _CATCH_UP_S
             self._on_start()
-        self._term = term
+        # The term is set last, so that the next tick loads the schedule again if this one fails.
+        self._term = sender.term
 
     async def _load(self) -> Schedule:
         def create(stored: bytes) -> Schedule:
@@ -157,19 +154,19 @@ class Dispatcher(Generic[R]):
         try:
             return create(await self._store.load())
         except (OSError, ValueError) as error:
-            self._report_trouble(f"the record of sent notifications can't be read, so some may be repeated: {error}")
+            self._warn_once(f"the record of sent notifications can't be read, so some may be repeated: {error}")
             return create(b"")
 
     def _end_lost(self, schedule: Schedule, situation: Situation) -> None:
         """Once after the schedule was loaded, end its notices about incidents that the log does not have."""
-        if self._caught_up_s is None:
+        if self._end_lost_at_s is None:
             return
         if situation.caveat:
             # While the log stores nothing, this daemon may be unable to read it, too. So the wait starts again.
-            self._caught_up_s = self._monotonic() + _CATCH_UP_S
-        elif self._monotonic() >= self._caught_up_s:
+            self._end_lost_at_s = self._monotonic() + _CATCH_UP_S
+        elif self._monotonic() >= self._end_lost_at_s:
             schedule.end_lost({incident.id for incident in self._incidents()})
-            self._caught_up_s = None
+            self._end_lost_at_s = None
 
     async def _deliver(self, schedule: Schedule, receiver: R, message: Message) -> None:
         await self._wait_for(ensureDeferred(self._save()), _SAVE_FIRST_S)
@@ -202,15 +199,15 @@ class Dispatcher(Generic[R]):
                 return
             try:
                 await self._store.save(schedule.encode())
-                self._trouble = ""
+                self._last_warning = ""
             except Exception as error:
                 schedule.has_changed = True
-                self._report_trouble(f"the sent notifications can't be recorded, so some may be repeated: {error}")
+                self._warn_once(f"the sent notifications can't be recorded, so some may be repeated: {error}")
 
-    def _report_trouble(self, text: str) -> None:
+    def _warn_once(self, text: str) -> None:
         """Log a warning, unless it repeats the last one."""
-        if text != self._trouble:
-            self._trouble = text
+        if text != self._last_warning:
+            self._last_warning = text
             _logger.warn("{text}", text=text)
 
     async def stop(self) -> None:

@@ -6,19 +6,20 @@ is sent once. With the other stores, this daemon is always the sender.
 
 import os
 import secrets
+from abc import ABC, abstractmethod
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from vizd.notify.thread import in_thread
 
-__all__ = ["FAILING_ELSEWHERE", "LEASE_MS", "FileStore", "Memory", "RedisStore", "Store"]
+__all__ = ["LEASE_MS", "FileStore", "Memory", "MemoryStore", "RedisStore", "Sender", "Store"]
 
 LEASE_MS = 5_000
 """Another daemon takes over if the sender has not reached Redis for this time."""
-FAILING_ELSEWHERE = -1
-"""The result of ``acquire`` if another daemon sends, and none of its receivers works."""
+_FAILING_ELSEWHERE = -1
+"""The result of ``_ACQUIRE`` if another daemon sends, and none of its receivers works."""
 _KEY = "{norikv-vizd}:notifications"
 """A hash with these fields:
 
@@ -28,7 +29,8 @@ _KEY = "{norikv-vizd}:notifications"
 - ``state``: what was saved last.
 """
 _ACQUIRE = """
--- KEYS notifications; ARGV origin, lease in ms, 1 if all receivers fail. The result is that of Store.acquire.
+-- KEYS notifications; ARGV origin, lease in ms, 1 if all receivers fail.
+-- Return the term, from 1 on. If another daemon has the lease, return 0, or -1 if all its receivers fail.
 local time = redis.call('TIME')
 local now = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
 local origin = ARGV[1]
@@ -54,31 +56,53 @@ return 'ok'
 """
 
 
-class Store:
-    """A store in memory, and the base class of the others. Their methods can raise the errors of a disk or of Redis."""
+class Sender(NamedTuple):
+    """The daemon that sends the notifications.
+
+    :ivar term: ``None`` if that is another daemon. Otherwise a number that changes each time that this one takes over.
+    :ivar is_failing: none of its receivers works.
+    """
+
+    term: int | None
+    is_failing: bool
+
+
+class Store(ABC):
+    """Keeps the state of one schedule. Its methods can raise the errors of a disk or of Redis.
+
+    Only a store that several daemons share overrides ``acquire`` and ``release``.
+    """
+
+    @abstractmethod
+    async def load(self) -> bytes:
+        """Return what was saved last; empty if there is nothing."""
+
+    @abstractmethod
+    async def save(self, state: bytes) -> None:
+        """Replace the state."""
+
+    async def acquire(self, *, is_failing: bool) -> Sender:
+        """Become or remain the sender, if no other daemon is. Return the one that sends now.
+
+        :param is_failing: none of the receivers of this daemon works.
+        """
+        return Sender(term=1, is_failing=is_failing)
+
+    async def release(self) -> None:  # noqa: B027 -- without other daemons, there is nothing to do
+        """Let another daemon send at once."""
+
+
+class MemoryStore(Store):
+    """A store that lasts as long as the process."""
 
     def __init__(self) -> None:
         self._state = b""
 
-    async def acquire(self, *, is_failing: bool) -> int:
-        """Become or remain the sender, if no other daemon is.
-
-        :param is_failing: none of the receivers of this daemon works.
-        :return: the term, a positive number that changes when the sender does. If another daemon sends: 0 or
-            ``FAILING_ELSEWHERE``.
-        """
-        return 1
-
     async def load(self) -> bytes:
-        """Return what was saved last; empty if there is nothing."""
         return self._state
 
     async def save(self, state: bytes) -> None:
-        """Replace the state."""
         self._state = state
-
-    async def release(self) -> None:
-        """Let another daemon send at once."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,8 +115,8 @@ class Memory:
     """
 
     origin: str = field(default_factory=lambda: secrets.token_hex(8))
-    incidents: Store = field(default_factory=Store)
-    staleness: Store = field(default_factory=Store)
+    incidents: Store = field(default_factory=MemoryStore)
+    staleness: Store = field(default_factory=MemoryStore)
 
 
 class FileStore(Store):
@@ -137,13 +161,14 @@ class RedisStore(Store):
         self._connection = connection
         self._origin = memory.origin
 
-    async def acquire(self, *, is_failing: bool) -> int:
+    async def acquire(self, *, is_failing: bool) -> Sender:
         arguments = [self._origin, LEASE_MS, int(is_failing)]
-        term = int(await self._connection().run_script(_ACQUIRE, [_KEY], arguments))
-        if term <= 0:
-            # Another daemon sends, so the copy is out of date from now on.
-            await self._copy.save(b"")
-        return term
+        result = int(await self._connection().run_script(_ACQUIRE, [_KEY], arguments))
+        if result > 0:
+            return Sender(term=result, is_failing=is_failing)
+        # Another daemon sends, so the copy is out of date from now on.
+        await self._copy.save(b"")
+        return Sender(term=None, is_failing=result == _FAILING_ELSEWHERE)
 
     async def load(self) -> bytes:
         state: bytes | None = await self._connection().call("HGET", _KEY, "state")
