@@ -1,10 +1,18 @@
 """Notifications about incidents, to chats, mail and pagers.
 
-- What is sent, and when, is decided without I/O. From the incidents and its other ``inputs``, ``schedule`` keeps a
-  ``notice`` about each incident, with its ``stake``: how bad it is. The ``outbox`` of each receiver compares this with
-  what the receiver has confirmed, and ``pace`` limits the number of messages.
-- ``receivers``, ``pagers`` and ``attempt`` send a message with Apprise, in a ``thread``.
-- ``service`` connects the two with a ``dispatcher``, which keeps the ``state`` in one of the ``stores``.
+These modules decide what is sent, and when. They have no clock and no I/O.
+
+- ``schedule`` follows the incidents. ``inputs`` defines what else it needs to know.
+- ``notice`` keeps the text about one incident, and ``stake`` how bad the incident is.
+- ``outbox`` compares this with what one receiver has confirmed, and makes a message of the difference.
+- ``pace`` limits the number of messages to a receiver.
+
+These modules send the messages.
+
+- ``service`` is the Twisted service. ``dispatcher`` runs a schedule for it.
+- ``state`` defines what a restart needs, and ``stores`` keeps that in memory, in a file or in Redis.
+- ``receivers`` and ``pagers`` send one message with Apprise. ``thread`` keeps that off the reactor.
+- ``attempt`` and ``connection_errors`` find out why a message has failed.
 
 Two more modules report that the daemon itself does not work: ``stale_alarm`` and ``heartbeat``.
 """

@@ -155,7 +155,7 @@ class Notice(msgspec.Struct):
         shards = 0
         if is_critical:
             shards = impact.stopped_now + impact.at_risk_now
-        self.outage.count(shards, now_s)
+        self.outage.observe(shards, now_s)
         # The text has to agree with the stake, which is lowered only after a wait.
         waits_for_lower_stake = incident.open and self.outage.has_halved
         if not waits_for_lower_stake:

@@ -158,7 +158,7 @@ class Outbox:
         # The message describes the first one, and only lists the others.
         first = all_due[0]
         has_bad_news = any(due.notice.stake.is_worse_than(due.knowledge.attempted) for due in all_due)
-        if not self._pace.start_message(now_s, first.urgency, has_bad_news=has_bad_news):
+        if not self._pace.try_acquire(now_s, first.urgency, has_bad_news=has_bad_news):
             return None
 
         alert = self._choose_alert(first)

@@ -41,9 +41,11 @@ QUOTAS = {
     Urgency.CRITICAL: Quota(burst=1, refill_s=300),
     Urgency.OUTAGE: Quota(burst=5, refill_s=300),
 }
-"""The last two are reserves: warnings and ends can't delay a critical incident, and that can't delay a stop of writes.
+"""By the lowest urgency that may use them.
 
-They refill slowly, so that a long storm is little more than one message a minute.
+The last two are reserves. So warnings and ends can't delay the message about a critical incident, and other critical
+incidents can't delay the message about a stop of writes. The reserves refill slowly, so that a long series of incidents
+causes little more than one message a minute.
 """
 
 
@@ -75,8 +77,8 @@ class Pace(msgspec.Struct):
         """Return whether the last request has failed. That is forgotten if no attempt follows, as in a silence."""
         return self.delay_s > 0 and now_s <= self._next_request_s + MAX_RETRY_S
 
-    def start_message(self, now_s: float, urgency: Urgency, *, has_bad_news: bool) -> bool:
-        """Return whether a message may be sent now, and count it if so.
+    def try_acquire(self, now_s: float, urgency: Urgency, *, has_bad_news: bool) -> bool:
+        """Count a message against a quota if it may be sent now. Return whether it may.
 
         :param has_bad_news: something is worse than in the last attempt. Such a message does not wait for the delay
             after a failure, but uses a quota again.

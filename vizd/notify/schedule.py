@@ -188,8 +188,8 @@ class Schedule:
         # Shards at risk are unseen too, and still count. Any other unseen shard may take no writes either.
         unseen_count = self._situation.count_unseen(incident.shards)
         has_evidence = unseen_count <= incident.impact.at_risk_now and not self._situation.caveat
-        is_worse = outage.report_if_worse(self.now_s)
-        is_better = outage.report_if_better(self.now_s, has_evidence=has_evidence, is_ending=notice.is_ending)
+        is_worse = outage.raise_stake_if_due(self.now_s)
+        is_better = outage.lower_stake_if_due(self.now_s, has_evidence=has_evidence, is_ending=notice.is_ending)
         if is_worse or is_better:
             notice.describe(incident)
             self._note_change()

@@ -1,8 +1,11 @@
 """How much is at stake in an incident: its severity, the shards without writes, and a possible loss of data.
 
-A receiver gets a message for each change of the stake. The real number of shards changes too often for that, so
-``Outage`` makes it steady. A *stop* is a time in which shards take no writes, and a *series* is stops that follow each
-other closely. Times are seconds.
+A receiver gets a message for each change of the ``Stake``. The real number of shards without writes changes too often
+for that. So ``Outage`` debounces it: the stake rises when writes stop or the number doubles, and falls when the number
+has been at most half as high for some time.
+
+A *stop* is a time in which shards take no writes. A *series* consists of stops that follow each other closely, as in a
+restart loop. Times are seconds.
 """
 
 import msgspec
@@ -114,14 +117,14 @@ class Outage(msgspec.Struct):
         """Whether the real number is at most half of what receivers are told."""
         return self.shards > 0 and 2 * self.current <= self.shards
 
-    def count(self, shards: int, now_s: float) -> None:
+    def observe(self, shards: int, now_s: float) -> None:
         """Process the number of shards that take no writes now, and raise the stake if that is due."""
         if shards and not self.current:
             self._note_stop(now_s)
         elif self.current and not shards:
             self.ended_s = now_s
         self.current = shards
-        self.report_if_worse(now_s)
+        self.raise_stake_if_due(now_s)
 
     def _note_stop(self, now_s: float) -> None:
         """Start a series of stops, continue it with a further stop, or continue the last stop."""
@@ -135,8 +138,8 @@ class Outage(msgspec.Struct):
             self.longest_s = max(self.longest_s, self.ended_s - self.began_s)
             self.began_s = now_s
 
-    def report_if_worse(self, now_s: float) -> bool:
-        """Raise the stake if that is due, and return whether it was."""
+    def raise_stake_if_due(self, now_s: float) -> bool:
+        """Raise the stake for a new stop, or for an outage that has doubled. Return whether it was raised."""
         if not self.current:
             return False
         is_reported = self.reported_s >= self.began_s
@@ -151,8 +154,8 @@ class Outage(msgspec.Struct):
         self.reported_s = now_s
         return True
 
-    def report_if_better(self, now_s: float, *, has_evidence: bool, is_ending: bool) -> bool:
-        """Lower the stake if that is due, and return whether it was.
+    def lower_stake_if_due(self, now_s: float, *, has_evidence: bool, is_ending: bool) -> bool:
+        """Lower the stake if the outage has halved, and that has lasted. Return whether it was lowered.
 
         :param has_evidence: ``current`` has fallen because shards take writes, and not because they are unseen.
         :param is_ending: the problems of the incident are over, so its end will probably bring the news.
