@@ -334,7 +334,7 @@ class FileLog(BaseLog):
         return Page(gap, page.windows, page.position)
 
     def _try_block(self, page: _GrowingPage, block: int, stop_seq: int, wanted: _Wanted) -> Position | None:
-        """Do the same as ``_read_block``. If windows are missing or damaged, return the position after them."""
+        """Do the same as ``_read_block``. If windows are missing or damaged, return where reading can go on."""
         header = self._headers[block]
         are_windows_missing = page.position.seq < header.before.seq
         if are_windows_missing:
