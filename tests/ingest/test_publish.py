@@ -343,6 +343,19 @@ class Errors(ServerTests):
         self.assertEqual(code, StatusCode.INVALID_ARGUMENT)
         self.assertIn("3 bytes are not a PublishRequest", details)
 
+    def test_an_error_of_the_daemon_does_not_count_as_the_end_of_the_node(self) -> None:
+        def fail() -> None:
+            raise RuntimeError("a bug")
+
+        node = self.connected()
+        self.daemon.inbox.on_appended = fail
+        with self.assertLogs("grpc._cython.cygrpc", "ERROR"):
+            node.send(1)
+            code, _details = node.ended()
+        self.assertEqual(code, StatusCode.UNKNOWN)
+        self.daemon.until(lambda: self.daemon.comings_and_goings() == [True, False], "the disconnect is marked")
+        self.assertEqual(self.daemon.marks[-1].end, "interrupted")
+
     def test_random_bytes_on_the_port_do_not_affect_other_nodes(self) -> None:
         node = self.connected()
         for noise in (b"\0" * 1_000, b"GET / HTTP/1.1\r\nHost: a\r\n\r\n", bytes(range(256)) * 40, b"\x16\x03\x01\x02"):

@@ -53,6 +53,8 @@ SKEW_STEP_MS = 250
 """The clock difference of a node is marked again when it has changed by this much, so that heartbeats alone create no
 windows."""
 
+_CONNECTION_ERRORS = (grpc.aio.UsageError, grpc.aio.InternalError)
+"""What gRPC raises for an answer to a node that is gone."""
 _UNKNOWN_WINDOWS = WindowTimes()
 
 
@@ -75,6 +77,7 @@ _CLOSED_BY_NODE = _Ending(CLOSED, "the node closed the stream")
 _CONNECTION_LOST = _Ending(CLOSED, "the node cancelled the call, or the connection was lost")
 _NODE_ENDED = _Ending(CLOSED, "its process has ended")
 _WATCHER_GONE = _Ending(INTERRUPTED, "the watcher has stopped, or its connection was lost")
+_DAEMON_FAILED = _Ending(INTERRUPTED, "an internal error of the daemon")
 
 
 class PublishCalls:
@@ -130,9 +133,14 @@ class PublishCalls:
         self._all_ended.clear()
         # In a task of its own, which ``PublishCall.end`` can cancel. This one then still sends the status.
         call.task = asyncio.create_task(self._handle_stream(call))
-        ending = _CLOSED_BY_NODE
+        # gRPC logs any error that is not caught here, and ends the call with UNKNOWN.
+        ending = _DAEMON_FAILED
         try:
             await call.task
+            ending = _CLOSED_BY_NODE
+        except _CONNECTION_ERRORS:
+            ending = _CONNECTION_LOST
+            raise
         except CallError as error:
             ending = _Ending.by_daemon(error)
             await self._abort(call, error)
@@ -181,8 +189,7 @@ class PublishCalls:
             await self._read_messages(call, stream, decoder)
         finally:
             acknowledging.cancel()
-            # The errors of gRPC come from an ack to a node that is gone.
-            with contextlib.suppress(asyncio.CancelledError, grpc.aio.UsageError, grpc.aio.InternalError):
+            with contextlib.suppress(asyncio.CancelledError, *_CONNECTION_ERRORS):
                 await acknowledging
         await call.send_final_ack(stream.known)
 
