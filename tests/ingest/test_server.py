@@ -91,6 +91,25 @@ class LogOfGrpc(ServerTests):
         self.assertEqual([str(record.exc_info[1]) for record in said.records if record.exc_info], ["another"])
 
 
+class MalformedRequests(ServerTests):
+    def test_each_method_refuses_them_and_names_the_expected_message(self) -> None:
+        channel = self.channel()
+        for method, message in (
+            (f"/{SERVICE}/Publish", "PublishRequest"),
+            (f"/{SERVICE}/ListConnectedNodes", "ListConnectedNodesRequest"),
+            (f"/{SERVICE}/DescribeNode", "DescribeNodeRequest"),
+            (f"/{SERVICE}/ForgetNode", "ForgetNodeRequest"),
+            (f"/{SERVICE}/BeginSilence", "BeginSilenceRequest"),
+            (f"/{SERVICE}/EndSilences", "EndSilencesRequest"),
+            ("/grpc.health.v1.Health/Check", "HealthCheckRequest"),
+            ("/grpc.health.v1.Health/Watch", "HealthCheckRequest"),
+            ("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", "ServerReflectionRequest"),
+        ):
+            answer = channel.unary_unary(method).future(b"\xff\xff", PATIENCE_S)
+            self.assertEqual(answer.code(), grpc.StatusCode.INVALID_ARGUMENT, method)
+            self.assertIn(f"2 bytes are not a {message}:", answer.details())
+
+
 class Health(ServerTests):
     def check(self, service: str = "") -> int:
         stub = health_pb2_grpc.HealthStub(self.channel())

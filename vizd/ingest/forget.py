@@ -10,7 +10,7 @@ from typing import Any
 from twisted.logger import Logger
 
 from vizd.eventlog.window import FORGOTTEN, PublisherMark
-from vizd.ingest.errors import CallError, parse_request
+from vizd.ingest.errors import CallError
 from vizd.ingest.members import ClusterMember, find_member
 from vizd.ingest.operator_marks import OperatorMarks
 from vizd.wire.vizd_pb2 import ForgetNodeRequest, ForgetNodeResponse
@@ -40,14 +40,13 @@ class ForgetCalls:
         self._list_members = list_members
         self._check_name = check_name
 
-    async def forget_node(self, request: bytes, context: Any) -> ForgetNodeResponse:
+    async def forget_node(self, request: ForgetNodeRequest, context: Any) -> ForgetNodeResponse:
         """Forget the node that the request names, and answer when this is stored.
 
         :raises CallError: the request names no single member, the caller may not forget it, it is still sending, or the
             log can't store the request.
         """
-        node_text = parse_request(ForgetNodeRequest, request).node
-        member = await self._forget(node_text, context)
+        member = await self._forget(request.node, context)
         node = member.publisher.node
         _logger.info(
             "{label} (node {node}) is forgotten at the request of {peer}",

@@ -11,7 +11,12 @@ from vizd.eventlog.window import PublisherId
 from vizd.events.watchers import is_watcher
 from vizd.ingest.members import ClusterMember
 from vizd.ingest.registry import Registry
-from vizd.wire.vizd_pb2 import DescribeNodeRequest, DescribeNodeResponse, ListConnectedNodesResponse
+from vizd.wire.vizd_pb2 import (
+    DescribeNodeRequest,
+    DescribeNodeResponse,
+    ListConnectedNodesRequest,
+    ListConnectedNodesResponse,
+)
 
 __all__ = ["NodeQueries"]
 
@@ -35,7 +40,9 @@ class NodeQueries:
         self._connected_to_log = connected_to_log
         self._describe_members = describe_members
 
-    async def list_connected_nodes(self, _request: bytes, _context: Any) -> ListConnectedNodesResponse:
+    async def list_connected_nodes(
+        self, _request: ListConnectedNodesRequest, _context: Any
+    ) -> ListConnectedNodesResponse:
         """Return the nodes that are sending to any daemon of the log, in the order of their numbers."""
         publishers = list(await self._connected_to_log())
         # The streams of this daemon count at once, before the log has stored that they are open.

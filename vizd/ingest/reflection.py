@@ -4,12 +4,14 @@ The protocol has two versions with the same messages. Tools try ``v1`` first, bu
 ``v1alpha``. This module serves both with the same code.
 """
 
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from typing import Any
 
 from google.protobuf import descriptor_pool
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
 from grpc_reflection.v1alpha import reflection, reflection_pb2
+
+from vizd.ingest.errors import parse_request
 
 __all__ = ["REFLECTION_SERVICES", "Reflection"]
 
@@ -19,12 +21,7 @@ REFLECTION_SERVICES = (f"{_V1}.ServerReflection", f"{_V1ALPHA}.ServerReflection"
 
 
 class Reflection:
-    """Answers calls of both versions.
-
-    :cvar request_from_bytes: parses a request of either version.
-    """
-
-    request_from_bytes: Callable[[bytes], Any] = reflection_pb2.ServerReflectionRequest.FromString
+    """Answers calls of both versions."""
 
     def __init__(self, services: tuple[str, ...]) -> None:
         """
@@ -35,8 +32,12 @@ class Reflection:
         pool.Add(_v1_proto())
         self._servicer = reflection.aio.ReflectionServicer((*services, *REFLECTION_SERVICES), pool)
 
-    async def handle_call(self, requests: AsyncIterator[Any], context: Any) -> None:
-        """Handle a call of ``ServerReflectionInfo``."""
+    async def handle_call(self, raw_requests: AsyncIterator[bytes], context: Any) -> None:
+        """Handle a call of ``ServerReflectionInfo``.
+
+        :raises CallError: a request is malformed.
+        """
+        requests = (parse_request(reflection_pb2.ServerReflectionRequest, raw) async for raw in raw_requests)
         async for answer in self._servicer.ServerReflectionInfo(requests, context):
             await context.write(answer)
 

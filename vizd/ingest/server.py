@@ -19,7 +19,7 @@ from grpc_health.v1 import health, health_pb2
 from vizd.access.forwarded import join_address
 from vizd.eventlog.window import PublisherId, PublisherMark
 from vizd.ingest.access import AccessControl, AccessRules, MethodHandler
-from vizd.ingest.errors import CallError
+from vizd.ingest.errors import CallError, parse_request
 from vizd.ingest.forget import ForgetCalls
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.members import ClusterMember
@@ -172,7 +172,10 @@ class GrpcServer:
         return port
 
     def _handlers(self, calls: PublishCalls) -> list[grpc.GenericRpcHandler]:
-        """Return all services of the port. Each of their methods has access control."""
+        """Return all services of the port.
+
+        Each method has access control, and parses its requests only after it. So gRPC gets no parser, and passes bytes.
+        """
         methods_by_service = {
             SERVICE: self._ingest_methods(calls),
             health.SERVICE_NAME: self._health_methods(),
@@ -183,36 +186,38 @@ class GrpcServer:
         return [grpc.method_handlers_generic_handler(name, methods) for name, methods in methods_by_service.items()]
 
     def _ingest_methods(self, calls: PublishCalls) -> dict[str, grpc.RpcMethodHandler]:
-        def unary(method: MethodHandler, parse: Callable[[bytes], Any] | None = None) -> grpc.RpcMethodHandler:
-            """Return a method with one request and one answer. Without ``parse``, it gets the request as bytes."""
-            guarded = self._access_control.guard_auxiliary(_with_error_status(method), needs_token=True)
-            return grpc.unary_unary_rpc_method_handler(guarded, parse, _serialize)
+        def unary(method: MethodHandler, request_type: type[Message]) -> grpc.RpcMethodHandler:
+            guarded = self._guard(_with_parsed_request(method, request_type), needs_token=True)
+            return grpc.unary_unary_rpc_method_handler(guarded, response_serializer=_serialize)
 
         publish = self._access_control.guard_publish(calls.publish)
         return {
             "Publish": grpc.stream_stream_rpc_method_handler(publish, response_serializer=_serialize),
-            "ListConnectedNodes": unary(self._node_queries.list_connected_nodes),
-            "DescribeNode": unary(self._node_queries.describe_node, parse=vizd_pb2.DescribeNodeRequest.FromString),
-            "ForgetNode": unary(self._forget_calls.forget_node),
-            "BeginSilence": unary(self._silence_calls.begin_silence),
-            "EndSilences": unary(self._silence_calls.end_silences),
+            "ListConnectedNodes": unary(self._node_queries.list_connected_nodes, vizd_pb2.ListConnectedNodesRequest),
+            "DescribeNode": unary(self._node_queries.describe_node, vizd_pb2.DescribeNodeRequest),
+            "ForgetNode": unary(self._forget_calls.forget_node, vizd_pb2.ForgetNodeRequest),
+            "BeginSilence": unary(self._silence_calls.begin_silence, vizd_pb2.BeginSilenceRequest),
+            "EndSilences": unary(self._silence_calls.end_silences, vizd_pb2.EndSilencesRequest),
         }
 
     def _health_methods(self) -> dict[str, grpc.RpcMethodHandler]:
+        request_type = health_pb2.HealthCheckRequest
         # Load balancers and probes have no token.
-        check = self._access_control.guard_auxiliary(self._health.Check, needs_token=False)
-        watch = self._access_control.guard_auxiliary(self._health.Watch, needs_token=False)
-        parse = health_pb2.HealthCheckRequest.FromString
+        check = self._guard(_with_parsed_request(self._health.Check, request_type), needs_token=False)
+        watch = self._guard(_with_parsed_request(self._health.Watch, request_type), needs_token=False)
         return {
-            "Check": grpc.unary_unary_rpc_method_handler(check, parse, _serialize),
-            "Watch": grpc.unary_stream_rpc_method_handler(watch, parse, _serialize),
+            "Check": grpc.unary_unary_rpc_method_handler(check, response_serializer=_serialize),
+            "Watch": grpc.unary_stream_rpc_method_handler(watch, response_serializer=_serialize),
         }
 
     def _reflection_methods(self) -> dict[str, grpc.RpcMethodHandler]:
         reflection = Reflection((SERVICE, health.SERVICE_NAME))
-        guarded = self._access_control.guard_auxiliary(reflection.handle_call, needs_token=True)
-        handler = grpc.stream_stream_rpc_method_handler(guarded, Reflection.request_from_bytes, _serialize)
-        return {"ServerReflectionInfo": handler}
+        guarded = self._guard(reflection.handle_call, needs_token=True)
+        return {"ServerReflectionInfo": grpc.stream_stream_rpc_method_handler(guarded, response_serializer=_serialize)}
+
+    def _guard(self, method: MethodHandler, *, needs_token: bool) -> MethodHandler:
+        """Add access control and the status of a ``CallError`` to a method other than ``Publish``."""
+        return self._access_control.guard_auxiliary(_with_error_status(method), needs_token=needs_token)
 
     def acknowledge_marks(self, marks: Sequence[PublisherMark]) -> None:
         """Send the acks and the answers that wait for these marks, which the log has stored."""
@@ -259,6 +264,15 @@ class GrpcServer:
         self._refusal_counter.report_counts()
         # One iteration later, because the loop still has to complete the future that ``stop`` has returned.
         self._loop.call_soon(self._loop.stop)
+
+
+def _with_parsed_request(method: MethodHandler, request_type: type[Message]) -> MethodHandler:
+    """Return a handler that takes the request as bytes, and raises ``CallError`` if they are malformed."""
+
+    async def handle(raw: bytes, context: Any) -> Any:
+        return await method(parse_request(request_type, raw), context)
+
+    return handle
 
 
 def _with_error_status(method: MethodHandler) -> MethodHandler:

@@ -11,12 +11,12 @@ from typing import Any
 from twisted.logger import Logger
 
 from vizd.eventlog.window import SilenceRequest
-from vizd.ingest.errors import CallError, parse_request
+from vizd.ingest.errors import CallError
 from vizd.ingest.members import ClusterMember, find_member
 from vizd.ingest.operator_marks import OperatorMarks
 from vizd.state.silences import Silence, Silences
 from vizd.util.time_units import DAY_MS
-from vizd.wire.vizd_pb2 import BeginSilenceRequest, BeginSilenceResponse, EndSilencesResponse
+from vizd.wire.vizd_pb2 import BeginSilenceRequest, BeginSilenceResponse, EndSilencesRequest, EndSilencesResponse
 
 __all__ = ["SilenceCalls"]
 
@@ -57,30 +57,29 @@ class SilenceCalls:
         self._list_silences = list_silences
         self._check_name = check_name
 
-    async def begin_silence(self, request: bytes, context: Any) -> BeginSilenceResponse:
+    async def begin_silence(self, request: BeginSilenceRequest, context: Any) -> BeginSilenceResponse:
         """Start a silence, and answer when it is stored.
 
         :raises CallError: the request is invalid, the caller may not silence its nodes, or it has not taken effect.
         """
-        parsed = parse_request(BeginSilenceRequest, request)
-        problem = _find_problem(parsed)
+        problem = _find_problem(request)
         if problem is not None:
             raise CallError("INVALID_ARGUMENT", problem)
-        members = await self._select_members(parsed.nodes, context)
+        members = await self._select_members(request.nodes, context)
         nodes = tuple(member.publisher.node for member in members)
-        silence = await self._store_silence(SilenceRequest(parsed.duration_ms, nodes, parsed.reason.strip()))
+        silence = await self._store_silence(SilenceRequest(request.duration_ms, nodes, request.reason.strip()))
         labels = [member.label for member in members]
         _logger.info(
             "notifications about {subject} are silenced for {seconds} s at the request of {peer}, with the reason"
             " {reason!r}",
             subject=", ".join(labels) or "the whole cluster",
-            seconds=parsed.duration_ms // 1_000,
+            seconds=request.duration_ms // 1_000,
             peer=context.peer(),
             reason=silence.reason,
         )
         return BeginSilenceResponse(nodes=nodes, labels=labels, from_ms=silence.from_ms, until_ms=silence.until_ms)
 
-    async def end_silences(self, _request: bytes, context: Any) -> EndSilencesResponse:
+    async def end_silences(self, _request: EndSilencesRequest, context: Any) -> EndSilencesResponse:
         """End all silences, and answer when this is stored. No name is checked, because this suppresses nothing.
 
         :raises CallError: the log can't store the request.
