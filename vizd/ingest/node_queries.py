@@ -4,12 +4,12 @@ The simulator asks whether real nodes are connected before it publishes. A watch
 node before it publishes for it. See ``docs/reference/grpc.md``.
 """
 
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
-from vizd.eventlog.window import PublisherId
 from vizd.events.watchers import is_watcher
 from vizd.ingest.members import ClusterMember
+from vizd.ingest.ownership import NodeClaims
 from vizd.ingest.registry import Registry
 from vizd.wire.vizd_pb2 import (
     DescribeNodeRequest,
@@ -27,24 +27,25 @@ class NodeQueries:
     def __init__(
         self,
         registry: Registry,
-        connected_to_log: Callable[[], Awaitable[Iterable[PublisherId]]],
+        claims: NodeClaims | None,
         describe_members: Callable[[], Awaitable[Sequence[ClusterMember]]],
     ) -> None:
         """
         :param registry: the streams of this daemon.
-        :param connected_to_log: returns the publishers that are connected to any daemon of a shared log; none if the
-            log is not shared.
+        :param claims: knows the streams of the other daemons; ``None``: no other daemon shares the log.
         :param describe_members: returns the members as of the newest stored window. It may raise ``CallError``.
         """
         self._registry = registry
-        self._connected_to_log = connected_to_log
+        self._claims = claims
         self._describe_members = describe_members
 
     async def list_connected_nodes(
         self, _request: ListConnectedNodesRequest, _context: Any
     ) -> ListConnectedNodesResponse:
         """Return the nodes that are sending to any daemon of the log, in the order of their numbers."""
-        publishers = list(await self._connected_to_log())
+        publishers = []
+        if self._claims is not None:
+            publishers = await self._claims.connected_publishers()
         # The streams of this daemon count at once, before the log has stored that they are open.
         publishers += [stream.known.publisher for stream in self._registry.streams.values() if not stream.silent]
         # A watcher's own stream is not a node.

@@ -8,7 +8,7 @@ the mark, ``PublishCalls.acknowledge_marks`` sends the ack. The messages are des
 import asyncio
 import contextlib
 import time
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 import grpc
@@ -22,7 +22,7 @@ from vizd.events.fsync_templates import FsyncTemplates
 from vizd.events.watchers import is_watcher
 from vizd.ingest.errors import CallError, parse_request
 from vizd.ingest.inbox import Inbox
-from vizd.ingest.ownership import node_moved_error
+from vizd.ingest.ownership import NodeClaims
 from vizd.ingest.publish_call import PublishCall, WindowTimes
 from vizd.ingest.refused_publishers import RefusedPublishers
 from vizd.ingest.registry import IdentityTaken, KnownPublisher, Registry, Stream
@@ -90,23 +90,18 @@ class PublishCalls:
         now_ms: Callable[[], int],
         check_name: Callable[[Any, str], None],
         windows: WindowTimes = _UNKNOWN_WINDOWS,
-        owns_node: Callable[[int], bool] = lambda node: True,
-        claim_node: Callable[[PublisherId], Awaitable[Iterable[KnownPublisher]]] | None = None,
+        claims: NodeClaims | None = None,
     ) -> None:
         """
         :param now_ms: the daemon's wall clock, in milliseconds since the Unix epoch.
         :param check_name: called with the context of a call and the name of the node; raises ``CallError`` to refuse
             it.
         :param windows: when the windows of the log end; the answers tell this to the nodes.
-        :param owns_node: returns whether a node belongs to this daemon.
-        :param claim_node: claims a node for this daemon, and returns what the log contains about it; ``None``: all
-            nodes belong to this daemon.
+        :param claims: ``None``: no other daemon shares the log.
         """
         self._windows = windows
         self._check_name = check_name
-        self._owns_node = owns_node
-        self._claim_node = claim_node
-        self._claimed_nodes: set[int] = set()
+        self._claims = claims
         self._registry = registry
         self._inbox = inbox
         self._turns = Turns(inbox)
@@ -201,7 +196,8 @@ class PublishCalls:
         publisher = PublisherId(hello.node, hello.node_name, hello.incarnation)
         version = hello.node_version[:MAX_VERSION_CHARACTERS]
         try:
-            await self._claim_if_needed(publisher)
+            if self._claims is not None:
+                await self._claims.claim_node(publisher)
             stream, marks = self._registry.connect(publisher, hello.next_seq, hello.acked_through, call.end, version)
         except IdentityTaken as why:
             self._append_marks(self._refused_publishers.select_marks(why.mark, self._now_ms()))
@@ -212,29 +208,6 @@ class PublishCalls:
         self._has_streams.set()
         self._append_marks(marks)
         return stream
-
-    async def _claim_if_needed(self, publisher: PublisherId) -> None:
-        """With a shared log, claim the node for this daemon, and register what the log contains about it."""
-        is_claimed = publisher.node in self._claimed_nodes and self._owns_node(publisher.node)
-        if self._claim_node is None or is_claimed:
-            return
-        # Another daemon may have had the node, so what this one knows about it is outdated.
-        self.release_node(publisher.node)
-        stored_publishers = await self._claim_node(publisher)
-        # Another stream of the node may have been registered during the wait.
-        self.release_node(publisher.node)
-        for known in stored_publishers:
-            self._registry.add_stored_publisher(known)
-        if not self._owns_node(publisher.node):
-            raise node_moved_error()
-        self._claimed_nodes.add(publisher.node)
-
-    def release_node(self, node: int) -> None:
-        """End the stream of a node that belongs to another daemon now, and forget what is known about the node."""
-        self._claimed_nodes.discard(node)
-        stream = self._registry.remove_node(node)
-        if stream is not None:
-            stream.end(node_moved_error())
 
     async def _read_hello(self, call: PublishCall) -> Hello:
         try:

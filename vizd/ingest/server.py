@@ -1,6 +1,9 @@
 """The gRPC server: an asyncio event loop in its own thread, with methods for the reactor's thread.
 
 The synchronous gRPC server needs a thread for each open stream. This one serves all streams in one thread.
+
+The port has three services: the daemon's own, health, and reflection. This module opens the port, connects each method
+with its handler and its access control, and shuts the server down. The handlers have modules of their own.
 """
 
 import asyncio
@@ -8,7 +11,7 @@ import logging
 import socket
 import threading
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import Future
 from typing import Any
 
@@ -17,7 +20,7 @@ from google.protobuf.message import Message
 from grpc_health.v1 import health, health_pb2
 
 from vizd.access.forwarded import join_address
-from vizd.eventlog.window import PublisherId, PublisherMark
+from vizd.eventlog.window import PublisherMark
 from vizd.ingest.access import AccessControl, AccessRules, MethodHandler
 from vizd.ingest.errors import CallError, parse_request
 from vizd.ingest.forget import ForgetCalls
@@ -25,11 +28,12 @@ from vizd.ingest.inbox import Inbox
 from vizd.ingest.members import ClusterMember
 from vizd.ingest.node_queries import NodeQueries
 from vizd.ingest.operator_marks import OperatorMarks
+from vizd.ingest.ownership import NodeClaims
 from vizd.ingest.publish import PublishCalls
 from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.reflection import REFLECTION_SERVICES, Reflection
 from vizd.ingest.refusal_log import RefusalCounter
-from vizd.ingest.registry import KnownPublisher, Registry
+from vizd.ingest.registry import Registry
 from vizd.ingest.silence import SilenceCalls
 from vizd.ingest.tls import ServerTls
 from vizd.state.silences import Silence
@@ -73,9 +77,7 @@ class GrpcServer:
         access: AccessRules | None = None,
         on_refused: Callable[[Counter[str], str], object] = lambda counts, last: None,
         windows: WindowTimes | None = None,
-        owns_node: Callable[[int], bool] = lambda node: True,
-        claim_node: Callable[[PublisherId], Awaitable[Iterable[KnownPublisher]]] | None = None,
-        connected_to_log: Callable[[], Awaitable[Iterable[PublisherId]]] = _list_nothing,
+        claims: NodeClaims | None = None,
         list_members: Callable[[], Awaitable[Sequence[ClusterMember]]] = _list_nothing,
         list_silences: Callable[[], Awaitable[Sequence[Silence]]] = _list_nothing,
         describe_members: Callable[[], Awaitable[Sequence[ClusterMember]]] = _list_nothing,
@@ -87,33 +89,34 @@ class GrpcServer:
         :param on_refused: called from time to time with the number of refused calls by reason, and the address of the
             last one.
         :param windows: when the windows of the log end, for the nodes; ``None``: unknown.
-        :param owns_node: returns whether a node belongs to this daemon.
-        :param claim_node: claims a node, and returns what the log knows about it; ``None``: the log is not shared.
-        :param connected_to_log: returns the publishers that are connected to any daemon of a shared log.
+        :param claims: ``None``: no other daemon shares the log.
         :param list_members: returns the members of the cluster, for the requests of operators.
         :param list_silences: returns the silences that have not ended.
         :param describe_members: returns the members for ``DescribeNode``. It may answer even if the log stores nothing.
         """
-        self._windows = windows or WindowTimes()
+        self.local_port: int | None = None
         self._registry = registry
         self._inbox = inbox
         self._now_ms = now_ms
-        self._access = access or AccessRules()
+        self._windows = windows or WindowTimes()
+        self._claims = claims
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._run, name="grpc", daemon=True)
-        self._calls: PublishCalls | None = None
-        self._health = health.aio.HealthServicer()
-        self._owns_node = owns_node
-        self._claim_node = claim_node
-        self._node_queries = NodeQueries(registry, connected_to_log, describe_members)
+
+        self._access = access or AccessRules()
         self._refusal_counter = RefusalCounter(self._loop.call_later, on_refused)
         self._access_control = AccessControl(self._access, self._refusal_counter.count_refusal, self._loop.time)
+
         check_name = self._access_control.check_node_name
+        self._health = health.aio.HealthServicer()
+        self._node_queries = NodeQueries(registry, claims, describe_members)
         self._operator_marks = OperatorMarks(inbox)
         self._forget_calls = ForgetCalls(self._operator_marks, list_members, check_name)
         self._silence_calls = SilenceCalls(self._operator_marks, list_members, list_silences, check_name)
+
+        # These need a running loop, so ``_start`` makes them.
         self._server: Any = None
-        self.local_port: int | None = None
+        self._calls: PublishCalls | None = None
         self._marking_silent_nodes: asyncio.Task[None] | None = None
 
     def start(self, hosts: Sequence[str], port: int, *, with_local_port: bool = False) -> int:
@@ -148,8 +151,7 @@ class GrpcServer:
             now_ms=self._now_ms,
             check_name=self._access_control.check_node_name,
             windows=self._windows,
-            owns_node=self._owns_node,
-            claim_node=self._claim_node,
+            claims=self._claims,
         )
         self._calls = calls
         limits = self._access.limits
@@ -230,8 +232,8 @@ class GrpcServer:
 
     def release_node(self, node: int) -> None:
         """End the stream of a node that belongs to another daemon now."""
-        if self._calls is not None:
-            self._call_soon(self._calls.release_node, node)
+        if self._claims is not None:
+            self._call_soon(self._claims.release_node, node)
 
     def _call_soon(self, function: Callable[..., object], *arguments: object) -> None:
         """Call a function in the gRPC thread. After the stop, the loop is closed and nothing is called."""

@@ -6,7 +6,7 @@ its questions about the cluster come back.
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from functools import partial
 from typing import Any, TypeVar
@@ -15,14 +15,14 @@ from twisted.application.service import Service
 from twisted.internet.defer import Deferred, maybeDeferred
 from twisted.internet.interfaces import IDelayedCall
 
-from vizd.eventlog.window import PublisherId, PublisherMark, Window
+from vizd.eventlog.window import PublisherMark, Window
 from vizd.ingest.access import AccessRules
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.members import ClusterMember
-from vizd.ingest.ownership import INodeOwnership
+from vizd.ingest.ownership import INodeOwnership, NodeClaims
 from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
-from vizd.ingest.registry import KnownPublisher, Registry
+from vizd.ingest.registry import Registry
 from vizd.ingest.server import LOCAL_HOST, GrpcServer
 from vizd.state.silences import Silence
 
@@ -40,6 +40,9 @@ _T = TypeVar("_T")
 
 class IngestService(Service):
     """Listens for nodes while it runs.
+
+    The daemon passes each stored window to ``acknowledge_window``. To shut down, it calls ``stop_reading``, stores what
+    is left in the inbox, and then calls ``end_streams``. So each received event is acked.
 
     :ivar hosts: the addresses to listen on.
     :ivar port: the configured port; after the start, the actual one.
@@ -107,6 +110,9 @@ class IngestService(Service):
 
         :raises OSError: the port cannot be opened.
         """
+        claims = None
+        if self._node_ownership is not None:
+            claims = NodeClaims(self._node_ownership, self._registry, self._ask_reactor)
         self._server = GrpcServer(
             self._registry,
             self._inbox,
@@ -114,31 +120,16 @@ class IngestService(Service):
             access=self._access,
             on_refused=self._report_refusals,
             windows=self._windows,
+            claims=claims,
             list_members=partial(self._ask_reactor, self._list_members),
             list_silences=partial(self._ask_reactor, self._list_silences),
             describe_members=partial(self._ask_reactor, self._describe_members),
-            **self._shared_log_callbacks(),
         )
         self.port = self._server.start(self.hosts, self.port, with_local_port=self._has_local_port)
         if self._server.local_port is not None:
             self.local_target = f"{LOCAL_HOST}:{self._server.local_port}"
         self.is_listening = True
         super().startService()
-
-    def _shared_log_callbacks(self) -> dict[str, Any]:
-        """Return the arguments that ``GrpcServer`` needs if other daemons share the log."""
-        ownership = self._node_ownership
-        if ownership is None:
-            return {}
-
-        async def claim_node(publisher: PublisherId) -> Iterable[KnownPublisher]:
-            return await self._ask_reactor(partial(ownership.claim_node, publisher))
-
-        return {
-            "owns_node": ownership.owns_node,
-            "claim_node": claim_node,
-            "connected_to_log": partial(self._ask_reactor, ownership.connected_publishers),
-        }
 
     def acknowledge_window(self, window: Window) -> None:
         """Schedule the acks for the events of a stored window.
