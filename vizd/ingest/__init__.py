@@ -2,9 +2,9 @@
 
 ``service`` is the Twisted service. It starts ``server`` in a thread, where ``access`` checks each call.
 
-``publish`` handles the streams of the nodes by the rules of ``registry``, and appends their events to the ``inbox``.
-Each tick of a timer moves them from there to the log. ``allowance`` and ``turns`` decide how much each node may deliver
-in a tick.
+``publish`` handles the streams of the nodes by the rules of ``registry``, and ``receiver`` appends their events to the
+``inbox``. Each tick of a timer moves them from there to the log. ``allowance`` and ``turns`` decide how much each node
+may deliver in a tick.
 
 ``forget``, ``silence`` and ``node_queries`` handle the other calls.
 """

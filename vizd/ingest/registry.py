@@ -348,9 +348,9 @@ class Registry:
         stream.known.skew_ms = None
         return [self._mark(stream.known)]
 
-    def mark_waiting(self, stream: Stream) -> list[PublisherMark]:
+    def mark_waiting(self, stream: Stream) -> PublisherMark:
         """Mark that the daemon starts to make a node wait."""
-        return [self._mark(stream.known, is_waiting=True)]
+        return self._mark(stream.known, is_waiting=True)
 
     def check_message(self, stream: Stream, first_seq: int, count: int, dropped: int) -> None:
         """Check the numbers of a message of ``count`` events.
