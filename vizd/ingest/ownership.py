@@ -77,7 +77,7 @@ class NodeClaims:
         self._registered_nodes.discard(node)
         stream = self._registry.remove_node(node)
         if stream is not None:
-            stream.end(_node_moved_error())
+            stream.abort(_node_moved_error())
 
     async def connected_publishers(self) -> list[PublisherId]:
         """Return the publishers that are connected to any daemon of the log."""

@@ -3,6 +3,9 @@
 A publisher is an *incarnation*: one process of a node. It numbers its events with consecutive *seqs*. The rules are in
 ``docs/reference/grpc.md``, "Order" and "One publisher per node", and a violation raises ``CallError``.
 
+When a node restarts, its new incarnation *fences* the old one, which may then not connect again. A *watcher* is a
+process that observes a node from outside, and publishes for it while the node itself does not.
+
 The registry uses no gRPC, threads or clock. Methods that change the state of a stream return *marks*: records of the
 change, which the caller appends to the log.
 """
@@ -127,14 +130,14 @@ class KnownPublisher:
 class Stream:
     """One open stream of a publisher.
 
-    :ivar end: ends the stream from outside, with an error.
+    :ivar abort: ends the call of the stream with an error.
     :ivar next_seq: the lowest seq at which the next message may start.
     :ivar silent: nothing was received for so long that the node counts as disconnected.
     :ivar has_node_ended: a watcher has seen the end of the node's process.
     """
 
     known: KnownPublisher
-    end: Callable[[CallError], None]
+    abort: Callable[[CallError], None]
     next_seq: int = 1
     silent: bool = False
     has_node_ended: bool = False
@@ -197,7 +200,7 @@ class Registry:
     def remove_node(self, node: int) -> Stream | None:
         """Remove a node that belongs to another daemon now.
 
-        :returns: its open stream, which the caller has to end. ``disconnect`` returns no marks for it.
+        :returns: its open stream, which the caller has to abort. ``disconnect`` returns no marks for it.
         """
         publishers = [publisher for publisher in self._known if publisher.node == node]
         for publisher in publishers:
@@ -212,14 +215,14 @@ class Registry:
         publisher: PublisherId,
         next_seq: int,
         acked_through: int,
-        end: Callable[[CallError], None],
+        abort: Callable[[CallError], None],
         version: str | None = None,
     ) -> tuple[Stream, list[PublisherMark]]:
         """Make a publisher the owner of its node number, and end the previous stream of that number.
 
         :param next_seq: ``Hello.next_seq``.
         :param acked_through: ``Hello.acked_through``.
-        :param end: ends the new stream when another one replaces it.
+        :param abort: ends the new stream when another one replaces it.
         :param version: ``Hello.node_version``, for the mark of the new stream.
         :returns: the new stream, and marks for what has changed.
         :raises IdentityTaken: the number belongs to another publisher, or a newer process has replaced this
@@ -237,13 +240,13 @@ class Registry:
         marks = self._replace_stream(publisher, previous)
         known = self._find_or_add_publisher(publisher, acked_through)
         self._known.move_to_end(publisher)
-        # Findings about its clock end with the connection, so the difference is marked again.
+        # Findings about the node's clock end with its connection, so the skew has to be marked again.
         known.skew_ms = None
 
         skipped_seqs = max(0, next_seq - 1 - known.accounted_through)
         lost = self._count_lost(known, skipped_seqs)
         known.accounted_through += skipped_seqs
-        stream = Stream(known, end)
+        stream = Stream(known, abort)
         self.streams[publisher.node] = stream
         marks.append(self._mark(known, lost=lost, version=version))
         return stream, marks
@@ -286,7 +289,7 @@ class Registry:
             return []
 
         details = f"replaced by a newer stream of {publisher.name!r} for node {publisher.node}"
-        previous.end(CallError("ABORTED", details))
+        previous.abort(CallError("ABORTED", details))
         # A process that reconnects has not ended, and the end of a silent stream is already marked.
         if previous.known.publisher == publisher or previous.silent:
             return []
