@@ -1,11 +1,15 @@
 """Appends the received events to the log every ``--coalesce-ms``.
 
 One such step is a tick, and the events of a tick form a window. All that the daemon sends is made from windows.
+
+Ticks are due on a fixed grid, at the multiples of ``--coalesce-ms``. The loop returns to this grid after a late tick,
+and after it has slept because no node was sending. Health checks and metrics ask whether ticks are late or fail.
 """
 
 from collections.abc import Callable, Sequence
 from functools import partial
 from math import ceil
+from typing import NamedTuple
 
 from twisted.application.service import Service
 from twisted.internet.interfaces import IDelayedCall, IReactorTime
@@ -27,6 +31,13 @@ TICKS_BEFORE_SLEEP = 4
 """Ticks without messages before the loop sleeps. To wake it costs more than a few ticks."""
 ROUNDING_S = 1e-9
 """Rounding errors can make a tick early by this much. It must not count as the end of the previous window."""
+
+
+class _FailedTick(NamedTuple):
+    """When a tick has failed, by the monotonic clock, and its error as text."""
+
+    at_s: float
+    error: str
 
 
 class Coalescer(Service):
@@ -78,20 +89,24 @@ class Coalescer(Service):
         self._call_from_thread = call_from_thread
         self._cpu_times = cpu_times
         self._allowance = Allowance(coalesce_ms)
-        self.is_overloaded = False
+
+        # The schedule.
         self._grid_s = monotonic()
         """A time at which a tick was due. All others are due whole windows later."""
         self._due_s = self._grid_s + self._coalesce_s
         """When the next tick is due."""
-        self.loop = LoopingCall(self._run)
+        self.loop = LoopingCall(self._run_iteration)
         self.loop.clock = reactor
         self._loop_start: IDelayedCall | None = None
         self._empty_ticks = 0
+        """The ticks since the last one with messages."""
+
+        # For health checks and metrics.
+        self.is_overloaded = False
         self.failures = 0
-        self._failed_s = float("-inf")
-        self._failure = ""
         self.lateness = DurationHistogram()
         self.durations = DurationHistogram()
+        self._last_failure: _FailedTick | None = None
 
     def startService(self) -> None:
         """Start the loop.
@@ -119,19 +134,68 @@ class Coalescer(Service):
         passed_s = (self._monotonic() - self._grid_s + ROUNDING_S) % self._coalesce_s
         return self._coalesce_s - passed_s
 
-    def _stop_loop(self) -> None:
-        if self.loop.running:
-            self.loop.stop()
-        if self._loop_start is not None and self._loop_start.active():
-            self._loop_start.cancel()
+    @property
+    def appended_count(self) -> int:
+        """The number of windows that the ticks have appended. The log may not have stored all of them yet."""
+        return self._builder.appended_count
 
-    def _start_loop_after(self, after_s: float) -> None:
-        self._stop_loop()
-        self._due_s = self._monotonic() + after_s
-        self._loop_start = self._reactor.callLater(after_s, self.loop.start, self._coalesce_s)
+    @property
+    def late_s(self) -> float:
+        """How many seconds the next tick is overdue; 0 or less if it is not."""
+        return self._monotonic() - self._due_s
 
-    def _run(self) -> None:
-        """One iteration of the loop."""
+    @property
+    def recent_failure(self) -> str | None:
+        """The error of a tick that failed within ``FAILURE_REPORTED_S``, or ``None``."""
+        if self._last_failure is None:
+            return None
+        ago_s = self._monotonic() - self._last_failure.at_s
+        if ago_s >= FAILURE_REPORTED_S:
+            return None
+        return f"a tick failed {ago_s:.0f} s ago: {self._last_failure.error}"
+
+    # One tick.
+
+    def tick(self) -> None:
+        """Append the received events to the log.
+
+        Never raises: an exception would end the loop, so that nothing is stored any more, or interrupt a shutdown.
+        """
+        started_s = self._monotonic()
+        self.lateness.observe(max(0.0, started_s - self._due_s))
+        try:
+            if self._can_append():
+                self._move_messages()
+        except Exception as why:
+            self.failures += 1
+            self._last_failure = _FailedTick(self._monotonic(), f"{type(why).__name__}: {why}")
+            _logger.failure("a tick failed")
+        ended_s = self._monotonic()
+        # No tick is overdue now, even if this one was called from outside of the loop.
+        self._due_s = max(self._due_s, ended_s)
+        self.durations.observe(ended_s - started_s)
+
+    def _move_messages(self) -> None:
+        messages = self._inbox.drain_messages()
+        if messages:
+            self._empty_ticks = 0
+        else:
+            self._empty_ticks += 1
+        self._build_window(messages)
+
+    def _build_window(self, messages: Sequence[ReceivedMessage]) -> None:
+        self._builder.tick(messages, self._wall_ms(), int(self._monotonic() * 1000))
+
+    def _renew_allowance(self) -> None:
+        # If the inbox is full, the nodes wait for the log, and not because the daemon lacks CPU time.
+        self.is_overloaded = self._inbox.is_awaited and not self._inbox.is_full
+        self._allowance.adjust(self._cpu_times(), was_used_up=self.is_overloaded)
+        self._inbox.renew_allowance(self._allowance.events)
+
+    # The loop.
+
+    def _run_iteration(self) -> None:
+        """Tick, and schedule the next tick or go to sleep."""
         self.tick()
         self._renew_allowance()
         # If the service was stopped during the tick, ``_sleep`` must not start the loop again.
@@ -161,12 +225,6 @@ class Coalescer(Service):
         skipped_ticks = max(0, ceil((quiet_s - next_tick_s) / self._coalesce_s))
         self._start_loop_after(next_tick_s + skipped_ticks * self._coalesce_s)
 
-    def _renew_allowance(self) -> None:
-        # If the inbox is full, the nodes wait for the log, and not because the daemon lacks CPU time.
-        self.is_overloaded = self._inbox.is_awaited and not self._inbox.is_full
-        self._allowance.adjust(self._cpu_times(), was_used_up=self.is_overloaded)
-        self._inbox.renew_allowance(self._allowance.events)
-
     def _wake(self) -> None:
         """Start the loop at the end of the current window, since a message has arrived."""
         if self.running and not self.loop.running:
@@ -175,51 +233,13 @@ class Coalescer(Service):
             # A window starts at the builder's previous tick. Without this empty one, it would include the whole sleep.
             self._build_window(())
 
-    def _build_window(self, messages: Sequence[ReceivedMessage]) -> None:
-        self._builder.tick(messages, self._wall_ms(), int(self._monotonic() * 1000))
+    def _stop_loop(self) -> None:
+        if self.loop.running:
+            self.loop.stop()
+        if self._loop_start is not None and self._loop_start.active():
+            self._loop_start.cancel()
 
-    @property
-    def appended_count(self) -> int:
-        """The number of windows that the ticks have appended. The log may not have stored all of them yet."""
-        return self._builder.appended_count
-
-    @property
-    def late_s(self) -> float:
-        """How many seconds the next tick is overdue; 0 or less if it is not."""
-        return self._monotonic() - self._due_s
-
-    @property
-    def recent_failure(self) -> str | None:
-        """The error of a tick that failed within ``FAILURE_REPORTED_S``, or ``None``."""
-        ago_s = self._monotonic() - self._failed_s
-        if ago_s >= FAILURE_REPORTED_S:
-            return None
-        return f"a tick failed {ago_s:.0f} s ago: {self._failure}"
-
-    def tick(self) -> None:
-        """Append the received events to the log.
-
-        Never raises: an exception would end the loop, so that nothing is stored any more, or interrupt a shutdown.
-        """
-        started_s = self._monotonic()
-        self.lateness.observe(max(0.0, started_s - self._due_s))
-        try:
-            if self._can_append():
-                self._move_messages()
-        except Exception as why:
-            self.failures += 1
-            self._failed_s = self._monotonic()
-            self._failure = f"{type(why).__name__}: {why}"
-            _logger.failure("a tick failed")
-        ended_s = self._monotonic()
-        # No tick is overdue now, even if this one was called from outside of the loop.
-        self._due_s = max(self._due_s, ended_s)
-        self.durations.observe(ended_s - started_s)
-
-    def _move_messages(self) -> None:
-        messages = self._inbox.drain_messages()
-        if messages:
-            self._empty_ticks = 0
-        else:
-            self._empty_ticks += 1
-        self._build_window(messages)
+    def _start_loop_after(self, after_s: float) -> None:
+        self._stop_loop()
+        self._due_s = self._monotonic() + after_s
+        self._loop_start = self._reactor.callLater(after_s, self.loop.start, self._coalesce_s)

@@ -2,6 +2,9 @@
 
 The gRPC thread appends all received events. In the reactor's thread, each tick of the coalescer moves them to the log.
 There is no lock: a ``deque`` is thread-safe, and each counter is written by one thread only.
+
+The threads also control each other's pace through the inbox. The reactor sets how many events the streams may append
+until the next tick, and wakes those that wait. The gRPC thread wakes a sleeping coalescer, and reports its CPU time.
 """
 
 from collections import deque
