@@ -29,7 +29,7 @@ class CatchUpReaderTests(StreamCase):
     def setUp(self) -> None:
         super().setUp()
         self.begin = self.log.head
-        self.passing = CatchUpReader(self.source, JSON, UnsentState(self.log.epoch, is_in_positions=False))
+        self.passing = CatchUpReader(JSON, UnsentState(self.log.epoch, is_in_positions=False))
 
     def set_page(self, left: Position, windows: int, by: Filter = OPEN) -> None:
         """Set a page of the next windows after ``left``."""

@@ -11,10 +11,10 @@ from operator import attrgetter
 from zope.interface import implementer
 
 from vizd.eventlog.window import Position
+from vizd.stream.budget.batch_frames import make_live_batch
 from vizd.stream.budget.client_budget import ClientBudget
 from vizd.stream.budget.conflated_batch import ConflatedBatch, JoinPoint
 from vizd.stream.budget.conflated_stream import ConflatedStream
-from vizd.stream.budget.source import ConflationSource
 from vizd.stream.budget.unsent_state import UnsentState
 from vizd.stream.frames import Frame, make_position_message
 from vizd.stream.head_reader import POSITION_INTERVAL_MS
@@ -40,7 +40,6 @@ class BudgetReader:
     def __init__(
         self,
         stream: ConflatedStream,
-        source: ConflationSource,
         encoder: IEncoder,
         join_point: JoinPoint,
         unsent: UnsentState,
@@ -54,7 +53,6 @@ class BudgetReader:
         self.position = join_point.position
         self.position_sent_ms = position_sent_ms
         self.waiting_since: Position | None = None
-        self._source = source
         self._encoder = encoder
         self._unsent = unsent
         self._next_number = join_point.batch_number
@@ -176,12 +174,12 @@ class BudgetReader:
         position_text = unsent.position_text(batch.position, batch.values_since)
         frame = batch.frames_by_position.get(position_text)
         if frame is None:
-            frame = self._source.make_batch(
+            frame = make_live_batch(
+                self._encoder,
                 start_ms=batch.start_ms,
                 position=batch.position,
                 events=batch.events,
                 counts=batch.counts,
-                encoder=self._encoder,
                 position_text=position_text,
             )
         # All readers without unsent values of their own have the same text, so a batch keeps at most one such frame.

@@ -9,7 +9,8 @@ from collections.abc import Sequence
 
 from vizd.eventlog.window import Position
 from vizd.events.catalogue import TYPES
-from vizd.stream.budget.source import CatchUpStep, ConflationSource
+from vizd.stream.budget.batch_frames import make_live_batch
+from vizd.stream.budget.source import CatchUpStep
 from vizd.stream.budget.unsent_state import UnsentState
 from vizd.stream.frames import MAX_BYTES, MAX_EVENTS, Frame, sum_counts
 from vizd.stream.interfaces import IEncoder
@@ -26,12 +27,11 @@ class CatchUpReader:
     :ivar unreported_since: events after this position were counted and not reported yet; ``None``: all were reported.
     """
 
-    def __init__(self, source: ConflationSource, encoder: IEncoder, unsent: UnsentState) -> None:
+    def __init__(self, encoder: IEncoder, unsent: UnsentState) -> None:
         """
         :param unsent: records the events that are counted and not sent.
         """
         self._unsent = unsent
-        self._source = source
         self._encoder = encoder
         self.steps: deque[CatchUpStep] = deque()
         self.unreported_since: Position | None = None
@@ -93,11 +93,11 @@ class CatchUpReader:
         return frame
 
     def _make_batch(self, transitions: Sequence[bytes], position: Position) -> Frame:
-        return self._source.make_batch(
+        return make_live_batch(
+            self._encoder,
             start_ms=self._counts_from_ms or 0,
             position=position,
             events=self._encoder.events(transitions),
             counts=self._counts,
-            encoder=self._encoder,
             position_text=self._unsent.position_text(position),
         )

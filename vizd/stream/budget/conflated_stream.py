@@ -13,6 +13,7 @@ from collections.abc import Callable, Sequence
 
 from vizd.eventlog.window import Position, Window
 from vizd.events.catalogue import TYPES
+from vizd.stream.budget.batch_frames import make_live_batch
 from vizd.stream.budget.byte_budget import ByteBudget, max_credit_bytes
 from vizd.stream.budget.conflated_batch import ConflatedBatch, JoinPoint
 from vizd.stream.budget.conflation import Conflation
@@ -69,12 +70,12 @@ def _measure_empty_batch(source: ConflationSource, encoder: IEncoder) -> int:
     long_time_ms = 10**12
     long_counts = [10**6] * len(TYPES)
     position = Position(seq=0, total_events=0, end_ms=long_time_ms)
-    frame = source.make_batch(
+    frame = make_live_batch(
+        encoder,
         start_ms=long_time_ms,
         position=position,
         events=[],
         counts=long_counts,
-        encoder=encoder,
         position_text=source.frames.position_text(position),
     )
     return len(frame.payload)
@@ -364,12 +365,12 @@ class ConflatedStream:
         if not unsent.is_provisional:
             position_text = self._source.frames.position_text(unsent.position)
             self._reported_ms = now_ms
-        frame = self._source.make_batch(
+        frame = make_live_batch(
+            self._encoder,
             start_ms=start_ms,
             position=unsent.position,
             events=[*transitions, *(event for _, event in others)],
             counts=counts,
-            encoder=self._encoder,
             position_text=position_text,
         )
 

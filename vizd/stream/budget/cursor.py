@@ -85,7 +85,7 @@ class BudgetCursor:
         self._unsent = UnsentState(log.epoch, is_in_positions=state_request is StateRequest.NONE)
         self._request_state()
         # Behind the head.
-        self._catch_up_reader = CatchUpReader(self._source, encoder, self._unsent)
+        self._catch_up_reader = CatchUpReader(encoder, self._unsent)
         self._after_damage: Position | None = None
         # At the head.
         self._initial_state: InitialState | None = None
@@ -350,7 +350,6 @@ class BudgetCursor:
         join_point = stream.add_reader(now_ms)
         self._stream_reader = BudgetReader(
             stream=stream,
-            source=self._source,
             encoder=self._encoder,
             join_point=join_point,
             unsent=self._unsent,

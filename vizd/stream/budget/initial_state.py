@@ -10,8 +10,8 @@ from typing import Any
 from vizd.events.catalogue import EventClass
 from vizd.events.facet import Facet
 from vizd.state.newest.view import View
+from vizd.stream.budget.batch_frames import count_fitting, make_state_batch
 from vizd.stream.budget.client_budget import ClientBudget
-from vizd.stream.budget.state_batch import count_fitting, make_state_batch
 from vizd.stream.budget.unsent_state import UnsentState
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, make_position_message

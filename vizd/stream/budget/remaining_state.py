@@ -14,10 +14,10 @@ from itertools import groupby
 from vizd.eventlog.window import Position
 from vizd.events.catalogue import TYPES, EventClass
 from vizd.events.facet import Facet
+from vizd.stream.budget.batch_frames import count_fitting, make_live_batch, make_state_batch
 from vizd.stream.budget.client_budget import ClientBudget
 from vizd.stream.budget.conflated_stream import MAX_MEASURED_EVENTS
 from vizd.stream.budget.source import ConflationSource
-from vizd.stream.budget.state_batch import count_fitting, make_state_batch
 from vizd.stream.budget.unsent_state import UnsentState
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame
@@ -148,12 +148,12 @@ class RemainingState:
         if is_snapshot:
             return make_state_batch(self._encoder, self._as_of_ms, facets, events, extras={})
         # The counts are 0, because an earlier batch has counted these events.
-        return self._source.make_batch(
+        return make_live_batch(
+            self._encoder,
             start_ms=position.end_ms or 0,
             position=position,
             events=events,
             counts=[0] * len(TYPES),
-            encoder=self._encoder,
             position_text=self._unsent.position_text(position, waiting_since),
         )
 

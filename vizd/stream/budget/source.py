@@ -1,11 +1,11 @@
-"""What all clients with a budget share: the log, the state, the form of a batch, and what was found in each window.
+"""What all clients with a budget read: the log, the state, and cached extracts of each window.
 
 A window is examined once for each filter, whatever the budgets. The result is a ``WindowDigest`` for the streams at the
 head, or a ``CatchUpStep`` for the clients behind it.
 """
 
 from collections.abc import Callable, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from vizd.eventlog.interfaces import ILog, as_stalling
 from vizd.eventlog.window import Page, Position, Window
@@ -15,12 +15,12 @@ from vizd.state.newest.keys import Keys
 from vizd.state.newest.view import View
 from vizd.stream.budget.window_digest import WindowClasses, WindowDigest
 from vizd.stream.filter import Filter
-from vizd.stream.frames import Frame, FrameCache
-from vizd.stream.interfaces import IEncoder
+from vizd.stream.frames import FrameCache
 from vizd.util.bounded import BoundedCache
 
 __all__ = ["CatchUpStep", "ConflationSource"]
 
+# Each cache has two limits. That of its items is chosen for the usual load, and that of its bytes for large windows.
 _MAX_DIGESTS = 512
 """Enough for 200 different filters and two ticks."""
 _MAX_DIGEST_BYTES = 16 << 20
@@ -153,31 +153,3 @@ class ConflationSource:
     def _store_step(self, start: Position, event_filter: Filter, step: CatchUpStep) -> CatchUpStep:
         size_bytes = sum(map(len, step.transitions))
         return self._steps.store((event_filter, start.seq), step, size_bytes)
-
-    def make_batch(
-        self,
-        *,
-        start_ms: int,
-        position: Position,
-        events: Sequence[bytes],
-        counts: Sequence[int],
-        encoder: IEncoder,
-        position_text: str | None,
-    ) -> Frame:
-        """Return a batch for clients with a budget.
-
-        :param position: the position after the last window.
-        :param events: as encoded by ``encoder``.
-        :param counts: all events that have passed the filter, by type, whether they are sent or not.
-        :param position_text: ``position`` as the client receives it; ``None``: the batch is provisional.
-        """
-        extras: dict[str, Any] = {}
-        if position_text is None:
-            extras["provisional"] = True
-        else:
-            extras["position"] = position_text
-        extras["sent"] = len(events)
-        extras["of"] = sum(counts)
-        end_ms = position.end_ms or start_ms
-        data = encoder.data(start_ms, end_ms, events, counts)
-        return Frame(encoder.batch(data, extras), encoder.is_binary, len(events))
