@@ -60,7 +60,7 @@ class NewestOfEachKeyTests(SynchronousTestCase):
             line.window(gauges=["a", "b"])
         taken = line.waiting.take_events(PLENTY, PLENTY, 99, lambda event: event.strip())
         self.assertEqual(taken, [(4, b"a@5"), (5, b"b@6")])
-        self.assertEqual((len(line.waiting), line.take(99)), (0, []))
+        self.assertEqual((line.waiting.other_count, line.take(99)), (0, []))
 
     def test_a_key_that_changes_keeps_its_place_in_the_queue(self) -> None:
         line = WaitingEvents()
@@ -148,19 +148,19 @@ class OrderTests(SynchronousTestCase):
         line.window(gauges=["a"], logs=["b"], phases=["c"])
         for room in (0, -100_000):
             self.assertEqual(line.take(room), [])
-        self.assertEqual(len(line.waiting), 3)
+        self.assertEqual(line.waiting.other_count, 3)
 
     def test_no_more_events_are_sent_than_a_message_may_have(self) -> None:
         line = WaitingEvents()
         line.window(gauges=range(10), logs=range(10))
-        self.assertEqual((len(line.take(99, max_events=7)), len(line.waiting)), (7, 13))
+        self.assertEqual((len(line.take(99, max_events=7)), line.waiting.other_count), (7, 13))
 
     def test_an_event_that_never_fits_is_dropped_and_does_not_block_others(self) -> None:
         line = WaitingEvents()
         line.window(gauges=["too large"], size_bytes=2_000)
         line.window(gauges=["a"], phases=["b"])
         self.assertEqual(line.take(99, largest=1_500), ["b", "a"])
-        self.assertEqual((len(line.waiting), line.waiting.events), (0, 3), "it is still counted")
+        self.assertEqual((line.waiting.other_count, line.waiting.counted_events), (0, 3), "it is still counted")
 
 
 class BoundTests(SynchronousTestCase):
@@ -169,7 +169,7 @@ class BoundTests(SynchronousTestCase):
     def test_a_key_beyond_the_limit_is_counted_and_does_not_wait(self) -> None:
         line = WaitingEvents(max_keys=3)
         line.window(gauges=["a", "b", "c", "d"])
-        self.assertEqual((line.take(99), line.waiting.events), (["a", "b", "c"], 4))
+        self.assertEqual((line.take(99), line.waiting.counted_events), (["a", "b", "c"], 4))
 
     def test_keys_that_wait_are_updated_even_if_no_others_may_wait(self) -> None:
         line = WaitingEvents(max_keys=2)
@@ -188,17 +188,17 @@ class BoundTests(SynchronousTestCase):
     def test_phases_and_gauges_share_the_limit_and_a_smaller_limit_drops_none(self) -> None:
         line = WaitingEvents(max_keys=4)
         line.window(gauges=range(3), phases=["p", "q"])
-        self.assertEqual(len(line.waiting), 4)
+        self.assertEqual(line.waiting.other_count, 4)
         line.max_keys = 1
         line.window(gauges=range(3), phases=["new"])
-        self.assertEqual((len(line.waiting), "new" in line.take(99)), (4, False))
+        self.assertEqual((line.waiting.other_count, "new" in line.take(99)), (4, False))
 
     def test_a_phase_replaces_the_gauge_that_came_last(self) -> None:
         line = WaitingEvents(max_keys=3)
         line.window(gauges=["a", "b", "c"])
         line.window(phases=["p"], gauges=["b", "d"])
         line.window(phases=["p"])
-        self.assertEqual((sorted(line.take(99)), len(line.waiting)), (["a", "b", "p"], 0))
+        self.assertEqual((sorted(line.take(99)), line.waiting.other_count), (["a", "b", "p"], 0))
         line.window(phases=["p", "q", "r", "s"], gauges=["a"])
         self.assertEqual(line.take(99), ["p", "q", "r"], "there are no more keys than allowed")
 
@@ -218,7 +218,7 @@ class BoundTests(SynchronousTestCase):
             line.window(logs=range(first, first + 100))
         self.assertEqual(line.take(10 * MAX_LOGS), [str(each) for each in range(2 * MAX_LOGS, 3 * MAX_LOGS)])
         line.window(logs=range(5 * MAX_LOGS))
-        self.assertEqual(len(line.waiting), MAX_LOGS)
+        self.assertEqual(line.waiting.other_count, MAX_LOGS)
 
     def test_the_sizes_of_waiting_events_are_added_up(self) -> None:
         line = WaitingEvents()
@@ -233,15 +233,15 @@ class CountTests(SynchronousTestCase):
         line = WaitingEvents(max_keys=1)
         line.window(gauges=range(10), logs=range(MAX_LOGS + 10))
         line.window(transitions=range(5))
-        self.assertEqual((line.waiting.events, line.waiting.counts[0]), (MAX_LOGS + 25, MAX_LOGS + 25))
+        self.assertEqual((line.waiting.counted_events, line.waiting.counts[0]), (MAX_LOGS + 25, MAX_LOGS + 25))
         line.take(3)
-        self.assertEqual(line.waiting.events, MAX_LOGS + 25, "sending does not reset the counts")
+        self.assertEqual(line.waiting.counted_events, MAX_LOGS + 25, "sending does not reset the counts")
 
     def test_after_a_report_the_counts_start_again_and_waiting_events_stay(self) -> None:
         line = WaitingEvents()
         line.window(gauges=["a", "b"], transitions=["t"])
         self.assertEqual([event.split(b"@")[0] for event in line.waiting.transitions], [b"t"])
         line.waiting.reset_counts()
-        self.assertEqual((line.waiting.events, sum(line.waiting.counts), line.waiting.transitions), (0, 0, []))
+        self.assertEqual((line.waiting.counted_events, sum(line.waiting.counts), line.waiting.transitions), (0, 0, []))
         line.window(gauges=["c"])
-        self.assertEqual((line.waiting.events, line.take(9)), (1, ["a", "b", "c"]))
+        self.assertEqual((line.waiting.counted_events, line.take(9)), (1, ["a", "b", "c"]))

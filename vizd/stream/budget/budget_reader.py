@@ -119,12 +119,12 @@ class BudgetReader:
     @property
     def has_read_all(self) -> bool:
         """Whether it has read all batches of the stream."""
-        return not self.stream.has_made_batch(self._next_number)
+        return self._next_number >= self.stream.batches.next_number
 
     @property
     def has_unread_transitions(self) -> bool:
         """Whether a batch that it has not read has a transition."""
-        return self._next_number <= self.stream.last_transition_batch
+        return self._next_number < self.stream.batches.transitions_end
 
     def pull_batch(self, now_ms: float, budget: ClientBudget | None = None) -> Frame | None:
         """Return the next batch, and advance; ``None``: there is none yet, or ``budget`` delays it.
@@ -133,7 +133,7 @@ class BudgetReader:
         :raises TooFarBehind: the stream no longer has this batch.
         """
         self.stream.read_windows(now_ms)
-        while shared_batch := self.stream.get_batch(self._next_number):
+        while shared_batch := self.stream.batches.get_batch(self._next_number):
             batch, frame = self._delayed or self._select_own_part(shared_batch)
             has_only_transitions = bool(batch.transitions) and not batch.others
             if frame and budget:

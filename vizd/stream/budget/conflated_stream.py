@@ -1,18 +1,20 @@
 """Live streams for clients with a budget. Clients with the same filter, encoding, budget and interval share one.
 
-A stream follows the head of the log and makes batches that fit the budget. Events that do not fit wait in a
-``Conflation``, which keeps only the newest of each key. A batch is made once, and each reader takes the batches in
-order. The stream keeps some for readers whose socket is full for a moment. A reader that is further behind has to
-leave, and joins again at the head.
+    log ─▶ Backlog: the events that wait ─▶ a batch that fits the budget ─▶ BatchBuffer ─▶ readers
+
+A stream follows the head of the log. It has no timer of its own: it advances when a reader calls ``read_windows``. Each
+batch is made once, and each reader takes the batches in order. A reader that falls behind the buffer has to leave, and
+joins again at the head. While the log stalls, the windows that wait to be stored go through a second backlog.
 
 Invariants (``docs/reference/websocket.md``, "Budgets"): each event is counted, and each transition is sent.
 """
 
-from collections import deque
 from collections.abc import Callable, Sequence
 
 from vizd.eventlog.window import Position, Window
 from vizd.events.catalogue import TYPES
+from vizd.stream.budget.backlog import Backlog
+from vizd.stream.budget.batch_buffer import BatchBuffer
 from vizd.stream.budget.batch_frames import make_live_batch
 from vizd.stream.budget.byte_budget import ByteBudget, max_credit_bytes
 from vizd.stream.budget.conflated_batch import ConflatedBatch, JoinPoint
@@ -21,7 +23,7 @@ from vizd.stream.budget.source import ConflationSource
 from vizd.stream.budget.window_digest import PlacedEvent
 from vizd.stream.filter import Filter
 from vizd.stream.frames import MAX_BYTES, MAX_EVENTS
-from vizd.stream.interfaces import IEncoder, TooFarBehind
+from vizd.stream.interfaces import IEncoder
 from vizd.stream.position import UNSENT_CHARACTERS
 
 __all__ = [
@@ -81,72 +83,12 @@ def _measure_empty_batch(source: ConflationSource, encoder: IEncoder) -> int:
     return len(frame.payload)
 
 
-class _UnsentEvents:
-    """Events that were read and not sent yet.
-
-    :ivar start_ms: the start of the first window since the last batch; ``None``: none had events.
-    :ivar position: the position after the last window that was read.
-    :ivar waiting_since: all waiting events came after this position. An event does not know its position, so this is
-        only a bound. A later candidate is remembered, and takes its place as soon as no event before that one waits.
-    :ivar is_provisional: the windows wait to be stored, because the log stalls.
-    """
-
-    def __init__(self, position: Position, *, is_provisional: bool = False) -> None:
-        self.conflation = Conflation()
-        self.start_ms: int | None = None
-        self.position = position
-        self.waiting_since = position
-        self.is_provisional = is_provisional
-        self._next_waiting_since = position
-        self._events_since_check = 0
-
-    @property
-    def batch_start_ms(self) -> int:
-        """The start of the next batch. If it has only events that were counted before, it starts where it ends."""
-        if self.start_ms is None:
-            return self.position.end_ms or 0
-        return self.start_ms
-
-    @property
-    def transition_bytes(self) -> int:
-        """The size of the transitions."""
-        return sum(map(len, self.conflation.transitions))
-
-    def move_to(self, position: Position) -> None:
-        """Advance over the next window, which ends at ``position``. Call this before its events are added."""
-        if not len(self.conflation):
-            self.waiting_since = self.position
-            self._next_waiting_since = position
-        self.position = position
-
-    def end_batch(self, sent_count: int) -> None:
-        """Start new counts after a batch has reported the old ones, and advance ``waiting_since``.
-
-        :param sent_count: the number of phases, gauges and logs in that batch.
-        """
-        self._events_since_check += self.conflation.events + sent_count
-        self.conflation.reset_counts()
-        self.start_ms = None
-        waiting_count = len(self.conflation)
-        if not waiting_count:
-            self.waiting_since = self.position
-            return
-
-        # ``oldest_place`` reads all waiting events. So it is called only after as many have been counted or sent.
-        if self._events_since_check < waiting_count:
-            return
-        self._events_since_check = 0
-        if self.conflation.oldest_place() >= self._next_waiting_since.total_events:
-            self.waiting_since = self._next_waiting_since
-            self._next_waiting_since = self.position
-
-
 class ConflatedStream:
-    """One stream, for all clients that share it. Its batches are numbered from 0.
+    """One stream, for all clients that share it.
 
+    :ivar batches: the newest batches, from which the readers take theirs.
     :ivar reader_count: how many readers have joined and not left.
     :ivar reserved_share_count: how many of them need a share of the budget for messages beside the stream.
-    :ivar last_transition_batch: the number of the newest batch with a transition; -1: there is none.
     """
 
     def __init__(
@@ -169,9 +111,9 @@ class ConflatedStream:
         :param max_waiting_keys: returns how many phases and gauges may wait, which depends on the number of streams.
         :param on_left: called when the last reader has left.
         """
+        self.batches = BatchBuffer(KEPT_BATCHES, KEPT_BYTES)
         self.reader_count = 0
         self.reserved_share_count = 0
-        self.last_transition_batch = -1
         self._source = source
         self._filter = event_filter
         self._encoder = encoder
@@ -184,38 +126,35 @@ class ConflatedStream:
         self._min_batch_bytes = min_batch_bytes(kbps)
         self._empty_batch_bytes = _measure_empty_batch(source, encoder)
 
-        self._unsent = _UnsentEvents(source.log.head)
-        self._provisional = _UnsentEvents(source.log.head, is_provisional=True)
+        self._backlog = Backlog(source.log.head)
+        self._provisional = Backlog(source.log.head, is_provisional=True)
+        # When the stream has last looked for something to send, reported its counts, and made any batch.
         self._checked_ms = now_ms
         self._reported_ms = now_ms
         self._batch_made_ms = float("-inf")
 
-        self._batches: deque[ConflatedBatch] = deque()
-        self._batch_bytes = 0
-        self._next_number = 0
-
     @property
     def position(self) -> Position:
         """The position after the last window that was read."""
-        return self._unsent.position
+        return self._backlog.position
 
     @property
     def has_unsent_events(self) -> bool:
         """Whether the next batches may have or count events that were read by now."""
-        return self.has_unreported_events or len(self._unsent.conflation) > 0
+        return self.has_unreported_events or self._backlog.conflation.other_count > 0
 
     @property
     def is_waiting(self) -> bool:
         """Whether events wait for the budget or the interval, or a reader may have some to send beside the stream."""
-        for unsent in (self._unsent, self._provisional):
-            if unsent.conflation.transitions or len(unsent.conflation):
+        for backlog in (self._backlog, self._provisional):
+            if backlog.conflation.transitions or backlog.conflation.other_count:
                 return True
         return self.reserved_share_count > 0
 
     @property
     def has_unreported_events(self) -> bool:
         """Whether there were events since the last batch."""
-        return self._unsent.conflation.events > 0
+        return self._backlog.conflation.counted_events > 0
 
     # Readers.
 
@@ -223,10 +162,10 @@ class ConflatedStream:
         """Add a reader at the head."""
         self.read_windows(now_ms)
         # The interval may have held transitions back. The new reader has them already, so they can't be in its batches.
-        if self._unsent.conflation.transitions:
-            self._make_batch(self._unsent, now_ms)
+        if self._backlog.conflation.transitions:
+            self._make_batch(self._backlog, now_ms)
         self.reader_count += 1
-        return JoinPoint(batch_number=self._next_number, counts=self._unsent.conflation.counts, position=self.position)
+        return JoinPoint(self.batches.next_number, self._backlog.conflation.counts, self.position)
 
     def remove_reader(self) -> None:
         """Remove a reader."""
@@ -251,22 +190,6 @@ class ConflatedStream:
         if not self.reserved_share_count:
             self._budget.set_kbps(self._kbps)
 
-    def get_batch(self, number: int) -> ConflatedBatch | None:
-        """Return the batch with this number; ``None``: there is none yet.
-
-        :raises TooFarBehind: it is no longer kept.
-        """
-        if number >= self._next_number:
-            return None
-        oldest_number = self._next_number - len(self._batches)
-        if number < oldest_number:
-            raise TooFarBehind(f"batch {number} is no longer kept")
-        return self._batches[number - oldest_number]
-
-    def has_made_batch(self, number: int) -> bool:
-        """Return whether the batch with this number was made."""
-        return number < self._next_number
-
     # The log.
 
     def has_windows_to_read(self) -> bool:
@@ -282,16 +205,16 @@ class ConflatedStream:
         if self.position.seq < log.tail.seq:
             self._restart_at_head()
         while window := log.window_after(self.position):
-            self._add_window(self._unsent, window, now_ms)
-        self._make_batch_if_useful(self._unsent, now_ms)
+            self._add_window(self._backlog, window, now_ms)
+        self._make_batch_if_useful(self._backlog, now_ms)
 
         are_counts_overdue = self.has_unreported_events and now_ms - self._reported_ms >= MAX_UNREPORTED_MS
         if are_counts_overdue and self._allows_empty_batch(now_ms):
-            self._make_batch(self._unsent, now_ms)
+            self._make_batch(self._backlog, now_ms)
 
         if self._source.stalling.stall is None:
             # Provisional events that still wait are dropped. They are read again from the log.
-            self._provisional = _UnsentEvents(log.head, is_provisional=True)
+            self._provisional = Backlog(log.head, is_provisional=True)
         else:
             self._read_provisional_windows(now_ms)
 
@@ -307,43 +230,40 @@ class ConflatedStream:
 
     def _restart_at_head(self) -> None:
         """Continue at the head: the next windows are no longer in memory, so no reader can follow."""
-        # A number is skipped, so that even a reader that has read all batches gets ``TooFarBehind``.
-        self._next_number += 1
-        self._batches.clear()
-        self._batch_bytes = 0
-        self._unsent = _UnsentEvents(self._source.log.head)
+        self.batches.drop_all()
+        self._backlog = Backlog(self._source.log.head)
 
-    def _add_window(self, unsent: _UnsentEvents, window: Window, now_ms: float) -> None:
-        unsent.move_to(window.position)
+    def _add_window(self, backlog: Backlog, window: Window, now_ms: float) -> None:
+        backlog.move_to(window.position)
         digest = self._source.get_digest(window, self._filter)
-        if not unsent.is_provisional:
+        if not backlog.is_provisional:
             self._source.store_live_step(window, self._filter, digest)
         if digest is None:
             return
-        if unsent.start_ms is None:
-            unsent.start_ms = window.start_ms
-        unsent.conflation.add_digest(digest, self._max_waiting_keys())
-        is_message_full = len(unsent.conflation.transitions) >= MAX_EVENTS or unsent.transition_bytes >= MAX_BYTES
+        if backlog.start_ms is None:
+            backlog.start_ms = window.start_ms
+        backlog.conflation.add_digest(digest, self._max_waiting_keys())
+        is_message_full = len(backlog.conflation.transitions) >= MAX_EVENTS or backlog.transition_bytes >= MAX_BYTES
         if is_message_full:
-            self._make_batch(unsent, now_ms)
+            self._make_batch(backlog, now_ms)
 
     # Batches.
 
-    def _make_batch_if_useful(self, unsent: _UnsentEvents, now_ms: float) -> None:
+    def _make_batch_if_useful(self, backlog: Backlog, now_ms: float) -> None:
         interval_ms = self._interval_ms
         has_batch_in_interval = interval_ms > 0 and self._batch_made_ms // interval_ms == now_ms // interval_ms
         if has_batch_in_interval:
             return
-        conflation = unsent.conflation
-        # Transitions do not wait for the budget. The length of a conflation counts only its other events.
-        if conflation.transitions or (len(conflation) and self._allows_useful_batch(conflation, now_ms)):
-            self._make_batch(unsent, now_ms)
+        conflation = backlog.conflation
+        # Transitions do not wait for the budget.
+        if conflation.transitions or (conflation.other_count and self._allows_useful_batch(conflation, now_ms)):
+            self._make_batch(backlog, now_ms)
 
     def _allows_useful_batch(self, conflation: Conflation, now_ms: float) -> bool:
         """Return whether the budget allows a batch of the minimum size, or one with all waiting events."""
         room_bytes = self._budget.available_bytes(now_ms) - self._empty_batch_bytes
         needed_bytes = self._min_batch_bytes - self._empty_batch_bytes
-        if len(conflation) <= MAX_MEASURED_EVENTS:
+        if conflation.other_count <= MAX_MEASURED_EVENTS:
             needed_bytes = min(needed_bytes, conflation.waiting_bytes())
         # With the smallest budgets, a batch of the minimum size has no room for any event.
         return 0 < needed_bytes <= room_bytes
@@ -353,22 +273,22 @@ class ConflatedStream:
         needed_bytes = min(self._empty_batch_bytes, int(max_credit_bytes(self._kbps)))
         return self._budget.available_bytes(now_ms) >= needed_bytes
 
-    def _make_batch(self, unsent: _UnsentEvents, now_ms: float) -> None:
+    def _make_batch(self, backlog: Backlog, now_ms: float) -> None:
         """Make a batch of all transitions, and of as many other events as the budget allows."""
-        conflation = unsent.conflation
+        conflation = backlog.conflation
         transitions = self._encoder.events(conflation.transitions)
         others = self._take_others(conflation, transitions, now_ms)
         counts = conflation.counts
-        start_ms = unsent.batch_start_ms
+        start_ms = backlog.batch_start_ms
 
         position_text = None
-        if not unsent.is_provisional:
-            position_text = self._source.frames.position_text(unsent.position)
+        if not backlog.is_provisional:
+            position_text = self._source.frames.position_text(backlog.position)
             self._reported_ms = now_ms
         frame = make_live_batch(
             self._encoder,
             start_ms=start_ms,
-            position=unsent.position,
+            position=backlog.position,
             events=[*transitions, *(event for _, event in others)],
             counts=counts,
             position_text=position_text,
@@ -380,7 +300,7 @@ class ConflatedStream:
             size_bytes += UNSENT_CHARACTERS
         self._budget.spend(size_bytes, now_ms)
         self._batch_made_ms = now_ms
-        unsent.end_batch(len(others))
+        backlog.end_batch(len(others))
 
         batch = ConflatedBatch(
             frame=frame,
@@ -388,12 +308,12 @@ class ConflatedStream:
             others=others,
             counts=counts,
             start_ms=start_ms,
-            position=unsent.position,
-            is_provisional=unsent.is_provisional,
-            waiting_since=unsent.waiting_since,
+            position=backlog.position,
+            is_provisional=backlog.is_provisional,
+            waiting_since=backlog.waiting_since,
             has_waiting_values=conflation.has_values,
         )
-        self._keep_batch(batch)
+        self.batches.append_batch(batch)
 
     def _take_others(self, conflation: Conflation, transitions: Sequence[bytes], now_ms: float) -> list[PlacedEvent]:
         """Remove the phases, gauges and logs that fit in a batch beside these transitions, and return them encoded."""
@@ -407,15 +327,6 @@ class ConflatedStream:
             max_events=MAX_EVENTS - len(transitions),
             encode=lambda event: encoder.events([event])[0],
         )
-
-    def _keep_batch(self, batch: ConflatedBatch) -> None:
-        if batch.transitions:
-            self.last_transition_batch = self._next_number
-        self._batches.append(batch)
-        self._next_number += 1
-        self._batch_bytes += batch.size_bytes
-        while len(self._batches) > 1 and (len(self._batches) > KEPT_BATCHES or self._batch_bytes > KEPT_BYTES):
-            self._batch_bytes -= self._batches.popleft().size_bytes
 
 
 class ConflatedStreams:

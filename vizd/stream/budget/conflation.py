@@ -39,13 +39,13 @@ def _admit(
 class Conflation:
     """The waiting events of one stream. Each is kept with its place: the number of events before it in the log.
 
-    :ivar events: how many have passed the filter since the last batch.
+    :ivar counted_events: how many have passed the filter since the last batch.
     :ivar counts: the same by type, in the order of the catalogue.
     :ivar transitions: those that were not sent yet, in order.
     """
 
     def __init__(self) -> None:
-        self.events = 0
+        self.counted_events = 0
         self.counts: Sequence[int] = [0] * len(TYPES)
         self.transitions: list[bytes] = []
         self._phases: dict[bytes, PlacedEvent] = {}
@@ -55,8 +55,9 @@ class Conflation:
         self._queues: Sequence[dict[Any, PlacedEvent]] = (self._phases, self._gauges, self._logs)
         self._first_queue = 0
 
-    def __len__(self) -> int:
-        """Return how many phases, gauges and logs wait."""
+    @property
+    def other_count(self) -> int:
+        """How many events other than transitions wait: phases, gauges and logs."""
         return len(self._phases) + len(self._gauges) + len(self._logs)
 
     @property
@@ -76,7 +77,7 @@ class Conflation:
         :param max_keys: how many phases and gauges may wait. Beyond that, a new phase displaces a gauge. Other events
             with new keys are only counted.
         """
-        self.events += digest.events
+        self.counted_events += digest.events
         # A new list, because join points refer to the old one.
         self.counts = list(map(add, self.counts, digest.counts))
         self.transitions += digest.transitions
@@ -134,11 +135,11 @@ class Conflation:
             # Deleted together: a dict that loses its first entries one by one is searched from its start each time.
             for key in done_keys:
                 del queue[key]
-        self._first_queue += 1
+        self._first_queue = (self._first_queue + 1) % len(self._queues)
         return sorted(taken)
 
     def reset_counts(self) -> None:
         """Forget the counts and the transitions, which a batch has reported. Phases, gauges and logs stay."""
-        self.events = 0
+        self.counted_events = 0
         self.counts = [0] * len(TYPES)
         self.transitions = []
