@@ -1,8 +1,8 @@
-"""Tests of ``vizd.stream.live``."""
+"""Tests of ``vizd.stream.lag_limit``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.stream.live import LagLimit
+from vizd.stream.lag_limit import LagLimit
 
 
 class LagLimitTests(SynchronousTestCase):

@@ -9,6 +9,9 @@ The cursor is in one of these modes:
 
 Events that the client has not read stay in the log. If they are deleted, or the client exceeds its ``LagLimit``, it
 receives a ``gap``. A page that was read can be dropped at any time, because the position changes only when it is sent.
+
+The state is the newest event of each key. A client can have it sent at the start, after a gap, and with a new filter.
+Live events wait until it is complete, unless it is postponed: see ``MAX_STATE_DELAY_MS``.
 """
 
 from collections import Counter
@@ -26,10 +29,11 @@ from vizd.stream.gaps import SkipReason, restart_gap, skipped_gap
 from vizd.stream.head_reader import HeadReader
 from vizd.stream.history import PageRequest, ReadRequest
 from vizd.stream.interfaces import ICursor, IEncoder, StreamStart
+from vizd.stream.lag_limit import LagLimit
 from vizd.stream.position import is_before_state, parse_position_of
 from vizd.stream.snapshot import Snapshot, StateRequest
 
-__all__ = ["CATCH_UP_WINDOWS", "MAX_LAG_MS", "LagLimit", "LiveCursor"]
+__all__ = ["CATCH_UP_WINDOWS", "MAX_LAG_MS", "LiveCursor"]
 
 MAX_LAG_MS = 10_000
 """How far a client may be behind the head, unless it chooses another ``max_lag_ms``."""
@@ -44,38 +48,6 @@ CATCH_UP_BYTES = {"json": 640 << 10, "messagepack": 96 << 10}
 that: JSON is only copied, and MessagePack has to be made from it."""
 FILTERED_CATCH_UP_BYTES = {"json": 384 << 10, "messagepack": 128 << 10}
 """The same with a filter, which has to split the JSON into events."""
-
-
-class LagLimit:
-    """How far one client may be behind the head of the log. Beyond that it continues at the head.
-
-    A client that catches up is behind from the start, so only falling back counts: its lag may exceed the smallest
-    that it has had so far by ``max_lag_ms``.
-    """
-
-    def __init__(self, max_lag_ms: int) -> None:
-        """
-        :param max_lag_ms: 0: no limit.
-        """
-        self._max_lag_ms = max_lag_ms
-        self._min_lag_ms = 0
-
-    @property
-    def is_catching_up(self) -> bool:
-        """Whether the client has not reached the head since ``start_catching_up``."""
-        return self._min_lag_ms > 0
-
-    def start_catching_up(self, lag_ms: int) -> None:
-        """Allow the current lag, because the client could not receive these windows before."""
-        self._min_lag_ms = lag_ms
-
-    def record_lag(self, lag_ms: int) -> None:
-        """Update the smallest lag of a client that catches up."""
-        self._min_lag_ms = min(self._min_lag_ms, lag_ms)
-
-    def is_exceeded(self, lag_ms: int) -> bool:
-        """Return whether the client has to skip windows."""
-        return self._max_lag_ms > 0 and lag_ms > self._min_lag_ms + self._max_lag_ms
 
 
 class _StateScope(NamedTuple):
