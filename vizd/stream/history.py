@@ -1,7 +1,9 @@
 """A history: a range of the log that a client has requested, oldest window first, beside its live stream.
 
-The cursor does no I/O. Its owner reads the page that ``next_request`` describes, and passes it to ``add_page``. Live
-streams that are behind the head make the same requests. Histories over HTTP share the ``ReadSlots``.
+``HistoryCursor`` does no I/O. Its owner reads the page that ``next_request`` describes, and passes it to ``add_page``.
+Live streams that are behind the head request their pages in the same way.
+
+Histories over HTTP do not use the cursor. They share its ``PAGE_LIMITS``, and compete with it for the ``ReadSlots``.
 """
 
 from collections import deque
@@ -117,7 +119,7 @@ class HistoryCursor:
         self._parts: deque[SelectedEvents] = deque()
         self._snapshot: Snapshot | None = None
         if state_request is not StateRequest.NONE:
-            self._snapshot = Snapshot(self._position, event_filter, state_request, encoder, frames)
+            self._snapshot = Snapshot(self._position, event_filter, state_request, encoder, frames, in_history=True)
         self._first_batch: _FirstBatch | None = None
         self._batch_count = 0
         self._event_count = 0
@@ -187,7 +189,7 @@ class HistoryCursor:
             self._gap = None
             return make_message(message, self._encoder)
         if self._snapshot:
-            frame = self._snapshot.pull(in_history=True)
+            frame = self._snapshot.pull()
             if self._snapshot.ended:
                 self._snapshot = None
             return frame

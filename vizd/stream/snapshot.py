@@ -9,6 +9,7 @@ The state is the newest event of each key. A view of it never changes, so the cl
 """
 
 import enum
+import sys
 from collections import Counter
 from dataclasses import dataclass
 from typing import Any, Protocol
@@ -24,6 +25,8 @@ __all__ = ["BATCH_EVENTS", "ScanStep", "Snapshot", "StateRequest", "ViewRequest"
 
 BATCH_EVENTS = 1_000
 """The maximum number of events in one batch of a state, as the manual promises."""
+_MAX_NEWEST_EVENTS = 5_000
+"""The limit of a state with ``state=true``, as the manual promises. It bounds how long live events wait for a state."""
 
 
 class StateRequest(enum.Enum):
@@ -39,7 +42,11 @@ class StateRequest(enum.Enum):
     @property
     def max_events(self) -> int:
         """The maximum number of events."""
-        return _MAX_EVENTS[self]
+        if self is StateRequest.NONE:
+            return 0
+        if self is StateRequest.ALL:
+            return sys.maxsize
+        return _MAX_NEWEST_EVENTS
 
     @property
     def explicit(self) -> "StateRequest":
@@ -47,14 +54,6 @@ class StateRequest(enum.Enum):
         if self is StateRequest.ALL:
             return StateRequest.ALL
         return StateRequest.NEWEST
-
-
-_MAX_EVENTS = {
-    StateRequest.NONE: 0,
-    StateRequest.NEWEST: 5_000,
-    StateRequest.ONCE: 5_000,
-    StateRequest.ALL: 2**63,
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,7 +95,13 @@ class Snapshot:
         encoder: IEncoder,
         frames: FrameCache,
         changed_after_ms: int | None = None,
+        *,
+        in_history: bool = False,
     ) -> None:
+        """
+        :param in_history: the state belongs to a history. Its messages have no position, because a position is where
+            the live stream resumes.
+        """
         self.state_request = state_request
         self.changed_after_ms = changed_after_ms
         self.view: View | None = None
@@ -105,6 +110,7 @@ class Snapshot:
         self._filter = event_filter
         self._encoder = encoder
         self._frames = frames
+        self._in_history = in_history
         self._scan: OrderedStateScan | None = None
         self._batch_count = 0
 
@@ -133,12 +139,8 @@ class Snapshot:
         # The last batch has further fields, so a full batch waits until one more event shows that it is not the last.
         return self._scan.can_take(BATCH_EVENTS + 1)
 
-    def pull(self, *, in_history: bool = False) -> Frame | None:
-        """Return the next message; ``None``: it needs what ``next_request`` returns, or has ended.
-
-        :param in_history: the state belongs to a history. Its messages have no position, because a position is where
-            the live stream resumes.
-        """
+    def pull(self) -> Frame | None:
+        """Return the next message; ``None``: it needs what ``next_request`` returns, or has ended."""
         scan = self._scan
         if scan is None or not self.is_due():
             return None
@@ -146,11 +148,11 @@ class Snapshot:
         self.ended = scan.is_exhausted
         # An empty state has no batch that could have its position.
         if not facets:
-            if in_history:
+            if self._in_history:
                 return None
             return self._frames.position_message(self._position, self._encoder)
 
-        key = self._batch_key(in_history)
+        key = self._batch_key()
         self._batch_count += 1
         return self._frames.state_batch(
             key,
@@ -158,10 +160,10 @@ class Snapshot:
             fragments=fragments,
             counts=count_by_type(Counter(facets).items()),
             encoder=self._encoder,
-            extras=self._batch_extras(in_history, scan.is_truncated),
+            extras=self._batch_extras(scan.is_truncated),
         )
 
-    def _batch_key(self, in_history: bool) -> tuple[Any, ...]:
+    def _batch_key(self) -> tuple[Any, ...]:
         """Return all that the next batch depends on, so that equal clients share it."""
         return (
             self._filter,
@@ -170,16 +172,16 @@ class Snapshot:
             self.state_request,
             self.changed_after_ms,
             self._batch_count,
-            in_history,
+            self._in_history,
         )
 
-    def _batch_extras(self, in_history: bool, is_truncated: bool) -> dict[str, Any]:
+    def _batch_extras(self, is_truncated: bool) -> dict[str, Any]:
         """Return the fields of the next batch besides its data."""
         extras: dict[str, Any] = {}
-        if in_history:
+        if self._in_history:
             extras["history"] = True
         extras["snapshot"] = True
-        if self.ended and not in_history:
+        if self.ended and not self._in_history:
             extras["position"] = self._frames.position_text(self._position)
         if self.ended and is_truncated:
             extras["truncated"] = True
