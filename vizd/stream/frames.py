@@ -1,9 +1,9 @@
 """Makes the messages to clients, each only once for all clients that receive the same one.
 
-    window ─▶ SelectedEvents, a "part": its events that pass a filter ─▶ Frame: one encoded message, of several parts
+A batch of events is made in two steps. ``select_events`` applies a filter to one window of the log; its result is
+called a *part*. ``make_batch`` joins the parts of one or more windows into a ``Frame``: one encoded message.
 
-The functions do these steps. ``FrameCache`` keeps their results: the first reader that needs a frame makes it, and
-equal readers get it from there.
+``FrameCache`` keeps parts and frames, so that only the first client that needs one has to make it.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -228,7 +228,7 @@ class FrameCache:
         """
         key = (event_filter, encoder.name, parts[0].seq, position.seq, is_before_state)
         text = self.position_text(position, is_before_state=is_before_state)
-        return self._batch(key, parts, encoder, {"position": text})
+        return self._cached_batch(key, parts, encoder, {"position": text})
 
     def provisional_batch(
         self, parts: Sequence[SelectedEvents], event_filter: Filter, encoder: IEncoder, through_seq: int
@@ -238,9 +238,9 @@ class FrameCache:
         :param through_seq: the seq of the last window that was read, even if none of its events passes the filter.
         """
         key = (event_filter, encoder.name, parts[0].seq, through_seq, "provisional")
-        return self._batch(key, parts, encoder, {"provisional": True})
+        return self._cached_batch(key, parts, encoder, {"provisional": True})
 
-    def _batch(
+    def _cached_batch(
         self, key: tuple[Any, ...], parts: Sequence[SelectedEvents], encoder: IEncoder, extras: dict[str, Any]
     ) -> Frame:
         if key in self._batches:
@@ -300,20 +300,20 @@ class FrameCache:
 
     def finding_message(self, finding: Finding, encoder: IEncoder) -> Frame:
         """Return a ``finding`` message, from a cache."""
-        return self._update("finding", finding.change, encoder, lambda: finding.fields(self.position_text))
+        return self._cached_update("finding", finding.change, encoder, lambda: finding.fields(self.position_text))
 
     def incident_message(self, incident: Incident, encoder: IEncoder) -> Frame:
         """Return an ``incident`` message, from a cache."""
-        return self._update("incident", incident.change, encoder, lambda: incident.fields(self.position_text))
+        return self._cached_update("incident", incident.change, encoder, lambda: incident.fields(self.position_text))
 
     def summary_message(self, summary: Summary, change: int, encoder: IEncoder) -> Frame:
         """Return a ``summary`` message, from a cache.
 
         :param change: identifies this version of the summary, as ``change`` does for a finding or an incident.
         """
-        return self._update("summary", change, encoder, summary.fields)
+        return self._cached_update("summary", change, encoder, summary.fields)
 
-    def _update(
+    def _cached_update(
         self, message_type: str, change: int, encoder: IEncoder, make_fields: Callable[[], dict[str, Any]]
     ) -> Frame:
         key = message_type, change, encoder.name

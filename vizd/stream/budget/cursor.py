@@ -7,8 +7,9 @@ The cursor is in one of these modes:
     joined         it reads the conflated stream that it shares with equal clients, and sends the ``RemainingState``
     paused         the client has paused it
 
-A cursor that is too far behind its conflated stream leaves it, and catches up in the same way. ``UnsentState``
-records what it has counted and not sent, and ``ClientBudget`` what it has sent.
+It passes through the first three in this order. A new filter, a pause, or too much lag makes it leave its stream and
+start again as "behind". Across these changes, ``UnsentState`` records what the client still has to receive, and
+``ClientBudget`` what it was sent recently.
 
 Invariants: each event is counted, and each transition is sent, except in a ``gap``. A slow client gets no gap as long
 as the log has its windows.
