@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 
 from vizd.eventlog.window import PublisherMark
 from vizd.eventlog.window_builder import ReceivedMessage
-from vizd.events.decode import Decoder
+from vizd.events.decode import Decoded, Decoder
 from vizd.events.facet import Facets
 from vizd.events.fsync_templates import FsyncTemplates
 from vizd.events.watchers import is_watcher
@@ -123,15 +123,7 @@ class EventReceiver:
         account = self._registry.account_message(stream, piece.first_seq, count, piece.dropped)
         first_new_seq = piece.first_seq + account.duplicates
         has_new_events = count > account.duplicates
-
-        if is_watcher(known.publisher.incarnation):
-            decoder = self._decoder_for_watcher(piece, known)
-        decoded = decoder.decode_message(piece, account.duplicates, self._now_ms())
-        for rejection in decoded.rejections:
-            call.add_rejection(first_new_seq + rejection.index, rejection.field, rejection.reason)
-        received = len(decoded.fragments)
-        invalid = len(decoded.rejections)
-        self._registry.add_event_counts(known, received, invalid, decoded.unknown)
+        decoded = self._decode_piece(call, known, piece, decoder, account.duplicates)
 
         is_waiting = self._turns.is_behind(call.usage)
         has_waiting_changed = is_waiting != call.is_marked_waiting
@@ -152,9 +144,9 @@ class EventReceiver:
             publisher=known.publisher,
             first_seq=first_new_seq,
             last_seq=known.received_through,
-            events=received,
+            events=len(decoded.fragments),
             lost=account.lost,
-            invalid=invalid,
+            invalid=len(decoded.rejections),
             unknown=decoded.unknown,
             skew_ms=skew_ms,
             restated=piece.restated,
@@ -163,6 +155,18 @@ class EventReceiver:
         )
         size_bytes = sum(map(len, decoded.fragments))
         self._inbox.append_message(ReceivedMessage(mark, decoded.facets, decoded.fragments, size_bytes))
+
+    def _decode_piece(
+        self, call: PublishCall, known: KnownPublisher, piece: Events, decoder: Decoder, duplicates: int
+    ) -> Decoded:
+        """Decode the events after the first ``duplicates``, count them, and report the invalid ones in the next ack."""
+        if is_watcher(known.publisher.incarnation):
+            decoder = self._decoder_for_watcher(piece, known)
+        decoded = decoder.decode_message(piece, duplicates, self._now_ms())
+        for rejection in decoded.rejections:
+            call.add_rejection(piece.first_seq + duplicates + rejection.index, rejection.field, rejection.reason)
+        self._registry.add_event_counts(known, len(decoded.fragments), len(decoded.rejections), decoded.unknown)
+        return decoded
 
     def _decoder_for_watcher(self, message: Events, known: KnownPublisher) -> Decoder:
         """Return a decoder for a message on a watcher's own stream.
