@@ -83,3 +83,26 @@ class LogRateLimiterTests(SynchronousTestCase):
         self.assertEqual(self.messages()[5:], ["... 3 more in the last 60 s, such as: no"])
         self.clock.advance(60)
         self.assertEqual(self.messages(), [])
+
+    def test_flush_writes_a_summary_at_the_level_of_its_events(self) -> None:
+        for _ in range(6):
+            self.log.error("no")
+        self.limiter.flush()
+        self.assertEqual([event["log_level"] for event in self.passed], [LogLevel.error] * 6)
+
+    def test_errors_are_not_hidden_by_warnings_with_the_same_format(self) -> None:
+        for level in (LogLevel.warn, LogLevel.error):
+            for _ in range(6):
+                self.log.emit(level, "no")
+        self.clock.advance(60)
+        levels = [event["log_level"].name for event in self.passed]
+        self.assertEqual(levels, ["warn"] * 5 + ["error"] * 5 + ["warn", "error"])
+
+    def test_events_without_room_for_a_group_are_summarised_at_their_own_level(self) -> None:
+        for number in range(LogRateLimiter.MAX_GROUPS + 1):
+            self.log.warn("{x}", x=number, about=str(number))
+        for _ in range(6):
+            self.log.error("no")
+        self.passed.clear()
+        self.clock.advance(60)
+        self.assertEqual([(event["log_level"], event["more"]) for event in self.passed], [(LogLevel.error, 1)])

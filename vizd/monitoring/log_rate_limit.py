@@ -20,13 +20,10 @@ __all__ = ["LogRateLimiter"]
 class _Key(NamedTuple):
     """What similar events have in common."""
 
-    namespace: str
-    format: str
-    about: str
-
-
-_OTHER_EVENTS = _Key(namespace="", format="", about="")
-"""The key of all events for which there is no room for a group of their own."""
+    level: LogLevel
+    namespace: str = ""
+    format: str = ""
+    about: str = ""
 
 
 @dataclass(slots=True)
@@ -47,10 +44,10 @@ class _EventGroup:
 class LogRateLimiter:
     """Forwards at most ``BURST`` similar warnings or errors in ``INTERVAL_S``, and all events of lower levels.
 
-    Events are similar if they have the same source, format and field ``about``. The field distinguishes events that
-    have the same format but different subjects. Can be called from any thread.
+    Events are similar if they have the same level, source, format and field ``about``. The field distinguishes events
+    that have the same format but different subjects. Can be called from any thread.
 
-    :cvar MAX_GROUPS: the most groups of similar events at one time. It limits the memory; further events share a group.
+    :cvar MAX_GROUPS: limits the memory. While there are this many groups, further events share one for each level.
     """
 
     BURST = 5
@@ -84,7 +81,7 @@ class LogRateLimiter:
             if group is None:
                 group = _EventGroup()
                 self._groups[key] = group
-                self._call_later(self.INTERVAL_S, lambda: self._end_interval(key, event["log_level"]))
+                self._call_later(self.INTERVAL_S, lambda: self._end_interval(key))
             if group.forwarded < self.BURST:
                 group.forwarded += 1
                 self._observer(event)
@@ -95,15 +92,16 @@ class LogRateLimiter:
 
     def _key(self, event: LogEvent) -> _Key:
         key = _Key(
+            level=level_of(event),
             namespace=str(event.get("log_namespace")),
             format=str(event.get("log_format")),
             about=str(event.get("about", "")),
         )
         if key in self._groups or len(self._groups) < self.MAX_GROUPS:
             return key
-        return _OTHER_EVENTS
+        return _Key(key.level)
 
-    def _end_interval(self, key: _Key, level: object) -> None:
+    def _end_interval(self, key: _Key) -> None:
         """Log the summary of a group, if it has suppressed events, and forget the group."""
         with self._lock:
             group = self._groups.pop(key, None)
@@ -111,7 +109,7 @@ class LogRateLimiter:
                 self._observer(
                     {
                         "log_time": self._now_s(),
-                        "log_level": level,
+                        "log_level": key.level,
                         "log_namespace": key.namespace,
                         "log_format": "... {more:,} more in the last {seconds} s, such as: {like}",
                         "more": group.suppressed,
@@ -124,4 +122,4 @@ class LogRateLimiter:
         """Log all summaries now. Called when the reactor stops."""
         with self._lock:
             for key in list(self._groups):
-                self._end_interval(key, LogLevel.warn)
+                self._end_interval(key)
