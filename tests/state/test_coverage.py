@@ -209,6 +209,23 @@ class CoverageTests(Case):
         self.assertEqual((covered.status, covered.lost), ("lossy", 0))
         self.assertEqual(self.coverage.range_coverage(8, 10_000, 11_000), RangeCoverage(0, 0))
 
+    def test_a_counted_loss_in_a_second_with_unreadable_windows_is_not_reported_as_the_total(self) -> None:
+        self.fold(10_000, mark(7, connected=True), mark(8, 2, connected=True))
+        self.fold(11_200, mark(7, lost=3))
+        self.coverage.skip_unreadable(14_700)
+        self.fold(14_700, mark(8, 2, lost=3))
+        for node in (7, 8):
+            self.assertEqual(self.described()[node]["lost"], [{"from_ms": 11_000, "to_ms": 15_000, "events": None}])
+            self.assertEqual(self.coverage.range_coverage(node, 11_000, 15_000), RangeCoverage(0, 0, is_uncertain=True))
+
+    def test_a_counted_loss_next_to_unreadable_windows_is_listed_separately(self) -> None:
+        self.fold(10_000, mark(7, connected=True, lost=2))
+        self.fold(11_200)
+        self.coverage.skip_unreadable(14_700)
+        self.fold(14_700)
+        self.fold(15_100, mark(7, lost=3))
+        self.assertEqual([span["events"] for span in self.described()[7]["lost"]], [2, None, 3])
+
     def test_an_answer_has_the_documented_format(self) -> None:
         self.fold(10_000, mark(7, connected=True, skew_ms=-20))
         self.fold(11_300, mark(7, events=5, lost=2))

@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.search import examples, given
-from vizd.state.time_spans import Span, Spans, merge_adjacent
+from vizd.state.time_spans import UNKNOWN_COUNT, Span, Spans, merge_adjacent
 
 U64_MAX = 2**64 - 1
 
@@ -79,6 +79,15 @@ class SpansTests(SynchronousTestCase):
             spans.add_span(hours[-1] + 2_000 * second + 2_000, hours[-1] + 2_000 * second + 3_000, 1)
         distant = [span for span in spans if span.from_ms < hours[-1]]
         self.assertEqual(distant, [(hour, hour + 1_000, 1) for hour in hours[:-1]])
+
+    def test_an_unknown_number_stays_unknown_when_too_many_spans_are_merged(self) -> None:
+        spans = Spans()
+        spans.add_span(0, 1_000, UNKNOWN_COUNT)
+        for second in range(1, Spans.MAX + 1):
+            spans.add_span(second * 1_000, second * 1_000 + 1_000, 1)
+        first, *others = spans
+        self.assertEqual(first, (0, 4_000, UNKNOWN_COUNT))
+        self.assertTrue(all(span.has_count for span in others))
 
     def test_adjacent_spans_are_merged(self) -> None:
         spans = [Span(0, 1, 1), Span(1, 3, 2), Span(4, 5, 3), Span(5, 6, 4)]

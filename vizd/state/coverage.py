@@ -24,7 +24,7 @@ from vizd.state.codec import KeyframeCodec
 from vizd.state.received_counts import ReceivedCounts
 from vizd.state.rounding import divide_up, round_down, round_up
 from vizd.state.snapshots import CopiedDict, Entries
-from vizd.state.time_spans import Span, Spans, merge_adjacent
+from vizd.state.time_spans import UNKNOWN_COUNT, Span, Spans, merge_adjacent
 
 __all__ = ["COMPLETE", "DISCONNECTED", "LOSSY", "Coverage", "RangeCoverage"]
 
@@ -32,8 +32,6 @@ COMPLETE = "complete"
 LOSSY = "lossy"
 DISCONNECTED = "disconnected"
 
-UNKNOWN_COUNT = 0
-"""``Span.events`` of a loss of unknown size. Merged with a loss of known size, the span has only the known number."""
 _SECOND_MS = 1_000
 _TRIM_EVERY_MS = 10_000
 """Trimming iterates over all nodes, so it is done rarely. Until then, answers leave out what is too old."""
@@ -294,7 +292,7 @@ class Coverage:
         return RangeCoverage(
             lost=sum(span.events for span in lost),
             disconnected_ms=sum(span.to_ms - span.from_ms for span in disconnected),
-            is_uncertain=any(span.events == UNKNOWN_COUNT for span in lost),
+            is_uncertain=not all(span.has_count for span in lost),
         )
 
     def step_statuses(self, node: int, from_ms: int, step_ms: int, count: int) -> list[str | None]:
@@ -385,5 +383,5 @@ def _describe_node(number: int, node: NodeCoverage, from_ms: int, to_ms: int) ->
 
 
 def _describe_loss(span: Span) -> dict[str, int | None]:
-    events = None if span.events == UNKNOWN_COUNT else span.events
+    events = span.events if span.has_count else None
     return {"from_ms": span.from_ms, "to_ms": span.to_ms, "events": events}

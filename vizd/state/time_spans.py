@@ -1,7 +1,8 @@
 """A bounded list of time spans. ``coverage`` keeps in it when a node has lost events, and when it was disconnected.
 
 If there are too many, neighbouring spans are merged, and the time between them becomes part of the merged span. So a
-complete time can be reported as lossy or disconnected, but never the other way round.
+complete time can be reported as lossy or disconnected, but never the other way round. A merged span has the sum of the
+events. If the number of one part is unknown, so is the sum.
 """
 
 from array import array
@@ -12,8 +13,10 @@ from typing import NamedTuple
 
 from vizd.state.codec import pack_column, unpack_column
 
-__all__ = ["Span", "Spans", "merge_adjacent"]
+__all__ = ["UNKNOWN_COUNT", "Span", "Spans", "merge_adjacent"]
 
+UNKNOWN_COUNT = 0
+"""``Span.events`` if the number is not known. Keyframes store it; a known number is at least 1."""
 _MAX_EVENTS = 2**64 - 1
 """The highest count that a span can store. Nodes report their own losses, so a sum can be higher."""
 _FIRST_CELL_MS = 2_000
@@ -25,7 +28,12 @@ class Span(NamedTuple):
 
     from_ms: int
     to_ms: int
-    events: int = 0
+    events: int = UNKNOWN_COUNT
+
+    @property
+    def has_count(self) -> bool:
+        """Whether the number of events is known."""
+        return self.events != UNKNOWN_COUNT
 
 
 class Spans:
@@ -60,11 +68,11 @@ class Spans:
         spans._events = unpack_column("Q", events)
         return spans
 
-    def add_span(self, from_ms: int, to_ms: int, events: int = 0) -> None:
+    def add_span(self, from_ms: int, to_ms: int, events: int = UNKNOWN_COUNT) -> None:
         """Add a span that does not start before the newest one. If the two overlap, they are merged."""
         if self._to_ms and from_ms < self._to_ms[-1]:
             self._to_ms[-1] = max(self._to_ms[-1], to_ms)
-            self._events[-1] = min(self._events[-1] + events, _MAX_EVENTS)
+            self._events[-1] = _total_events([self._events[-1], events])
             return
         self._append(from_ms, to_ms, min(events, _MAX_EVENTS))
         if len(self) > self.MAX:
@@ -110,10 +118,13 @@ class Spans:
 
 
 def merge_adjacent(spans: Iterable[Span]) -> list[Span]:
-    """Return the spans, with those merged that have no time between them."""
+    """Return the spans, with those merged that have no time between them.
+
+    A span with a known number of events stays apart from one without, because merging would lose the number.
+    """
     merged: list[Span] = []
     for span in spans:
-        if merged and merged[-1].to_ms == span.from_ms:
+        if merged and merged[-1].to_ms == span.from_ms and merged[-1].has_count == span.has_count:
             merged[-1] = _merge([merged[-1], span])
         else:
             merged.append(span)
@@ -121,5 +132,11 @@ def merge_adjacent(spans: Iterable[Span]) -> list[Span]:
 
 
 def _merge(spans: Sequence[Span]) -> Span:
-    events = sum(span.events for span in spans)
-    return Span(spans[0].from_ms, spans[-1].to_ms, min(events, _MAX_EVENTS))
+    events = _total_events([span.events for span in spans])
+    return Span(spans[0].from_ms, spans[-1].to_ms, events)
+
+
+def _total_events(counts: Sequence[int]) -> int:
+    if UNKNOWN_COUNT in counts:
+        return UNKNOWN_COUNT
+    return min(sum(counts), _MAX_EVENTS)
