@@ -3,6 +3,7 @@
 from tests.support.events.decoded import compaction, window_event
 from tests.support.folds.folded_cluster import START_MS, RuleTests
 from tests.support.folds.windows import mark
+from vizd.insight.cases import Cases
 
 
 class CompactionFailingTests(RuleTests):
@@ -108,6 +109,15 @@ class CompactionUnfinishedTests(RuleTests):
         self.assertClosed()
         self.wait(601_000)
         self.assertEqual([finding.open for finding in self.all], [True, False])
+
+    def test_a_compaction_that_continues_while_it_waits_for_a_finding_gets_none(self) -> None:
+        self.patch(Cases, "MAX_OPEN", 1)
+        self.happen([compaction("Start", 1), compaction("Start", 2)])
+        self.wait(601_000)
+        self.assertEqual(self.one().subject["level"], 1)
+        self.happen([compaction("Progress", 2)])
+        self.happen([compaction("Finish", 1)])
+        self.assertEqual([(finding.subject["level"], finding.open) for finding in self.all], [(1, False)])
 
     def test_a_finished_compaction_is_no_finding_and_each_level_and_shard_is_checked_separately(self) -> None:
         self.happen([compaction("Start", 1), compaction("Start", 2), compaction("Start", 1, shard=None)])
