@@ -43,9 +43,9 @@ _NODES_PER_PIECE = 16
 class RangeCoverage:
     """The coverage of a node in a time range.
 
-    :ivar lost: the number of lost events, in all seconds that overlap the range.
+    :ivar lost: the number of lost events, in all losses of known size that overlap the range.
     :ivar disconnected_ms: for how many milliseconds of the range the node was disconnected.
-    :ivar is_uncertain: more events were lost, and their number is not known.
+    :ivar is_uncertain: a loss of unknown size overlaps the range, so more than ``lost`` events may be missing.
     """
 
     lost: int
@@ -81,6 +81,59 @@ class NodeCoverage:
     lost: Spans = field(default_factory=Spans)
     disconnected: Spans = field(default_factory=Spans)
     received: ReceivedCounts = field(default_factory=ReceivedCounts)
+
+    def fold_mark(self, mark: PublisherMark, at_ms: int) -> None:
+        """Process the next mark of this node, from the window that starts at ``at_ms``."""
+        if mark.events:
+            self.received.add(at_ms, mark.events)
+        if mark.lost:
+            second_ms = round_down(at_ms, _SECOND_MS)
+            self.lost.add_span(second_ms, second_ms + _SECOND_MS, mark.lost)
+        if mark.publisher != self.publisher:
+            # Only a connect introduces a new process. If several daemons write to one log, events of the old process,
+            # or its disconnect, can arrive later.
+            if not mark.connected:
+                return
+            self.publisher = mark.publisher
+        # If the daemon makes the node wait, the measured skew includes that delay.
+        if mark.skew_ms is not None and not mark.is_waiting:
+            self.skew_ms = mark.skew_ms
+        if mark.connected is False:
+            if self.disconnected_ms is None:
+                self.disconnected_ms = at_ms
+        elif self.disconnected_ms is not None:
+            # The mark is a connect, or a message, which also needs an open stream.
+            if self.disconnected_ms < at_ms:
+                self.disconnected.add_span(self.disconnected_ms, at_ms)
+            self.disconnected_ms = None
+
+    def trim(self, before_ms: int) -> None:
+        """Delete the spans and counts that end at or before ``before_ms``."""
+        self.lost.trim(before_ms)
+        self.disconnected.trim(before_ms)
+        self.received.trim(before_ms)
+
+    def describe(self, from_ms: int, to_ms: int) -> dict[str, Any]:
+        """Return the node's item of ``/api/coverage`` for the range [from_ms, to_ms).
+
+        ``received`` counts whole slots of ``ReceivedCounts``, also at the ends of the range. ``lost`` consists of whole
+        seconds. ``disconnected`` is cut to the range. ``connected`` is the value at the end of the range; ``name`` and
+        ``skew_ms`` are the newest values.
+        """
+        lost = merge_adjacent(self.lost.overlapping(from_ms, to_ms))
+        disconnected = self.disconnected_spans(from_ms, to_ms)
+        return {
+            "node": self.publisher.node,
+            "name": self.publisher.name,
+            "connected": not self.disconnected_spans(to_ms - 1, to_ms),
+            "skew_ms": self.skew_ms,
+            "received": self.received.count_between(from_ms, to_ms),
+            "lost": [
+                {"from_ms": span.from_ms, "to_ms": span.to_ms, "events": span.events if span.has_count else None}
+                for span in lost
+            ],
+            "disconnected": [{"from_ms": span.from_ms, "to_ms": span.to_ms} for span in disconnected],
+        }
 
     def disconnected_spans(self, from_ms: int, to_ms: int) -> list[Span]:
         """Return the disconnected spans, cut to the range, including one that has not ended yet."""
@@ -149,16 +202,17 @@ class Coverage:
         """Whether a node was left out since ``oldest_ms``, because there were too many."""
         return self._left_out_ms is not None and self._left_out_ms >= (self.oldest_ms or 0)
 
-    def __contains__(self, node: int) -> bool:
-        return node in self._nodes
+    def __contains__(self, number: int) -> bool:
+        return number in self._nodes
 
     def __iter__(self) -> Iterator[int]:
+        """Iterate over the numbers of the nodes."""
         return iter(self._nodes)
 
-    def name_of(self, node: int) -> str | None:
+    def name_of(self, number: int) -> str | None:
         """Return the name of the node's newest process; ``None`` if the node is not known."""
-        known = self._nodes.get(node)
-        return known.publisher.name if known else None
+        node = self._nodes.get(number)
+        return node.publisher.name if node else None
 
     # Folding.
 
@@ -175,7 +229,7 @@ class Coverage:
             if node is None:
                 node = self._add_node(mark.publisher, window.start_ms)
             if node is not None:
-                self._fold_mark(node, mark, window.start_ms)
+                node.fold_mark(mark, window.start_ms)
 
     def skip_unreadable(self, to_ms: int) -> None:
         """Record that the windows between the newest one and the one that starts at ``to_ms`` can't be read.
@@ -201,9 +255,7 @@ class Coverage:
         self._trimmed_ms = before_ms
         for number in list(self._nodes):
             node = self._nodes[number]
-            node.lost.trim(before_ms)
-            node.disconnected.trim(before_ms)
-            node.received.trim(before_ms)
+            node.trim(before_ms)
             if node.disconnected_ms is not None and node.disconnected_ms < before_ms:
                 del self._nodes[number]
 
@@ -220,35 +272,11 @@ class Coverage:
         return node
 
     def _longest_disconnected(self) -> int | None:
+        """Return the number of the node that has been disconnected the longest; ``None`` if all are connected."""
         since_ms = {
             number: node.disconnected_ms for number, node in self._nodes.items() if node.disconnected_ms is not None
         }
         return min(since_ms, key=since_ms.__getitem__, default=None)
-
-    @staticmethod
-    def _fold_mark(node: NodeCoverage, mark: PublisherMark, at_ms: int) -> None:
-        if mark.events:
-            node.received.add(at_ms, mark.events)
-        if mark.lost:
-            second_ms = round_down(at_ms, _SECOND_MS)
-            node.lost.add_span(second_ms, second_ms + _SECOND_MS, mark.lost)
-        if mark.publisher != node.publisher:
-            # Only a connect introduces a new process. If several daemons write to one log, events of the old process,
-            # or its disconnect, can arrive later.
-            if not mark.connected:
-                return
-            node.publisher = mark.publisher
-        # The skew of a node that waits includes the wait.
-        if mark.skew_ms is not None and not mark.is_waiting:
-            node.skew_ms = mark.skew_ms
-        if mark.connected is False:
-            if node.disconnected_ms is None:
-                node.disconnected_ms = at_ms
-        elif node.disconnected_ms is not None:
-            # The mark is a connect, or a message, which also needs an open stream.
-            if node.disconnected_ms < at_ms:
-                node.disconnected.add_span(node.disconnected_ms, at_ms)
-            node.disconnected_ms = None
 
     # Keyframes.
 
@@ -263,12 +291,10 @@ class Coverage:
 
         :raises ValueError: the keyframe is invalid; then nothing changes.
         """
-        header = _Header(newest_ms=None, oldest_ms=None, trimmed_ms=0, left_out_ms=None)
+        header, contents = _codec.decode_with_header(_Header, pieces)
         nodes: list[tuple[int, NodeCoverage]] = []
-        for content in _codec.decode_pieces(pieces):
-            if isinstance(content, _Header):
-                header = content
-            else:
+        for content in contents:
+            if isinstance(content, _Nodes):
                 nodes += self._nodes.decode_entries(content.nodes)
         self.newest_ms = header.newest_ms
         self.oldest_ms = header.oldest_ms
@@ -278,31 +304,31 @@ class Coverage:
 
     # Answers.
 
-    def range_coverage(self, node: int, from_ms: int, to_ms: int) -> RangeCoverage | None:
+    def range_coverage(self, number: int, from_ms: int, to_ms: int) -> RangeCoverage | None:
         """Return the coverage of a node in the part of [from_ms, to_ms) that is not before ``oldest_ms``.
 
         :returns: ``None`` if that part is empty, or if the node had not been seen before ``to_ms``.
         """
-        known = self._nodes.get(node)
+        node = self._nodes.get(number)
         from_ms = max(from_ms, self.oldest_ms or 0)
-        if known is None or from_ms >= to_ms or known.first_seen_ms >= to_ms:
+        if node is None or from_ms >= to_ms or node.first_seen_ms >= to_ms:
             return None
-        lost = known.lost.overlapping(from_ms, to_ms)
-        disconnected = known.disconnected_spans(from_ms, to_ms)
+        lost = node.lost.overlapping(from_ms, to_ms)
+        disconnected = node.disconnected_spans(from_ms, to_ms)
         return RangeCoverage(
-            lost=sum(span.events for span in lost),
+            lost=sum(span.events for span in lost if span.has_count),
             disconnected_ms=sum(span.to_ms - span.from_ms for span in disconnected),
             is_uncertain=not all(span.has_count for span in lost),
         )
 
-    def step_statuses(self, node: int, from_ms: int, step_ms: int, count: int) -> list[str | None]:
+    def step_statuses(self, number: int, from_ms: int, step_ms: int, count: int) -> list[str | None]:
         """Return the ``RangeCoverage.status`` of each of ``count`` steps from ``from_ms`` on, in one pass.
 
         The value is ``None`` before ``oldest_ms``, and before the node was first seen.
         """
         statuses: list[str | None] = [None] * count
-        known = self._nodes.get(node)
-        if known is None:
+        node = self._nodes.get(number)
+        if node is None:
             return statuses
 
         def set_status(status: str, start_ms: int, end_ms: int) -> None:
@@ -312,44 +338,40 @@ class Coverage:
             statuses[first:end] = [status] * max(0, end - first)
 
         oldest_ms = max(from_ms, self.oldest_ms or 0)
-        seen_ms = max(oldest_ms, known.first_seen_ms)
+        seen_ms = max(oldest_ms, node.first_seen_ms)
         to_ms = from_ms + count * step_ms
         # Worse statuses overwrite better ones.
         set_status(COMPLETE, seen_ms, to_ms)
-        for span in known.lost.overlapping(oldest_ms, to_ms):
+        for span in node.lost.overlapping(oldest_ms, to_ms):
             set_status(LOSSY, max(span.from_ms, seen_ms), span.to_ms)
-        for span in known.disconnected_spans(oldest_ms, to_ms):
+        for span in node.disconnected_spans(oldest_ms, to_ms):
             set_status(DISCONNECTED, span.from_ms, span.to_ms)
         return statuses
 
-    def step_connections(self, node: int, from_ms: int, step_ms: int, count: int) -> list[bool | None]:
+    def step_connections(self, number: int, from_ms: int, step_ms: int, count: int) -> list[bool | None]:
         """Return for each of ``count`` steps whether the node's stream was open at its end.
 
         The value is ``None`` before the node was first seen.
         """
-        known = self._nodes.get(node)
-        if known is None:
+        node = self._nodes.get(number)
+        if node is None:
             return [None] * count
         to_ms = from_ms + count * step_ms
-        spans = iter(known.disconnected_spans(0, to_ms))
+        spans = iter(node.disconnected_spans(0, to_ms))
         span = next(spans, None)
         connections: list[bool | None] = []
         # The last millisecond of each step.
         for last_ms in range(from_ms + step_ms - 1, to_ms, step_ms):
             while span is not None and span.to_ms <= last_ms:
                 span = next(spans, None)
-            if last_ms < known.first_seen_ms:
+            if last_ms < node.first_seen_ms:
                 connections.append(None)
             else:
                 connections.append(span is None or last_ms < span.from_ms)
         return connections
 
     def describe_nodes(self, from_ms: int | None = None, to_ms: int | None = None) -> Iterator[dict[str, Any]]:
-        """Yield the nodes of ``/api/coverage`` in the order of their ids: those that had been seen before ``to_ms``.
-
-        ``received`` counts whole slots of ``ReceivedCounts``, also at the ends of the range. ``lost`` consists of whole
-        seconds; adjacent ones are joined. ``disconnected`` is cut to the range. ``connected`` is the value at
-        ``to_ms``; ``name`` and ``skew_ms`` are the newest values.
+        """Yield the nodes of ``/api/coverage`` that had been seen before ``to_ms``, in the order of their numbers.
 
         :param from_ms: default and minimum: ``oldest_ms``.
         :param to_ms: default and maximum: ``newest_ms``.
@@ -362,26 +384,7 @@ class Coverage:
             from_ms = oldest_ms
         from_ms = min(from_ms, to_ms)
         for number in sorted(self._nodes):
-            # Windows can be folded between two nodes, and delete one.
+            # The caller can fold windows while it iterates, and these can delete a node.
             node = self._nodes.get(number)
             if node is not None and node.first_seen_ms < to_ms:
-                yield _describe_node(number, node, from_ms, to_ms)
-
-
-def _describe_node(number: int, node: NodeCoverage, from_ms: int, to_ms: int) -> dict[str, Any]:
-    lost = merge_adjacent(node.lost.overlapping(from_ms, to_ms))
-    disconnected = node.disconnected_spans(from_ms, to_ms)
-    return {
-        "node": number,
-        "name": node.publisher.name,
-        "connected": not node.disconnected_spans(to_ms - 1, to_ms),
-        "skew_ms": node.skew_ms,
-        "received": node.received.count_between(from_ms, to_ms),
-        "lost": [_describe_loss(span) for span in lost],
-        "disconnected": [{"from_ms": span.from_ms, "to_ms": span.to_ms} for span in disconnected],
-    }
-
-
-def _describe_loss(span: Span) -> dict[str, int | None]:
-    events = span.events if span.has_count else None
-    return {"from_ms": span.from_ms, "to_ms": span.to_ms, "events": events}
+                yield node.describe(from_ms, to_ms)
