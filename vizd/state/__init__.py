@@ -1,4 +1,7 @@
-"""The simple folds over the log. A fold processes each window in order and computes something, without I/O or a clock.
+"""The folds that record what the log contains, without judging the cluster.
+
+The log is a sequence of *windows*, each with the events of a short time. A *fold* processes each window in order, and
+keeps a result up to date, without I/O or a clock.
 
     newest               the state: the newest event of each key
     coverage             when events of a node are missing

@@ -4,13 +4,10 @@ It is a sequence of small pieces, so that making it never blocks the reactor for
 
     version (1 byte)  CRC-32 of the rest (4 bytes)  MessagePack of [index of the piece, content]
 
-The last piece has no content, so a missing end is detected. The log compresses the pieces. Beside the codec, this
-module has helpers that make contents: for batches of rows, and for columns of integers.
+The last piece has no content, so a missing end is detected. The log compresses the pieces.
 """
 
 import struct
-import sys
-from array import array
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Any, Generic, TypeVar
@@ -18,9 +15,10 @@ from zlib import crc32
 
 import msgspec
 
-__all__ = ["KeyframeCodec", "batched", "pack_column", "piece_body", "unpack_column"]
+__all__ = ["KeyframeCodec", "batched", "piece_body"]
 
 _FRAME = struct.Struct(">BI")
+"""The start of a piece: its version and its checksum."""
 _encode = msgspec.msgpack.Encoder().encode
 
 T = TypeVar("T")
@@ -28,7 +26,7 @@ Header = TypeVar("Header")
 
 
 def batched(rows: Iterable[T], size: int) -> Iterator[list[T]]:
-    """Yield lists of ``size`` rows; the last one can be shorter."""
+    """Divide rows into lists of ``size``, one for each piece. The last list can be shorter."""
     remaining = iter(rows)
     while batch := list(islice(remaining, size)):
         yield batch
@@ -84,9 +82,9 @@ class KeyframeCodec(Generic[T]):
             raise ValueError(f"keyframe: the last piece is missing after {index} pieces")
 
     def decode_with_header(self, header: type[Header], pieces: Iterable[bytes]) -> tuple[Header, list[T]]:
-        """Return the first content, which has the type ``header``, and all others.
+        """Return the first content, which says at which position of the log the fold was, and all others.
 
-        :raises ValueError: as ``decode_pieces``; or the first content has another type.
+        :raises ValueError: as ``decode_pieces``; or the first content does not have the type ``header``.
         """
         contents = list(self.decode_pieces(pieces))
         if not contents or not isinstance(contents[0], header):
@@ -114,25 +112,3 @@ class KeyframeCodec(Generic[T]):
         if stored_index != index:
             raise ValueError(f"{where}: it has the index {stored_index}")
         return content
-
-
-def pack_column(column: "array[int]") -> bytes:
-    """Return the items as little-endian integers of the column's item size."""
-    if sys.byteorder == "big":
-        # A copy, because the bytes are swapped in place.
-        column = column[:]
-        column.byteswap()
-    return column.tobytes()
-
-
-def unpack_column(typecode: str, data: bytes) -> "array[int]":
-    """Return the column from which ``pack_column`` has made ``data``.
-
-    :param typecode: that of the original ``array``.
-    :raises ValueError: the length is not a multiple of the item size.
-    """
-    column = array(typecode)
-    column.frombytes(data)
-    if sys.byteorder == "big":
-        column.byteswap()
-    return column

@@ -3,7 +3,7 @@
 from array import array
 from bisect import bisect_left, bisect_right
 
-from vizd.state.codec import pack_column, unpack_column
+from vizd.state.columns import pack_column, unpack_column
 from vizd.state.rounding import round_down
 
 __all__ = ["SLOT_MS", "ReceivedCounts"]

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
-from vizd.state.codec import pack_column, unpack_column
+from vizd.state.columns import pack_column, unpack_column
 
 __all__ = ["UNKNOWN_COUNT", "Span", "Spans", "merge_adjacent"]
 

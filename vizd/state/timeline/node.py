@@ -4,7 +4,7 @@ from array import array
 from bisect import bisect_right
 from typing import NamedTuple
 
-from vizd.state.codec import pack_column, unpack_column
+from vizd.state.columns import pack_column, unpack_column
 from vizd.state.timeline.readings import merge_readings
 from vizd.state.timeline.series import Series
 

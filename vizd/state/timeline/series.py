@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from vizd.state.codec import pack_column, unpack_column
+from vizd.state.columns import pack_column, unpack_column
 from vizd.state.rounding import divide_up
 
 __all__ = ["TIERS", "Columns", "Series", "SeriesExtent", "finest_width_s"]
