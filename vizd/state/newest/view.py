@@ -40,25 +40,25 @@ class Slice:
 class ChainView:
     """The entries of one class, as a view has them.
 
-    :ivar chunks: all chunks. The last one can have grown since.
-    :ivar rows: the number of rows of the last chunk that belong to this view.
-    :ivar fresh_ms: entries with an earlier end have expired; ``None``: entries do not expire.
+    :ivar chunks: all chunks, the oldest first.
+    :ivar last_chunk_rows: the number of rows that the last chunk had when the view was made. It can have grown since.
+    :ivar expired_before_ms: entries with an earlier end have expired; ``None``: entries do not expire.
     """
 
     chunks: tuple[EntryChunk, ...]
-    rows: int
-    fresh_ms: int | None
+    last_chunk_rows: int
+    expired_before_ms: int | None
 
     @classmethod
-    def of(cls, entries: EntryChain, fresh_ms: int | None = None) -> "ChainView":
+    def of(cls, entries: EntryChain, expired_before_ms: int | None = None) -> "ChainView":
         """Return a view of the current entries."""
         chunks = entries.chunks()
-        return cls(chunks, rows=len(chunks[-1]), fresh_ms=fresh_ms)
+        return cls(chunks, last_chunk_rows=len(chunks[-1]), expired_before_ms=expired_before_ms)
 
     @property
     def entry_count(self) -> int:
         """The number of entries, including those that were replaced."""
-        return sum(map(len, self.chunks[:-1])) + self.rows
+        return sum(map(len, self.chunks[:-1])) + self.last_chunk_rows
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,73 +106,73 @@ class View:
 
         If the caller releases the view, the iterator releases each chunk after reading it.
         """
-        seq = self.position.seq
-        # The iterators get copies of the lists, and not the view, which would keep all chunks alive.
-        by_class = [
-            _newest_slices(list(chain_view.chunks), chain_view.rows, chain_view.fresh_ms, seq, count)
-            for chain_view in self.chains
-        ]
-        return chain.from_iterable(by_class)
+        readers = [_ChainReader(chain_view, self.position.seq, count) for chain_view in self.chains]
+        return chain.from_iterable([reader.newest_first() for reader in readers])
 
 
-def _newest_slices(
-    chunks: list[EntryChunk], row_count: int, fresh_ms: int | None, seq: int, count: int
-) -> Iterator[Slice]:
-    """Yield the slices of one class, the newest first, and remove the chunks from ``chunks``.
+class _ChainReader:
+    """Reads the entries of one class once, in slices.
 
-    :param row_count: ``ChainView.rows``.
-    :param fresh_ms: ``ChainView.fresh_ms``.
-    :param seq: the seq of the view's last window.
-    :param count: the most entries that one step reads.
+    It keeps no reference to the view, and none to a chunk that it has read. So a slow reader does not keep old chunks
+    in memory longer than it needs them.
     """
-    end = row_count
-    while chunks:
-        chunk = chunks.pop()
-        first_fresh = _first_fresh_row(chunk, end, fresh_ms)
-        while end > first_fresh:
-            start = max(first_fresh, end - count)
-            facets, fragments, ends_ms = chunk.rows_as_of(seq, slice(start, end))
-            facets.reverse()
-            fragments.reverse()
-            ends_ms.reverse()
-            yield Slice(facets, fragments, ends_ms)
-            end = start
-        if first_fresh > 0:
-            # All earlier chunks have expired too.
-            return
-        end = len(chunks[-1]) if chunks else 0
 
+    def __init__(self, chain_view: ChainView, seq: int, count: int) -> None:
+        """
+        :param seq: the seq of the view's last window.
+        :param count: the most entries that are read for one slice.
+        """
+        self._unread_chunks = deque(chain_view.chunks)
+        self._last_chunk_number = chain_view.chunks[-1].number
+        self._last_chunk_rows = chain_view.last_chunk_rows
+        self._expired_before_ms = chain_view.expired_before_ms
+        self._seq = seq
+        self._count = count
 
-def _oldest_slices(
-    chunks: deque[EntryChunk], row_count: int, fresh_ms: int | None, seq: int, count: int
-) -> Iterator[Slice]:
-    """Yield the slices of one class, the oldest first. The parameters are those of ``_newest_slices``."""
-    while chunks:
-        chunk = chunks.popleft()
-        end = len(chunk) if chunks else row_count
-        for start in range(_first_fresh_row(chunk, end, fresh_ms), end, count):
-            rows = slice(start, min(end, start + count))
-            yield Slice(*chunk.rows_as_of(seq, rows))
+    def newest_first(self) -> Iterator[Slice]:
+        """Yield the slices, and the events in each, from the newest to the oldest."""
+        while self._unread_chunks:
+            chunk = self._unread_chunks.pop()
+            rows = self._unexpired_rows(chunk)
+            for end in range(rows.stop, rows.start, -self._count):
+                start = max(rows.start, end - self._count)
+                facets, fragments, ends_ms = chunk.rows_as_of(self._seq, slice(start, end))
+                facets.reverse()
+                fragments.reverse()
+                ends_ms.reverse()
+                yield Slice(facets, fragments, ends_ms)
+            if rows.start > 0:
+                # Some rows have expired, and so have all earlier chunks.
+                return
 
+    def oldest_first(self) -> Iterator[Slice]:
+        """Yield the slices, and the events in each, from the oldest to the newest."""
+        while self._unread_chunks:
+            chunk = self._unread_chunks.popleft()
+            rows = self._unexpired_rows(chunk)
+            for start in range(rows.start, rows.stop, self._count):
+                end = min(rows.stop, start + self._count)
+                yield Slice(*chunk.rows_as_of(self._seq, slice(start, end)))
 
-def _first_fresh_row(chunk: EntryChunk, row_count: int, fresh_ms: int | None) -> int:
-    """Return the first row that has not expired; ``row_count`` if all have."""
-    if fresh_ms is None:
-        return 0
-    return bisect_left(chunk.ends_ms, fresh_ms, 0, row_count)
+    def _unexpired_rows(self, chunk: EntryChunk) -> range:
+        """Return the rows of a chunk that belong to the view and have not expired."""
+        end = self._last_chunk_rows if chunk.number == self._last_chunk_number else len(chunk)
+        if self._expired_before_ms is None:
+            return range(end)
+        return range(bisect_left(chunk.ends_ms, self._expired_before_ms, hi=end), end)
 
 
 _EMPTY = Slice((), (), ())
 
 
-class _ClassReader:
-    """Reads one class for ``slices_oldest_first``.
+class _MergeSource:
+    """One class of events while ``slices_oldest_first`` merges it with the others.
 
     :ivar unmerged: the events that it has read, but not handed out yet.
     """
 
-    def __init__(self, chain_view: ChainView, seq: int, count: int) -> None:
-        self._slices = _oldest_slices(deque(chain_view.chunks), chain_view.rows, chain_view.fresh_ms, seq, count)
+    def __init__(self, reader: _ChainReader) -> None:
+        self._slices = reader.oldest_first()
         self.unmerged = _EMPTY
 
     def refill(self) -> bool:
@@ -199,16 +199,16 @@ def slices_oldest_first(view: View, count: int = SLICE_ENTRIES) -> Iterator[Slic
     Each step reads at most ``count`` entries of each class. Only the entries that the step reads are copied, so a view
     of any size needs little memory.
     """
-    readers = [_ClassReader(chain_view, view.position.seq, count) for chain_view in view.chains]
-    while readers:
-        readers = [reader for reader in readers if reader.refill()]
-        if not readers or any(not reader.unmerged.facets for reader in readers):
+    sources = [_MergeSource(_ChainReader(chain_view, view.position.seq, count)) for chain_view in view.chains]
+    while sources:
+        sources = [source for source in sources if source.refill()]
+        if not sources or any(not source.unmerged.facets for source in sources):
             # The next event of a class is not known yet, and it may be the oldest.
             yield _EMPTY
             continue
         # No class has an unread event before this time, so the events up to it can be sorted.
-        until_ms = min(reader.unmerged.ends_ms[-1] for reader in readers)
-        yield _merge_by_time([reader.take_until(until_ms) for reader in readers])
+        until_ms = min(source.unmerged.ends_ms[-1] for source in sources)
+        yield _merge_by_time([source.take_until(until_ms) for source in sources])
 
 
 def _merge_by_time(slices: Sequence[Slice]) -> Slice:
