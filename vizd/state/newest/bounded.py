@@ -23,7 +23,7 @@ class BoundedEntries:
     is the index of a class in ``KEYED_CLASSES``.
 
     :ivar chains: the entries of each class, by rank.
-    :ivar is_permanently_truncated: something other than a gauge is missing.
+    :ivar is_permanently_truncated: a transition or a phase is missing, or the owner could not read some windows.
     :ivar newest_missing_gauge_ms: the end of the window of the newest gauge that is missing because of the bounds;
         ``None`` if there is none.
     """
@@ -132,7 +132,7 @@ class BoundedEntries:
         return deleted_keys
 
     def _record_missing(self, rank: int, end_ms: int) -> None:
-        """Record that an entry is missing because of the bounds. A gauge would have expired at some time anyway."""
+        """Record that an entry is missing because of the bounds. A gauge is missing only until it would expire."""
         if rank == GAUGES:
             self.newest_missing_gauge_ms = max(self.newest_missing_gauge_ms or 0, end_ms)
         else:

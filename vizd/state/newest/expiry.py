@@ -58,7 +58,7 @@ class Expiry:
                 lifetime_ms = self._log_age_ms
             queue = self._queues[lifetime_ms]
             if end_ms < queue.newest_ms:
-                # Classes can share a lifetime and are recorded one after the other; a keyframe has the newest first.
+                # This happens if two classes of events share a lifetime, and while a keyframe is restored.
                 queue.is_sorted = False
             else:
                 queue.newest_ms = end_ms

@@ -6,8 +6,9 @@ the JSON of the event follow:
     Raft.leadership//7/          the leader of shard 7
     Cache.cache/2//"block"       the cache "block" of node 2
 
-The JSON is canonical (``vizd.events.to_json``): its fields are in the order of the catalogue, without spaces. This runs
-for each such event, so a regular expression that is made from the catalogue finds the values, and nothing is parsed.
+Parsing the JSON of each such event would be too slow. But the JSON is canonical (``vizd.events.to_json``): its fields
+are in the order of the catalogue, without spaces. So a regular expression for each kind finds the values. ``term_of``
+and ``ts_of`` rely on the same order to find the two numbers that can decide which event of a key is the newest.
 """
 
 import re
@@ -37,9 +38,8 @@ TRANSITIONS, PHASES, GAUGES = range(len(KEYED_CLASSES))
 """The *rank* of each class: its index in ``KEYED_CLASSES``."""
 
 _SHORTEST_HEAD = len(b'{"ts":1,"node":1,"event":{"type":"')
-"""Where a search for the fields of an event starts. This skips the publisher's ``"node":``, which a field can also be
-called, but no field of the event.
-"""
+"""A search for a field of an event starts at this offset, because the JSON begins with the ``node`` of the publisher,
+and a field can have the same name. No field starts before the offset."""
 _STRING = r'"[^"\\]*(?:\\.[^"\\]*)*"'
 """A JSON string with its quotes. It may contain escaped quotes."""
 _OTHER_VALUE = r"[^,}]+"
@@ -77,8 +77,8 @@ class Keys(dict[Facet, KeyTemplate | None]):
     def __missing__(self, facet: Facet) -> KeyTemplate | None:
         if len(self) >= self.MAX_KEPT:
             self.clear()
-        plan = _PLANS.get(facet.kind)
-        template = None if plan is None else plan.template_for(facet)
+        layout = _LAYOUTS.get(facet.kind)
+        template = None if layout is None else layout.template_for(facet)
         self[facet] = template
         return template
 
@@ -96,8 +96,8 @@ class Keys(dict[Facet, KeyTemplate | None]):
 
 
 @dataclass(frozen=True, slots=True)
-class _Plan:
-    """How the templates of one kind are made. The fields that are not listed here are those of ``KeyTemplate``.
+class _KeyLayout:
+    """What the keys of one kind consist of. The fields that are not listed here are those of ``KeyTemplate``.
 
     :ivar lifecycle: ``Kind.lifecycle`` with the name of the type. Kinds with the same one replace each other.
     :ivar has_node: the prefix contains the first node of the facet.
@@ -112,7 +112,7 @@ class _Plan:
     is_leadership: bool
 
     @classmethod
-    def of(cls, kind: Kind) -> "_Plan":
+    def of(cls, kind: Kind) -> "_KeyLayout":
         # The first node of a facet is the subject of the event, or the publisher if the event has no subject.
         first_node = kind.subject or kind.type.subject or "publisher"
         json_names = [name for name in kind.key if name not in ("shard", first_node)]
@@ -173,8 +173,8 @@ def ts_of(fragment: bytes) -> int:
     return int(fragment[len(b'{"ts":') : fragment.index(b",")])
 
 
-_PLANS = {kind: _Plan.of(kind) for kind in KINDS if kind.key}
-KEYS_IN_JSON = kind_table(lambda kind: kind in _PLANS and _PLANS[kind].extract_rest is not None)
+_LAYOUTS = {kind: _KeyLayout.of(kind) for kind in KINDS if kind.key}
+KEYS_IN_JSON = kind_table(lambda kind: kind in _LAYOUTS and _LAYOUTS[kind].extract_rest is not None)
 """For ``Window.indexes_of``: the kinds whose keys have values from the JSON."""
-LEADERSHIPS = kind_table(lambda kind: kind in _PLANS and _PLANS[kind].is_leadership)
+LEADERSHIPS = kind_table(lambda kind: kind in _LAYOUTS and _LAYOUTS[kind].is_leadership)
 """For ``Window.indexes_of``: the kinds about the leader of a shard."""

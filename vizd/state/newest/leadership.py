@@ -96,15 +96,14 @@ class Leadership:
         return all(self._has_ended(reporter, ts) for reporter in shard_term.reporters)
 
     def _has_ended(self, reporter: Reporter, ts: int) -> bool:
+        # Without the incarnation, nothing can show that the process has ended.
         if reporter.incarnation is None:
             return False
         node = self._node_of(reporter.node)
         # The node was deleted or has restarted.
         if node is None or node.incarnation != reporter.incarnation:
             return True
-        if not node.away_ms:
-            return False
-        return node.away_ms < ts
+        return node.away_ms is not None and node.away_ms < ts
 
     def _with_reporter(self, reporters: tuple[Reporter, ...], publisher: int) -> tuple[Reporter, ...]:
         """Return ``reporters`` with the current process of ``publisher``, instead of an earlier one."""

@@ -9,6 +9,7 @@ Most events are replaced before anybody reads them. So ``fold`` only collects th
 many windows at once: when they are read, or when a limit is reached. Readers cannot tell the difference.
 """
 
+from collections import deque
 from collections.abc import Iterable
 
 from vizd.eventlog.window import FORGOTTEN, START, Position, PublisherMark, Window
@@ -65,7 +66,7 @@ class Projection:
         self._max_age_ms = max_age_ms
         self.position: Position = START
         self._latest_ms = 0
-        """The time of the state: the latest end of a window. After a step of the clock, it is not that of the last."""
+        """The time of the state: the latest end of any window. It does not go back if a window ends earlier."""
         self._keys = Keys()
         self._nodes = Nodes()
         self._leadership = Leadership(self._nodes.get)
@@ -103,11 +104,11 @@ class Projection:
         if self._entries.is_permanently_truncated:
             return True
         missing_ms = self._entries.newest_missing_gauge_ms
-        return missing_ms is not None and missing_ms >= self._fresh_ms
+        return missing_ms is not None and missing_ms >= self._expired_before_ms
 
     @property
-    def _fresh_ms(self) -> int:
-        """Gauges with an earlier end have expired."""
+    def _expired_before_ms(self) -> int:
+        """Gauges from windows that ended before this time have expired."""
         return self._latest_ms - self._max_age_ms
 
     def view(self) -> View:
@@ -123,7 +124,7 @@ class Projection:
                 latest_ms=self._latest_ms,
                 is_permanently_truncated=self._entries.is_permanently_truncated,
                 newest_missing_gauge_ms=self._entries.newest_missing_gauge_ms,
-                chains=(ChainView.of(transitions), ChainView.of(phases), ChainView.of(gauges, self._fresh_ms)),
+                chains=(ChainView.of(transitions), ChainView.of(phases), ChainView.of(gauges, self._expired_before_ms)),
             )
         return self._view
 
@@ -137,6 +138,7 @@ class Projection:
             if template is None:
                 answers.append(False)
                 continue
+            # ``Keys.key_of``, without a call for each event.
             key = template.prefix
             if template.extract_rest:
                 key += template.extract_rest(fragment)
@@ -163,19 +165,13 @@ class Projection:
         self._view = None
         unwritten = self._add_window(window)
         if _has_passed_multiple(previous_ms, self._latest_ms, self.TRIM_NODES_EVERY_MS):
-            self._nodes.trim(self._fresh_ms)
+            self._nodes.trim(self._expired_before_ms)
 
-        must_write = (
-            is_restated
-            or any(mark.end == FORGOTTEN for mark in window.marks)
-            or len(unwritten) >= self.UNWRITTEN_EVENTS
-            or unwritten.max_keys >= self.UNWRITTEN_KEYS
-            or _has_passed_multiple(previous_ms, self._latest_ms, self.UNWRITTEN_MS)
-            or self._entries.has_gauges_before(self._fresh_ms)
-            or self._may_exceed_bounds()
-        )
-        if must_write:
+        forgets_node = any(mark.end == FORGOTTEN for mark in window.marks)
+        if is_restated or forgets_node:
             self._write_entries(window)
+        elif self._is_write_due(unwritten, previous_ms):
+            self._write_entries()
 
     def skip_unreadable(self, position: Position) -> None:
         """Skip the windows up to ``position``, because they can't be read. The state is truncated from now on."""
@@ -191,18 +187,36 @@ class Projection:
         first_index = len(unwritten)
         unwritten.add_window(window, self._latest_ms)
 
-        # ``Leadership`` asks which process has sent an event, so marks and events are processed in their order.
-        marks = _Marks(window.marks, self._nodes, self._latest_ms)
+        # ``Leadership`` asks ``Nodes`` which process has sent an event. So each mark is folded before its events.
+        marks = deque(window.marks)
+        marked_events = 0
         for index in window.indexes_of(LEADERSHIPS):
-            marks.fold_marks_until(index)
+            while marks and marked_events <= index:
+                mark = marks.popleft()
+                self._nodes.fold_mark(mark, self._latest_ms)
+                marked_events += mark.events
             facet = window.facets[index]
             fragment = window.fragments[index]
             key = self._keys.key_of(facet, fragment)
             is_newest = self._leadership.fold_event(key, facet, term_of(fragment), ts_of(fragment))
             if is_newest:
                 unwritten.set_newest(TRANSITIONS, key, first_index + index)
-        marks.fold_remaining_marks()
+        for mark in marks:
+            self._nodes.fold_mark(mark, self._latest_ms)
         return unwritten
+
+    def _is_write_due(self, unwritten: UnwrittenEvents, previous_ms: int) -> bool:
+        """Return whether the unwritten events have reached a limit, or entries have to be deleted.
+
+        :param previous_ms: the time of the state before the last window.
+        """
+        return (
+            len(unwritten) >= self.UNWRITTEN_EVENTS
+            or unwritten.max_keys >= self.UNWRITTEN_KEYS
+            or _has_passed_multiple(previous_ms, self._latest_ms, self.UNWRITTEN_MS)
+            or self._entries.has_gauges_before(self._expired_before_ms)
+            or self._may_exceed_bounds()
+        )
 
     def _may_exceed_bounds(self, more_keys: int = 0, more_bytes: int = 0) -> bool:
         """Return whether the bounds may be too small for the unwritten events, plus this many keys and bytes."""
@@ -216,8 +230,8 @@ class Projection:
     def _write_entries(self, last_window: Window | None = None) -> None:
         """Make entries of the unwritten events, and delete what does not belong to the state any more.
 
-        :param last_window: the window that ``fold`` has just added. Only its marks can restate events or forget nodes,
-            because such a window is never left unwritten.
+        :param last_window: the window that ``fold`` has just added, if it restates events or forgets a node. Such a
+            window is never left unwritten, so no earlier one has to be checked.
         """
         unwritten = self._unwritten
         if unwritten is None:
@@ -225,7 +239,7 @@ class Projection:
         self._unwritten = None
         seq = self.position.seq
 
-        newest_by_rank = list(unwritten.finish())
+        newest_by_rank = unwritten.finish()
         if last_window is not None and has_restated_events(last_window):
             # ``fold`` has written all earlier windows, so the indexes are those within this one.
             transitions = self._entries.chains[TRANSITIONS]
@@ -240,7 +254,7 @@ class Projection:
             self._delete_forgotten(last_window.marks)
         self._entries.delete_expired_kinds(seq, self._latest_ms)
         max_expired = len(newest_by_rank[GAUGES]) + self.EXPIRED_PER_FOLD
-        self._entries.delete_gauges_before(seq, self._fresh_ms, max_expired)
+        self._entries.delete_gauges_before(seq, self._expired_before_ms, max_expired)
         for deleted_key in self._entries.enforce_bounds(seq):
             self._leadership.delete_term(deleted_key)
 
@@ -293,33 +307,9 @@ class Projection:
             self._leadership.restore_term(key, shard_term)
 
 
-class _Marks:
-    """Passes the marks of a window to ``Nodes``, each one before the first event that belongs to it."""
-
-    def __init__(self, marks: Iterable[PublisherMark], nodes: Nodes, now_ms: int) -> None:
-        self._now_ms = now_ms
-        self._marks = iter(marks)
-        self._nodes = nodes
-        self._covered_events = 0
-
-    def fold_marks_until(self, event_index: int) -> None:
-        """Process the marks up to that of the event with this index."""
-        while self._covered_events <= event_index:
-            mark = next(self._marks, None)
-            if mark is None:
-                return
-            self._nodes.fold_mark(mark, self._now_ms)
-            self._covered_events += mark.events
-
-    def fold_remaining_marks(self) -> None:
-        """Process the remaining marks."""
-        for mark in self._marks:
-            self._nodes.fold_mark(mark, self._now_ms)
-
-
 def _has_passed_multiple(previous_ms: int, now_ms: int, period_ms: int) -> bool:
     """Return whether the time has reached a multiple of ``period_ms`` since ``previous_ms``.
 
-    A task that is due then needs no timer, so it runs at the same windows after a restart.
+    Periodic work that uses this test need not store when it last ran, and runs at the same windows after a restart.
     """
     return now_ms // period_ms != previous_ms // period_ms

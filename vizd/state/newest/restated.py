@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping
 
 from vizd.eventlog.window import PublisherMark, Window
 from vizd.state.newest.entries import EntryChain
-from vizd.state.newest.keys import TRANSITIONS, Keys, ts_of
+from vizd.state.newest.keys import LEADERSHIPS, TRANSITIONS, Keys, ts_of
 
 __all__ = ["has_restated_events", "without_outdated"]
 
@@ -24,11 +24,11 @@ def without_outdated(
 ) -> dict[bytes, int]:
     """Return ``newest`` as it would be without the outdated events of the window.
 
-    :param newest: for each key, the index of its last transition in the window.
+    :param newest: for each key, the index of its newest transition in the window.
     :param transitions: the entries before the window.
     """
     restated_indexes = _restated_indexes(window.marks)
-    unaffected = dict(newest)
+    leaderships = {key: index for key, index in newest.items() if LEADERSHIPS[window.kinds[index]]}
     accepted: dict[bytes, int] = {}
     for index, facet in enumerate(window.facets):
         template = keys[facet]
@@ -36,14 +36,11 @@ def without_outdated(
             continue
         fragment = window.fragments[index]
         key = keys.key_of(facet, fragment)
-        unaffected.pop(key, None)
-        current = transitions.newest_event(key)
-        if key in accepted:
-            current = window.fragments[accepted[key]]
+        current = window.fragments[accepted[key]] if key in accepted else transitions.newest_event(key)
         is_outdated = index in restated_indexes and current is not None and ts_of(fragment) < ts_of(current)
         if not is_outdated:
             accepted[key] = index
-    return unaffected | accepted
+    return leaderships | accepted
 
 
 def _restated_indexes(marks: Iterable[PublisherMark]) -> set[int]:

@@ -26,7 +26,10 @@ def max_entry_bytes(window: Window) -> int:
 
 
 class UnwrittenEvents:
-    """The events of consecutive windows, as columns.
+    """The events of consecutive windows, as columns. The *index* of an event is its row in these columns.
+
+    ``add_window`` and ``set_newest`` collect the events. ``finish`` then finds the newest ones, and ``select`` returns
+    them.
 
     :ivar max_bytes: their entries cannot take more memory than this.
     """
@@ -38,7 +41,8 @@ class UnwrittenEvents:
         self.max_bytes = 0
         self._keys = keys
         self._newest_by_facet: dict[Facet, int] = {}
-        self._newest_by_key: tuple[dict[bytes, int], ...] = tuple({} for _ in KEYED_CLASSES)
+        """The index of the newest event of each facet."""
+        self._newest_by_key: list[dict[bytes, int]] = [{} for _ in KEYED_CLASSES]
         """For each class, the index of the newest event of each key that the facet does not determine."""
 
     def __len__(self) -> int:
@@ -76,7 +80,7 @@ class UnwrittenEvents:
         """
         self._newest_by_key[rank][key] = index
 
-    def finish(self) -> tuple[dict[bytes, int], ...]:
+    def finish(self) -> list[dict[bytes, int]]:
         """Return for each class the index of the newest event of each key. No window may be added afterwards."""
         newest = self._newest_by_key
         for facet, index in self._newest_by_facet.items():
@@ -87,7 +91,7 @@ class UnwrittenEvents:
             if extract_rest or is_leadership:
                 # ``add_window`` and ``set_newest`` have recorded these.
                 continue
-            # Equal facets, or two kinds, can share a key.
+            # Several facets can have the same key, such as those of two kinds that replace each other.
             if index > newest[rank].get(prefix, -1):
                 newest[rank][prefix] = index
         return newest
