@@ -3,34 +3,26 @@
 For each second, it keeps the number of events of each type. For each node, it keeps a *reading* of its fsyncs, write
 pressure and requests, and its liveness. All events of a window count in the second in which the window starts.
 
-The newest second is *open*: its values are collected in plain objects, and are packed into records when it ends or when
-somebody reads them. Old records are *compacted*: merged into wider ones, and finally deleted.
+The newest second is *open*: ``OpenValues`` collects its values. They are packed into *records* when the second ends, or
+when somebody reads them. Old records are *compacted*: merged into wider ones, and finally deleted.
 """
 
-from collections import defaultdict, deque
+from collections import deque
 from collections.abc import Container, Iterable, Iterator
-from itertools import compress
-from operator import add
-
-import msgspec
 
 from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES
-from vizd.events.facet import kind_table
 from vizd.state.coverage import Coverage
 from vizd.state.rounding import divide_up
 from vizd.state.timeline.counts import merge_counts, pack_counts
-from vizd.state.timeline.events import DECODED_KINDS, PressureEvent, SwimEvent, decode_event
-from vizd.state.timeline.fsync_tally import FsyncTally
 from vizd.state.timeline.keyframe import COUNTS_INDEX, TimelineHeader, decode_timeline, encode_parts, restore_records
 from vizd.state.timeline.node import LIVENESS, TimelineNode
-from vizd.state.timeline.readings import StorageReading
+from vizd.state.timeline.open_values import OpenValues
 from vizd.state.timeline.series import Series, finest_width_s
 from vizd.state.timeline.steps import Steps, steps_of
 
 __all__ = ["Timeline"]
 
-_FSYNCS = kind_table(lambda kind: str(kind) == "Wal.Fsync")
 _LEAVE = LIVENESS.index("leave")
 _NO_EVENTS = pack_counts([0] * len(TYPES))
 
@@ -47,7 +39,7 @@ class Timeline:
 
     Each window must be folded into ``coverage`` first. ``series.TIERS`` defines the resolution. There are two bounds:
 
-    - Beyond ``max_nodes``, a new node is left out. But one that publishes replaces one that others only report about.
+    - Beyond ``max_nodes``, a new node is left out. If it publishes, it replaces a node that others only report about.
     - If a node exceeds an equal share of ``max_bytes``, its oldest records are deleted.
 
     :ivar coverage: the coverage of the same log.
@@ -79,12 +71,10 @@ class Timeline:
         self._left_out_s: int | None = None
         """When a node was last left out because of ``max_nodes``."""
         self._has_left_out_publisher = False
+        """Whether a node that publishes was left out in the current window."""
 
         self._open_second: int | None = None
-        self._open_counts = [0] * len(TYPES)
-        self._open_fsyncs = FsyncTally(self._index_of)
-        self._open_readings: defaultdict[int, StorageReading] = defaultdict(StorageReading)
-        """By the index of the node."""
+        self._open_values = OpenValues(self._get_or_add_node)
 
     @property
     def truncated(self) -> bool:
@@ -137,10 +127,9 @@ class Timeline:
             self._close_seconds_before(second)
         self._open_second = second
         self._newest_ms = max(self._newest_ms, window.end_ms)
-        if window.types:
-            self._open_counts = list(map(add, self._open_counts, window.counts))
-            self._count_fsyncs(window)
-            self._add_decoded_events(window, second)
+        has_events = bool(window.types)
+        if has_events:
+            self._open_values.add_window(window, second)
         if self._has_left_out_publisher:
             self._make_room_for_publisher()
         self._compact_next_nodes(second)
@@ -155,15 +144,9 @@ class Timeline:
         second = self._open_second
         if second is None:
             return
-        self.counts.add_record(second, pack_counts(self._open_counts))
-        self._open_counts = [0] * len(TYPES)
-        for index, fsyncs in self._open_fsyncs.take_counts().items():
-            reading = self._open_readings[index]
-            reading.bins = fsyncs.bins
-            reading.longest_ms = fsyncs.longest_ms
-        for index, reading in self._open_readings.items():
-            self._nodes_by_index[index].readings.add_record(second, reading.to_bytes())
-        self._open_readings.clear()
+        self.counts.add_record(second, self._open_values.take_counts())
+        for index, record in self._open_values.take_readings().items():
+            self._nodes_by_index[index].readings.add_record(second, record)
 
     def _close_seconds_before(self, next_second: int) -> None:
         """Write the open second, and zeros for the quiet ones after it. A second without a record has no data."""
@@ -172,39 +155,7 @@ class Timeline:
             if second < next_second:
                 self.counts.add_record(second, _NO_EVENTS)
 
-    def _count_fsyncs(self, window: Window) -> None:
-        is_fsync = window.kinds.translate(_FSYNCS)
-        facets = compress(window.facets, is_fsync)
-        fragments = list(compress(window.fragments, is_fsync))
-        self._open_fsyncs.count_fsyncs(facets, fragments)
-
-    def _add_decoded_events(self, window: Window, second: int) -> None:
-        """Add the write pressures, reports of Swim and requests. Hot: about a tenth of all events are pressures."""
-        for fragment in window.fragments_at(window.indexes_of(DECODED_KINDS)):
-            try:
-                event = decode_event(fragment).event
-            except msgspec.DecodeError:
-                # An impossible value does not count, such as a ratio that is NaN.
-                continue
-            node = self._get_or_add_node(event.data.node)
-            if node is None:
-                continue
-            if isinstance(event, PressureEvent):
-                reading = self._open_readings[node.index]
-                ratio = event.data.kind.ratio
-                if reading.pressure is None or ratio >= reading.pressure:
-                    reading.pressure = ratio
-            elif isinstance(event, SwimEvent):
-                node.liveness.record_state(second, LIVENESS.index(event.data.kind.lower()))
-            else:
-                self._open_readings[node.index].add_requests(event.data.totals(), event.data.operations())
-
     # Nodes.
-
-    def _index_of(self, number: int) -> int | None:
-        """Return the index of a node, and add the node if it is new. Return ``None`` if there are too many nodes."""
-        node = self._get_or_add_node(number)
-        return node.index if node else None
 
     def _get_or_add_node(self, number: int) -> TimelineNode | None:
         """Return a node, and add it if it is new. Return ``None`` if there are too many nodes."""
@@ -237,7 +188,7 @@ class Timeline:
         del self._nodes_by_index[node.index]
 
     def _compact_next_nodes(self, second: int) -> None:
-        """Compact the next few nodes. Each round starts with the counts.
+        """Compact the next few nodes of the current round. A *round* compacts the counts, and then each node once.
 
         :param second: the open second.
         """

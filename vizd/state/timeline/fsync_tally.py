@@ -20,6 +20,7 @@ EXACT_MS = 32_768
 
 _find_durations = re.compile(rb'Fsync","ms":(\d+)').findall
 _U32_DIGITS = 10
+"""The digits of the longest possible duration."""
 
 
 class FsyncCounts(NamedTuple):
@@ -39,6 +40,7 @@ class FsyncTally:
         """:param index_of: returns the index of a node in the timeline; ``None``: its fsyncs are not counted."""
         self._index_of = index_of
         self._durations: defaultdict[int, Counter[bytes]] = defaultdict(Counter)
+        """For the index of each node, how often each duration has occurred, by its text."""
 
     def count_fsyncs(self, facets: Iterable[Facet], fragments: Sequence[bytes]) -> None:
         """Count these events, which must be fsyncs. Each run of events about the same node is searched at once."""
@@ -78,8 +80,10 @@ def _to_histogram(durations: Counter[bytes]) -> FsyncCounts:
 def duration_slice(facet: Facet) -> slice:
     """Return the slice of an fsync's JSON that ends with its duration. It is the same for all fsyncs with this facet.
 
-    The slice has the length of the longest u32. A shorter duration is what follows the last colon: ``nc","ms":7``.
+    The slice is long enough for any duration, so it usually starts with other text, as in ``nc","ms":7``. The duration
+    is what follows the last colon, or the whole slice if that has no colon.
     """
+    # The duration is the last value of the event. Only the shard can follow it.
     after_duration = "}}}}"
     if facet.shard is not None:
         after_duration = '}}},"shard":' + str(facet.shard) + "}"
