@@ -1,5 +1,8 @@
 """Formats a timeline as the JSON of ``/api/timeline``, in slices, so that a long answer does not block the reactor.
 
+The answer is made in small *parts*, each with its text and an estimate of its work. ``timeline_json`` joins them to
+slices of about equal work. Reading records takes time but makes no text, so such parts report only their work.
+
 Each array has one value per step, and ``null`` where there is no data.
 
 - ``counts``: events by type. If the log has no window in a step, ``counts`` and ``coverage`` are ``null``.
@@ -18,7 +21,8 @@ Fsyncs and pressure belong to the node that the event is about. Nodes without an
 """
 
 import json
-from collections.abc import Collection, Iterator
+from collections import defaultdict
+from collections.abc import Collection, Generator, Iterator
 from itertools import groupby
 from operator import add
 from typing import Any, NamedTuple
@@ -53,6 +57,9 @@ _STREAM_LIVENESS = {True: "connected", False: "unknown", None: None}
 """The liveness of a node without a report of Swim, by whether its stream is open."""
 
 _Columns = dict[str, list[Any]]
+"""The arrays of a node by name, each with a value for each step."""
+_Counts = list[tuple[int, ...] | None]
+"""For each step, the number of events by type; ``None`` if the log has no window in it."""
 
 
 class _Part(NamedTuple):
@@ -82,7 +89,7 @@ def timeline_json(timeline: Timeline, steps: Steps | None, nodes: Collection[int
 
 
 class _TimelineJson:
-    """One answer while it is being written."""
+    """Makes the parts of one answer. The methods that read records yield their work, and return their result."""
 
     def __init__(self, timeline: Timeline, steps: Steps | None, wanted_nodes: Collection[int]) -> None:
         self._timeline = timeline
@@ -92,10 +99,6 @@ class _TimelineJson:
         self._from_ms = self._steps.from_s * 1_000
         self._step_ms = self._steps.step_s * 1_000
         self._node_numbers = self._select_nodes(wanted_nodes)
-        self._counts: list[tuple[int, ...] | None] = [None] * self._steps.count
-        """For each step, the number of events by type; ``None`` if the log has no window in it."""
-        self._node_separator = b""
-        """Becomes a comma after the first node that is written."""
 
     def _select_nodes(self, wanted_nodes: Collection[int]) -> list[int]:
         if not self._steps.count:
@@ -110,12 +113,10 @@ class _TimelineJson:
         from_ms = None if self._is_log_empty else self._from_ms
         yield _Part(_unclosed_object({"from": from_ms, "step_ms": self._step_ms}))
         yield _Part(b',"counts":{')
-        yield from self._read_counts()
-        yield from self._count_parts()
+        counts = yield from self._read_counts()
+        yield from _count_parts(counts)
         yield _Part(b'},"nodes":[')
-        for number in self._node_numbers:
-            yield _Part(cost=1)
-            yield from self._node_parts(number)
+        yield from self._node_parts(counts)
         yield _Part(b"]")
         if self._timeline.truncated:
             yield _Part(b',"truncated":true')
@@ -123,10 +124,10 @@ class _TimelineJson:
 
     # Counts.
 
-    def _read_counts(self) -> Iterator[_Part]:
-        """Fill ``_counts``. The parts have no text."""
+    def _read_counts(self) -> Generator[_Part, None, _Counts]:
+        """Return the counts of all steps."""
         steps = self._steps
-        counts = self._counts
+        counts: _Counts = [None] * steps.count
         records = self._timeline.counts.read(steps.from_s, steps.to_s, steps.step_s)
         for record_number, (second, record) in enumerate(records):
             index = steps.index(second)
@@ -141,42 +142,37 @@ class _TimelineJson:
             index = steps.index(second)
             if 0 <= index < steps.count and counts[index] is None:
                 counts[index] = _NO_EVENTS
-
-    def _count_parts(self) -> Iterator[_Part]:
-        """Yield the array of each type, from ``_counts``."""
-        rows = [counts or _NO_DATA for counts in self._counts]
-        separator = b""
-        for event_type in TYPES:
-            column = [row[event_type.index] for row in rows]
-            yield _column_part(event_type.count_name, column, separator)
-            separator = b","
+        return counts
 
     # Nodes.
 
-    def _node_parts(self, number: int) -> Iterator[_Part]:
-        """Yield the object of a node, or no text if it has no values."""
-        columns: _Columns = {name: [None] * self._steps.count for name in _STORAGE_COLUMNS}
-        node = self._timeline.nodes.get(number)
-        has_readings = False
-        if node is not None:
-            for part in self._read_readings(node, columns):
-                has_readings = True
-                yield part
-        columns["liveness"] = self._liveness_values(number, node)
-        columns["coverage"] = self._coverage_values(number)
-        if not (has_readings or any(columns["liveness"]) or any(columns["coverage"])):
-            return
+    def _node_parts(self, counts: _Counts) -> Iterator[_Part]:
+        """Yield the objects of the nodes that have any value, separated by commas."""
+        separator = b""
+        for number in self._node_numbers:
+            yield _Part(cost=1)
+            node = self._timeline.nodes.get(number)
+            readings = yield from self._read_readings(node)
+            liveness = self._liveness_values(number, node)
+            coverage = self._coverage_values(number, counts)
+            if not (readings or any(liveness) or any(coverage)):
+                continue
+            # A node has the arrays about its storage even if they have no values.
+            columns: _Columns = {name: [None] * self._steps.count for name in _STORAGE_COLUMNS}
+            columns.update(readings, liveness=liveness, coverage=coverage)
+            start = _unclosed_object({"node": number, "name": self._coverage.name_of(number)})
+            yield _Part(separator + start)
+            for name, column in columns.items():
+                yield _column_part(name, column, separator=b",")
+            yield _Part(b"}")
+            separator = b","
 
-        start = _unclosed_object({"node": number, "name": self._coverage.name_of(number)})
-        yield _Part(self._node_separator + start)
-        self._node_separator = b","
-        for name, column in columns.items():
-            yield _column_part(name, column, separator=b",")
-        yield _Part(b"}")
-
-    def _read_readings(self, node: TimelineNode, columns: _Columns) -> Iterator[_Part]:
-        """Fill ``columns`` from the records of the node. The parts have no text; without records there are none."""
+    def _read_readings(self, node: TimelineNode | None) -> Generator[_Part, None, _Columns]:
+        """Return the arrays for which the records of a node have values."""
+        if node is None:
+            return {}
         steps = self._steps
+        columns: _Columns = defaultdict(lambda: [None] * steps.count)
         records = node.readings.read(steps.from_s, steps.to_s, steps.step_s)
         cost = 0
         for index, step_records in groupby(records, key=lambda start_and_record: steps.index(start_and_record[0])):
@@ -189,11 +185,11 @@ class _TimelineJson:
             if cost >= _RECORDS_PER_PART:
                 yield _Part(cost=cost)
                 cost = 0
-        if cost:
-            yield _Part(cost=cost)
+        yield _Part(cost=cost)
+        return columns
 
     def _set_step(self, columns: _Columns, index: int, reading: StorageReading) -> None:
-        """Write a reading into the step ``index`` of ``columns``. Those for requests are added when they are needed."""
+        """Write the values of a reading into the step ``index`` of ``columns``, which creates missing arrays."""
         if reading.bins:
             p50_ms, p99_ms = reading.percentiles(50, 99)
             columns["fsync_p50"][index] = p50_ms
@@ -203,14 +199,12 @@ class _TimelineJson:
         if reading.pressure is not None:
             # The node has sent an f32. Its shortest text is 0.9, where Python would write 0.8999999761581421.
             columns["pressure"][index] = float(f32_text(reading.pressure))
-        if reading.requests is None:
-            return
-        for name, value in _request_values(reading.requests, reading.operations).items():
-            if name not in columns:
-                columns[name] = [None] * self._steps.count
-            columns[name][index] = value
+        if reading.requests is not None:
+            for name, value in _request_values(reading.requests, reading.operations).items():
+                columns[name][index] = value
 
     def _liveness_values(self, number: int, node: TimelineNode | None) -> list[str | None]:
+        """Return for each step what Swim has reported or, before its first report, the state of the stream."""
         steps = self._steps
         connections = self._coverage.step_connections(number, self._from_ms, self._step_ms, steps.count)
         values = [_STREAM_LIVENESS[is_open] for is_open in connections]
@@ -221,13 +215,23 @@ class _TimelineJson:
                     values[index] = LIVENESS[state]
         return values
 
-    def _coverage_values(self, number: int) -> list[str | None]:
+    def _coverage_values(self, number: int, counts: _Counts) -> list[str | None]:
         statuses = self._coverage.step_statuses(number, self._from_ms, self._step_ms, self._steps.count)
-        for index, counts in enumerate(self._counts):
-            if counts is None:
+        for index, step_counts in enumerate(counts):
+            if step_counts is None:
                 # The log has no window in this step, so nothing is known.
                 statuses[index] = None
         return statuses
+
+
+def _count_parts(counts: _Counts) -> Iterator[_Part]:
+    """Yield the array of each type of events, separated by commas."""
+    rows = [step_counts or _NO_DATA for step_counts in counts]
+    separator = b""
+    for event_type in TYPES:
+        column = [row[event_type.index] for row in rows]
+        yield _column_part(event_type.count_name, column, separator)
+        separator = b","
 
 
 def _request_values(requests: Requests, operations: Operations | None) -> dict[str, float | None]:
