@@ -2,8 +2,10 @@
 
 An hour of many nodes is large, but only the record of the newest second still changes. So a keyframe has several parts:
 
-    timeline          the nodes, and the extent of their series. Only that of the newest keyframe is needed
-    timeline/WIDTH    the records of one width that earlier keyframes lack. That of each recent keyframe is needed
+    timeline          the nodes, and which times their series cover
+    timeline/WIDTH    the records of one width that earlier keyframes lack
+
+A restart needs the first part only from the newest keyframe, and the other parts from all recent keyframes.
 
 If several daemons make keyframes independently, each keyframe is *whole*: it contains all records.
 
@@ -17,7 +19,7 @@ import msgspec
 
 from vizd.state.codec import KeyframeCodec, batched
 from vizd.state.timeline.node import LivenessHistory, TimelineNode
-from vizd.state.timeline.series import TIERS, Columns, Series, SeriesExtent
+from vizd.state.timeline.series import FINEST_TIER, TIERS, Columns, Series, SeriesExtent
 
 __all__ = [
     "COUNTS_INDEX",
@@ -113,7 +115,7 @@ class _SavedSeries:
             columns = self._series.all_records(tier, self._complete_to_s(tier))
         else:
             columns = self._series.unsaved_records(tier, self._complete_to_s(tier))
-        if tier == 0 and self._newest_record is not None:
+        if tier == FINEST_TIER and self._newest_record is not None:
             return columns.plus_record(self._second, self._newest_record)
         return columns
 
@@ -123,7 +125,7 @@ class _SavedSeries:
 
     def _complete_to_s(self, tier: int) -> int:
         """Return the second before which the records of a tier were complete when the keyframe was started."""
-        if tier == 0:
+        if tier == FINEST_TIER:
             return self._second
         return self._extent.through_s[tier]
 

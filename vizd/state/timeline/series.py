@@ -2,6 +2,9 @@
 
 The records of one width form a *tier*. A series does not know what its records contain: they are bytes, and its creator
 provides the function that merges several of them. Times are whole seconds since the Unix epoch and never decrease.
+
+New records enter the finest tier. ``Series.compact`` merges them into the coarser tiers, so the tiers overlap: all of
+them have the recent past, and each deletes its records at another age.
 """
 
 from array import array
@@ -13,9 +16,9 @@ from typing import NamedTuple
 import msgspec
 
 from vizd.state.columns import pack_column, unpack_column
-from vizd.state.rounding import divide_up
+from vizd.state.rounding import divide_up, round_down
 
-__all__ = ["TIERS", "Columns", "Series", "SeriesExtent", "finest_width_s"]
+__all__ = ["FINEST_TIER", "TIERS", "Columns", "Series", "SeriesExtent", "finest_width_s"]
 
 
 class TierLimits(NamedTuple):
@@ -36,6 +39,8 @@ TIERS = (
 The first three serve the 5, 15 and 60 minutes that the built-in page shows, with a few hundred records each. They reach
 further back than that, for steps that start before the range and for answers that take some time.
 """
+FINEST_TIER = 0
+"""The index of the tier with a record for each second."""
 _MARGIN_S = 60
 """A new answer does not use the oldest records of a tier, because these may be deleted before it is complete."""
 _RECORD_BYTES = 8 + 4
@@ -83,26 +88,28 @@ class _Tier:
     """The records of one width. Their bytes are joined, because an object for each record would take more memory.
 
     :ivar through_s: the records of the next finer tier before this second are merged into this one.
-    :ivar saved_s: the records before this second are in keyframes.
-    :ivar from_s: older records are not restored from keyframes.
+    :ivar saved_through_s: the records before this second are in keyframes.
+    :ivar restore_from_s: earlier records are not restored, because they had been deleted before the newest keyframe.
     """
 
     def __init__(self, width_s: int, keep_s: int) -> None:
         self.width_s = width_s
         self.keep_s = keep_s
         self.through_s = 0
-        self.saved_s = 0
-        self.from_s = 0
+        self.saved_through_s = 0
+        self.restore_from_s = 0
         self._starts = array("Q")
         self._sizes = array("I")
         self._records = bytearray()
 
     @property
     def newest_s(self) -> int | None:
+        """The start of the newest record; ``None`` without records."""
         return self._starts[-1] if self._starts else None
 
     @property
     def oldest_s(self) -> int:
+        """The start of the oldest record; ``_NO_RECORDS_S`` without records."""
         return self._starts[0] if self._starts else _NO_RECORDS_S
 
     @property
@@ -158,11 +165,12 @@ class _Tier:
                 # The previous keyframe was made before the end of this second.
                 self.pop_newest()
             is_new = self.newest_s is None or start_s > self.newest_s
-            if is_new and start_s >= self.from_s:
+            if is_new and start_s >= self.restore_from_s:
                 self.append_record(start_s, columns.records[offset : offset + size])
             offset += size
 
     def trim(self, before_s: int) -> None:
+        """Delete the records that start before this second."""
         self._delete_oldest(bisect_left(self._starts, before_s))
 
     def delete_older_half(self) -> None:
@@ -185,6 +193,7 @@ class Series:
         """
         self._merge = merge
         self._tiers = [_Tier(width_s, keep_s) for width_s, keep_s in tiers]
+        self._finest = self._tiers[FINEST_TIER]
 
     @property
     def memory_bytes(self) -> int:
@@ -198,10 +207,9 @@ class Series:
 
     def add_record(self, second: int, record: bytes) -> None:
         """Add a record for ``second``. If that has a record already, the two are merged."""
-        finest = self._tiers[0]
-        if finest.newest_s == second:
-            record = self._merge((finest.pop_newest(), record))
-        finest.append_record(second, record)
+        if self._finest.newest_s == second:
+            record = self._merge((self._finest.pop_newest(), record))
+        self._finest.append_record(second, record)
 
     def compact(self, second: int, oldest_s: int) -> None:
         """Create coarse records from fine ones, and delete old records. Must be called regularly.
@@ -210,12 +218,12 @@ class Series:
         :param oldest_s: earlier records are not needed.
         """
         for fine, coarse in pairwise(self._tiers):
-            through_s = second - second % coarse.width_s
+            through_s = round_down(second, coarse.width_s)
             if through_s > coarse.through_s:
                 self._extend_tier(coarse, fine, through_s)
         for tier in self._tiers:
             # The record that contains ``oldest_s`` is still needed.
-            needed_from_s = oldest_s - oldest_s % tier.width_s
+            needed_from_s = round_down(oldest_s, tier.width_s)
             tier.trim(max(second - tier.keep_s, needed_from_s))
 
     def _extend_tier(self, coarse: _Tier, fine: _Tier, through_s: int) -> None:
@@ -243,12 +251,13 @@ class Series:
             if step_s % tier.width_s != 0:
                 continue
             # A coarse tier ends early, and finer ones continue there. The finest has everything up to now.
-            through_s = to_s if tier is self._tiers[0] else min(to_s, tier.through_s)
+            through_s = to_s if tier is self._finest else min(to_s, tier.through_s)
             if through_s > from_s:
                 yield from tier.records_between(from_s, through_s)
                 from_s = through_s
 
     # Keyframes. Complete records never change, so each keyframe contains only those that are not in earlier ones.
+    # A parameter ``tier`` is an index of the tiers.
 
     def extent(self) -> SeriesExtent:
         """Return which times the tiers cover now."""
@@ -259,14 +268,13 @@ class Series:
 
     def newest_record(self, second: int) -> bytes | None:
         """Return the record of ``second`` if it is the newest one of the series; else ``None``."""
-        finest = self._tiers[0]
-        if finest.newest_s != second:
+        if self._finest.newest_s != second:
             return None
-        return finest.newest_record()
+        return self._finest.newest_record()
 
     def unsaved_records(self, tier: int, to_s: int) -> Columns:
         """Return the records of a tier before ``to_s`` that are not in any keyframe yet."""
-        return self._tiers[tier].to_columns(self._tiers[tier].saved_s, to_s)
+        return self._tiers[tier].to_columns(self._tiers[tier].saved_through_s, to_s)
 
     def all_records(self, tier: int, to_s: int) -> Columns:
         """Return all records of a tier before ``to_s``."""
@@ -274,7 +282,7 @@ class Series:
 
     def mark_saved(self, tier: int, to_s: int) -> None:
         """Mark the records of a tier before ``to_s`` as contained in keyframes."""
-        self._tiers[tier].saved_s = to_s
+        self._tiers[tier].saved_through_s = to_s
 
     def restore_extent(self, extent: SeriesExtent, second: int) -> None:
         """Restore the extent; ``restore_records`` restores the records.
@@ -283,9 +291,9 @@ class Series:
         """
         for tier, through_s, from_s in zip(self._tiers, extent.through_s, extent.from_s, strict=True):
             tier.through_s = through_s
-            tier.saved_s = through_s
-            tier.from_s = from_s
-        self._tiers[0].saved_s = second
+            tier.saved_through_s = through_s
+            tier.restore_from_s = from_s
+        self._finest.saved_through_s = second
 
     def restore_records(self, tier: int, columns: Columns) -> None:
         """Restore the records of a tier from one keyframe. Call this for the oldest keyframe first."""
