@@ -19,7 +19,7 @@ class Node:
     :ivar name: the name that its newest process has sent in its ``Hello``.
     :ivar incarnation: identifies that process.
     :ivar connected: its stream is open.
-    :ivar away_ms: when the stream ended; ``None``: it is open, or not known.
+    :ivar away_ms: when the stream ended; ``None`` while it is open, and in keyframes of version 0.1.0.
     """
 
     name: str

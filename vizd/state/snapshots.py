@@ -33,7 +33,7 @@ class CopiedDict(dict[K, V]):
     - To change a value, get it by its key, and finish the change before the next copy starts or continues.
     - Values from ``values`` and ``items`` must not be changed.
 
-    Only the methods that are overridden here take part in this. Others, such as ``update``, must not run during a copy.
+    Only the methods that are overridden here protect a copy. Others, such as ``update``, must not run during one.
 
     The accessors are hot, so they check for a running copy before they call anything.
     """
@@ -55,7 +55,9 @@ class CopiedDict(dict[K, V]):
         self._decode = msgspec.msgpack.Decoder(entry, dec_hook=dec_hook).decode
         self._rows = rows
         self._uncopied_keys: set[K] = set()
+        """The keys that the running copy has not encoded yet; empty if none is running."""
         self._encoded_entries: dict[K, msgspec.Raw] = {}
+        """The entries that it has encoded, but not yet returned in a part."""
 
     def __getitem__(self, key: K) -> V:
         if self._uncopied_keys:

@@ -1,7 +1,8 @@
 """How far the log has the events of each publisher, so that a restarted daemon answers ``Hello`` as before.
 
 This is computed from the marks of the windows, which say what happened to the stream of each publisher. A publisher is
-one *incarnation*: one run of a node's process. After a restart, the ingest fills its registry from this fold.
+one run of a node's process, also called an *incarnation*. It numbers its events with *seqs*, and the answer to its
+``Hello`` says from which seq on it has to send them. After a restart, the ingest fills its registry from this fold.
 """
 
 from collections.abc import Iterable, Iterator
@@ -51,7 +52,7 @@ class StoredPublishers:
 
     def __init__(self) -> None:
         self._known: CopiedDict[PublisherId, StoredPublisher] = CopiedDict(tuple[PublisherId, StoredPublisher])
-        self._newest: dict[tuple[int, str], PublisherId] = {}
+        self._newest_processes: dict[tuple[int, str], PublisherId] = {}
         """The newest process for each node number and name."""
 
     def __iter__(self) -> Iterator[tuple[PublisherId, StoredPublisher]]:
@@ -83,6 +84,7 @@ class StoredPublishers:
             stored.accounted_through = max(stored.accounted_through, mark.last_seq)
         if mark.given_up > stored.given_up:
             stored.given_up = mark.given_up
+        # ``connected`` is ``None`` in the mark of a message, which also shows that the stream is open.
         stored.connected = mark.connected is not False
 
     def _add_publisher(self, mark: PublisherMark) -> StoredPublisher:
@@ -93,7 +95,7 @@ class StoredPublishers:
         # In the first mark of an incarnation, ``last_seq`` is ``Hello.acked_through``.
         stored = StoredPublisher(stored_through=mark.last_seq, accounted_through=mark.last_seq)
         self._known[publisher] = stored
-        if mark.connected or (publisher.node, publisher.name) not in self._newest:
+        if mark.connected or (publisher.node, publisher.name) not in self._newest_processes:
             self._set_newest_process(publisher, stored)
         else:
             # This is a late mark of a process that another one has replaced.
@@ -107,16 +109,16 @@ class StoredPublishers:
         evicted = next(disconnected, oldest)
         del self._known[evicted]
         identity = (evicted.node, evicted.name)
-        if self._newest.get(identity) == evicted:
-            del self._newest[identity]
+        if self._newest_processes.get(identity) == evicted:
+            del self._newest_processes[identity]
 
     def _set_newest_process(self, publisher: PublisherId, stored: StoredPublisher) -> None:
         """Make this the newest process with its node number and name, and fence the previous one."""
         identity = (publisher.node, publisher.name)
-        previous = self._newest.get(identity)
+        previous = self._newest_processes.get(identity)
         if previous is not None and publisher.fences(previous):
             self._known[previous].fenced = True
-        self._newest[identity] = publisher
+        self._newest_processes[identity] = publisher
         stored.fenced = False
 
     # Keyframes.
@@ -134,4 +136,6 @@ class StoredPublishers:
         for content in _codec.decode_pieces(pieces):
             known += self._known.decode_entries(content.known)
         self._known.update(known)
-        self._newest = {(publisher.node, publisher.name): publisher for publisher, stored in known if not stored.fenced}
+        for publisher, stored in known:
+            if not stored.fenced:
+                self._newest_processes[publisher.node, publisher.name] = publisher
