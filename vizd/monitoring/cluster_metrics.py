@@ -17,9 +17,10 @@ from vizd.folds import Folds
 from vizd.insight.finding import SEVERITIES
 from vizd.insight.rules import RULES
 from vizd.monitoring import metric_definitions as defined
+from vizd.monitoring.label_values import escape_controls
 from vizd.monitoring.metric_definitions import MAX_INCIDENTS, READING_STEP_S, READING_STEPS
 from vizd.monitoring.metric_families import Family, Series, series_by_label, series_by_labels, single_series
-from vizd.monitoring.tally import Tally, escape_controls
+from vizd.monitoring.tally import Tally
 from vizd.state.timeline.fold import Timeline
 from vizd.state.timeline.readings import StorageReading
 from vizd.stream.present import Present

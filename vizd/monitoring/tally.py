@@ -1,19 +1,13 @@
-"""The counters for ``/metrics`` that no other package keeps: events, lost events and opened findings.
+"""The counters for ``/metrics`` that no other package keeps: events, lost events and opened findings."""
 
-``escape_controls`` makes the name of a node safe as the value of a label, here and in other metrics.
-"""
-
-import re
 from collections import Counter
 
 from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES
 from vizd.insight.finding import Finding
+from vizd.monitoring.label_values import escape_controls
 
-__all__ = ["Tally", "escape_controls"]
-
-_CONTROLS = re.compile("[\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
-"""Control characters, line separators, and characters that change the direction of the text after them."""
+__all__ = ["Tally"]
 
 
 class Tally:
@@ -58,8 +52,3 @@ class Tally:
         """
         if change == "opened":
             self.opened_findings[finding.rule] += 1
-
-
-def escape_controls(name: str) -> str:
-    r"""Return the name of a node with escapes such as ``\x1b``. Alerts repeat labels in terminals and chats."""
-    return _CONTROLS.sub(lambda match: ascii(match[0]).strip("'"), name)
