@@ -1,7 +1,7 @@
 """The metrics about the cluster: its verdicts, measurements, findings, incidents and silences.
 
-They are read from the folds, the objects that compute these results from the log. So an incident file has them, too,
-while it lacks those about the daemon, which are in ``metrics``.
+They are read from the folds, the objects that compute these results from the log. So they are also available for an
+incident file, unlike the metrics about the daemon, which are in ``metrics``.
 """
 
 from collections import Counter
@@ -32,7 +32,7 @@ MAX_NODES = 256
 """The number of nodes with series of their own. Each has several, and a scrape delays the reactor."""
 
 _STALE = "stale"
-"""The value of a label for the good news that a stale daemon can't confirm any more."""
+"""The label of nodes that were up, and of shards that took writes, before the daemon became stale."""
 _OPERATION_LABELS = {
     "writes_succeeded": ("write", "success"),
     "writes_not_leader": ("write", "not_leader"),
@@ -75,8 +75,8 @@ class ClusterCollector(Collector):
     def _verdict_metrics(self) -> Iterator[Family]:
         statuses = self.folds.cluster.statuses
         is_stale = self.present.stale is not None
-        # A stale daemon withdraws only its good news. Without the problems, alerts would resolve as if the cluster had
-        # recovered.
+        # A stale daemon no longer reports that nodes and shards are healthy. But it still reports their problems,
+        # because alerts would otherwise resolve as if the cluster had recovered.
         yield series_by_label(defined.NODES, _count_nodes(statuses, is_stale))
         yield series_by_labels(defined.SHARDS, _count_shards(statuses, is_stale))
         yield single_series(defined.SHARDS_AT_RISK, len(statuses.shards_at_risk))
@@ -91,29 +91,11 @@ class ClusterCollector(Collector):
         # This makes the values of the current second readable.
         timeline.flush()
         now_ms = self.log.head.end_ms or 0
-        fsyncs_s: Series = {}
-        request_rates: Series = {}
-        operation_rates: Series = {}
-        mean_durations_s: Series = {}
-        for node, labels in nodes.items():
-            reading = _recent_reading(timeline, node, now_ms)
-            for rank, seconds in _fsyncs_by_rank_s(reading).items():
-                fsyncs_s[*labels, rank] = seconds
-            requests = reading.requests
-            if requests:
-                request_rates[*labels, "success"] = requests.per_second(requests.succeeded)
-                request_rates[*labels, "not_leader"] = requests.per_second(requests.not_leader)
-                request_rates[*labels, "error"] = requests.per_second(requests.failed)
-                if requests.mean_ms is not None:
-                    mean_durations_s[labels] = requests.mean_ms / 1_000
-            if reading.operations:
-                for name, rate in reading.operations.rates().items():
-                    operation, status = _OPERATION_LABELS[name]
-                    operation_rates[*labels, operation, status] = rate
-        yield series_by_labels(defined.FSYNC, fsyncs_s)
-        yield series_by_labels(defined.REQUESTS, request_rates)
-        yield series_by_labels(defined.OPERATIONS, operation_rates)
-        yield series_by_labels(defined.REQUEST_DURATION, mean_durations_s)
+        readings = {labels: _recent_reading(timeline, node, now_ms) for node, labels in nodes.items()}
+        yield series_by_labels(defined.FSYNC, _fsync_durations_s(readings))
+        yield series_by_labels(defined.REQUESTS, _request_rates(readings))
+        yield series_by_labels(defined.OPERATIONS, _operation_rates(readings))
+        yield series_by_labels(defined.REQUEST_DURATION, _mean_request_durations_s(readings))
 
     def _finding_metrics(self) -> Iterator[Family]:
         # Counted at each scrape, because findings may already be open when the daemon starts.
@@ -204,9 +186,45 @@ def _recent_reading(timeline: Timeline, node: int, now_ms: int) -> StorageReadin
     return reading
 
 
-def _fsyncs_by_rank_s(reading: StorageReading) -> dict[str, float]:
-    """Return p50, p99 and the longest of the fsyncs of a reading; nothing if it has none."""
-    if not reading.bins:
-        return {}
-    p50_ms, p99_ms = reading.percentiles(50, 99)
-    return {"0.5": p50_ms / 1_000, "0.99": p99_ms / 1_000, "1": reading.longest_ms / 1_000}
+def _fsync_durations_s(readings: Mapping[_NodeLabels, StorageReading]) -> Series:
+    """Return p50, p99 and the longest duration, for each node that has fsyncs."""
+    series: Series = {}
+    for labels, reading in readings.items():
+        if reading.bins:
+            p50_ms, p99_ms = reading.percentiles(50, 99)
+            series[*labels, "0.5"] = p50_ms / 1_000
+            series[*labels, "0.99"] = p99_ms / 1_000
+            series[*labels, "1"] = reading.longest_ms / 1_000
+    return series
+
+
+def _request_rates(readings: Mapping[_NodeLabels, StorageReading]) -> Series:
+    """Return the requests per second by their outcome, for each node that reports requests."""
+    series: Series = {}
+    for labels, reading in readings.items():
+        requests = reading.requests
+        if requests is not None:
+            series[*labels, "success"] = requests.per_second(requests.succeeded)
+            series[*labels, "not_leader"] = requests.per_second(requests.not_leader)
+            series[*labels, "error"] = requests.per_second(requests.failed)
+    return series
+
+
+def _operation_rates(readings: Mapping[_NodeLabels, StorageReading]) -> Series:
+    """Return the writes and reads per second by their outcome, for each node that tells them apart."""
+    series: Series = {}
+    for labels, reading in readings.items():
+        if reading.operations is not None:
+            for name, rate in reading.operations.rates().items():
+                operation, status = _OPERATION_LABELS[name]
+                series[*labels, operation, status] = rate
+    return series
+
+
+def _mean_request_durations_s(readings: Mapping[_NodeLabels, StorageReading]) -> Series:
+    """Return the mean duration of a request, for each node that has answered one."""
+    series: Series = {}
+    for labels, reading in readings.items():
+        if reading.requests is not None and reading.requests.mean_ms is not None:
+            series[labels] = reading.requests.mean_ms / 1_000
+    return series
