@@ -3,6 +3,7 @@
 import os
 import signal
 import syslog
+from contextlib import chdir
 from pathlib import Path
 from typing import Any
 
@@ -74,6 +75,12 @@ class FileTests(SynchronousTestCase):
         with self.assertRaises(SystemExit) as raised:
             select_output({"logfile": "/nonexistent/vizd.log"}, Reactor())
         self.assertIn("/nonexistent/vizd.log", str(raised.exception))
+
+    def test_the_error_names_the_default_file_if_none_was_given(self) -> None:
+        (self.path.parent / "twistd.log").mkdir()
+        with chdir(self.path.parent), self.assertRaises(SystemExit) as raised:
+            select_output({}, Reactor())
+        self.assertIn("'twistd.log' is wrong", str(raised.exception))
 
     def test_a_background_process_cannot_write_to_stdout(self) -> None:
         with self.assertRaises(SystemExit) as raised:

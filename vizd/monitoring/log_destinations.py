@@ -10,7 +10,7 @@ import syslog
 from collections.abc import Callable, Mapping
 from io import TextIOWrapper
 from pathlib import Path
-from typing import Any
+from typing import Any, TextIO
 
 from twisted.python.logfile import LogFile
 
@@ -23,6 +23,8 @@ MAX_FILE_BYTES = 10 << 20
 """A log file is rotated at this size."""
 MAX_OLD_FILES = 10
 """So many rotated files are kept, which is enough for days of normal operation."""
+_DEFAULT_PATH = "twistd.log"
+"""The file that ``twistd`` uses without ``--logfile``."""
 _PRIORITIES = {
     "debug": syslog.LOG_DEBUG,
     "info": syslog.LOG_INFO,
@@ -60,33 +62,30 @@ def select_output(twistd: Mapping[str, Any], reactor: Any) -> Output:
     """
     if twistd.get("syslog"):
         syslog.openlog(twistd.get("prefix") or "norikv-vizd", syslog.LOG_PID, syslog.LOG_DAEMON)
-        return _to_syslog
+        return _write_to_syslog
     # "-" stands for standard output.
     path = twistd.get("logfile") or ""
     if twistd.get("nodaemon") and path in ("", "-"):
-        return _to_stdout()
+        return _stdout_output()
     if path == "-":
         raise SystemExit("vizd: --logfile: '-' is wrong: a background process has no stdout; use a file, or --nodaemon")
-    return _to_log_file(path, reactor)
+    return _log_file_output(path or _DEFAULT_PATH, reactor)
 
 
-def _to_log_file(path: str, reactor: Any) -> Output:
-    """Open the log file. From now on, SIGUSR1 rotates it, and SIGHUP reopens it if it has been moved.
-
-    :param path: empty for the default of ``twistd``.
-    """
+def _log_file_output(path: str, reactor: Any) -> Output:
+    """Open the log file. From now on, SIGUSR1 rotates it, and SIGHUP reopens it if it has been moved."""
     try:
-        file = _LogFile.fromFullPath(path or "twistd.log", rotateLength=MAX_FILE_BYTES, maxRotatedFiles=MAX_OLD_FILES)
+        file = _LogFile.fromFullPath(path, rotateLength=MAX_FILE_BYTES, maxRotatedFiles=MAX_OLD_FILES)
     except OSError as error:
         raise SystemExit(
             f"vizd: --logfile: {path!r} is wrong: {error.strerror}; use a file that can be written"
         ) from None
     signal.signal(signal.SIGUSR1, lambda *_: reactor.callFromThread(file.rotate_or_reopen))
     signal.signal(signal.SIGHUP, lambda *_: reactor.callFromThread(file.reopen_if_moved))
-    return _to_file(file)
+    return _file_output(file)
 
 
-def _to_file(file: Any) -> Output:
+def _file_output(file: _LogFile | TextIO) -> Output:
     def write(_level: str, lines: str) -> None:
         file.write(lines)
         file.flush()
@@ -94,13 +93,13 @@ def _to_file(file: Any) -> Output:
     return write
 
 
-def _to_stdout() -> Output:
+def _stdout_output() -> Output:
     if isinstance(sys.stdout, TextIOWrapper):
         # Some terminals cannot show all characters.
         sys.stdout.reconfigure(errors="backslashreplace")
-    return _to_file(sys.stdout)
+    return _file_output(sys.stdout)
 
 
-def _to_syslog(level: str, lines: str) -> None:
+def _write_to_syslog(level: str, lines: str) -> None:
     for line in lines.splitlines():
         syslog.syslog(_PRIORITIES.get(level, syslog.LOG_INFO), line)
