@@ -37,12 +37,14 @@ They do not do so at once, because a value near its limit crosses it often."""
 
 
 class Case(msgspec.Struct, array_like=True, eq=False):
-    """A subject for which the condition of a rule holds, or held until recently. It is stored in keyframes.
+    """A subject for which the condition of a rule holds, or held until recently.
+
+    Keyframes store it as an array, so the fields must keep their order.
 
     :ivar key: identifies the subject within its rule, such as ``node-2/shard-7``.
     :ivar subject: what the condition is about.
     :ivar since_ms: when the condition started to hold.
-    :ivar span_ms: from this time on, the log needs all events of the witnesses for the finding to be conclusive.
+    :ivar witnessed_from_ms: the finding is conclusive only if the log has all events of the witnesses from then on.
     :ivar seen_ms: when the rule last reported that the condition holds.
     :ivar detail: the text of the finding.
     :ivar conclusive: no missing events could contradict the finding. Once this is false, it stays false.
@@ -52,7 +54,7 @@ class Case(msgspec.Struct, array_like=True, eq=False):
     :ivar first: the positions in the log after the first windows that show the condition.
     :ivar last: the positions after the last such windows; empty until ``first`` is full.
     :ivar finding: the newest version of the case's finding; ``None``: no finding is open yet.
-    :ivar told_ms: when that version was made.
+    :ivar finding_changed_ms: when that version was made.
     :ivar due_ms: when the case has to be checked again; ``None``: only when the rule reports a change.
     :ivar turn: the place of the case among those that are due at the same time.
     :ivar values: the texts for the placeholders in the ``Wording`` of the rule.
@@ -61,7 +63,7 @@ class Case(msgspec.Struct, array_like=True, eq=False):
     key: str
     subject: dict[str, Any]
     since_ms: int
-    span_ms: int
+    witnessed_from_ms: int
     seen_ms: int
     detail: str = ""
     conclusive: bool = True
@@ -71,7 +73,7 @@ class Case(msgspec.Struct, array_like=True, eq=False):
     first: list[Position] = []
     last: list[Position] = []
     finding: Finding | None = None
-    told_ms: int = 0
+    finding_changed_ms: int = 0
     due_ms: int | None = None
     turn: int = 0
     values: dict[str, str] = {}
@@ -211,16 +213,16 @@ class Cases:
         if since_ms is None:
             since_ms = time.now_ms
         # ``now_ms`` is the end of the window, but events that are missing within it count as well.
-        span_ms = min(since_ms, time.window_start_ms)
+        witnessed_from_ms = min(since_ms, time.window_start_ms)
         key = _key(subject)
         case = self._cases.get(key)
         if case is None:
             if len(self._cases) >= self.MAX_SUBJECTS:
                 return
-            case = Case(key=key, subject=dict(subject), since_ms=since_ms, span_ms=span_ms, seen_ms=time.now_ms)
+            case = Case(key, dict(subject), since_ms, witnessed_from_ms, seen_ms=time.now_ms)
             self._cases[key] = case
         elif case.ceased_ms is not None:
-            self._resume_case(case, since_ms, span_ms)
+            self._resume_case(case, since_ms, witnessed_from_ms)
 
         if detail != case.detail:
             is_first_report = not case.detail
@@ -236,12 +238,12 @@ class Cases:
         case.lapses_ms = None if lapses_after_ms is None else time.now_ms + lapses_after_ms
         self._changed[key] = case
 
-    def _resume_case(self, case: Case, since_ms: int, span_ms: int) -> None:
+    def _resume_case(self, case: Case, since_ms: int, witnessed_from_ms: int) -> None:
         """Continue a case whose condition holds again. If it has no finding yet, the wait for one starts from zero."""
         case.ceased_ms = None
         if case.finding is None:
             case.since_ms = since_ms
-            case.span_ms = span_ms
+            case.witnessed_from_ms = witnessed_from_ms
         else:
             self.of_window.append(CaseChange(case))
 
@@ -252,7 +254,7 @@ class Cases:
             self._remove_case(case, self._cluster.time.now_ms, OVER)
         elif case is not None:
             case.since_ms = self._cluster.time.now_ms
-            case.span_ms = self._cluster.time.window_start_ms
+            case.witnessed_from_ms = self._cluster.time.window_start_ms
             case.ceased_ms = None
         self.report_condition(subject, detail, witnesses=witnesses)
 
@@ -393,7 +395,7 @@ class Cases:
         is_up_to_date = case.detail == finding.detail and self._is_conclusive(case) == finding.conclusive
         if is_up_to_date:
             return
-        next_update_ms = case.told_ms + _UPDATE_INTERVAL_MS
+        next_update_ms = case.finding_changed_ms + _UPDATE_INTERVAL_MS
         if now_ms >= next_update_ms:
             self._store_version(case, finding.id, now_ms, is_open=True)
         else:
@@ -425,7 +427,7 @@ class Cases:
         if is_open:
             self.of_window.append(CaseChange(case))
         case.conclusive = self._is_conclusive(case)
-        case.told_ms = self._cluster.time.now_ms
+        case.finding_changed_ms = self._cluster.time.now_ms
         finding = Finding(
             id=finding_id,
             rule=self._rule,
@@ -438,12 +440,12 @@ class Cases:
             detail=case.detail,
             positions=(*case.first, *case.last),
             change=0,  # The store numbers the changes.
-            changed_ms=case.told_ms,
+            changed_ms=case.finding_changed_ms,
         )
         case.finding = self._finding_store.store_version(finding)
 
     def _is_conclusive(self, case: Case) -> bool:
-        return case.conclusive and self._cluster.has_all_events(case.witnesses, case.span_ms)
+        return case.conclusive and self._cluster.has_all_events(case.witnesses, case.witnessed_from_ms)
 
 
 def _key(subject: Mapping[str, Any]) -> str:

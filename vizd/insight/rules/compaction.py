@@ -40,12 +40,12 @@ class _Attempts(msgspec.Struct, array_like=True):
 
     :ivar first_ms: when the first of them started.
     :ivar failed: how many of them have failed.
-    :ivar begun: the positions in the log after the windows in which the last ones started, the oldest first.
+    :ivar starts: the positions in the log after the windows in which the last ones started, the oldest first.
     """
 
     first_ms: int
     failed: int = 0
-    begun: list[Position] = []
+    starts: list[Position] = []
 
 
 class CompactionFailing(NodeRule):
@@ -106,13 +106,13 @@ class CompactionFailing(NodeRule):
             # The previous one has started, and has not finished.
             attempts.failed += 1
         self._attempts.set_newest(level, attempts)
-        attempts.begun.append(self.cluster.time.position)
-        attempts.begun = attempts.begun[-_MAX_POSITIONS:]
+        attempts.starts.append(self.cluster.time.position)
+        attempts.starts = attempts.starts[-_MAX_POSITIONS:]
         return attempts
 
     def _report_failures(self, event: Event, attempts: _Attempts) -> None:
         # ``report_condition`` adds the current window itself.
-        earlier_starts = attempts.begun[:-1]
+        earlier_starts = attempts.starts[:-1]
         self.cases.report_condition(
             _level_subject(event),
             f"Compactions of {_level_text(self.cluster, event)} fail: {attempts.failed} in a row did not finish.",

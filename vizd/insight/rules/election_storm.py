@@ -29,13 +29,13 @@ class _Election(NamedTuple):
 class _History(msgspec.Struct, array_like=True):
     """What the rule remembers about a shard.
 
-    :ivar begun: the first election of each of its last terms, the oldest first; only as many as make a storm.
-    :ivar newest: the highest term that was reported; -1 if none was.
+    :ivar elections: the first election of each of its last terms, the oldest first; only as many as make a storm.
+    :ivar highest_term: the highest term that was reported; -1 if none was.
     :ivar reporters: the incarnations of the processes that have reported the highest term, by node.
     """
 
-    begun: list[_Election] = []
-    newest: int = -1
+    elections: list[_Election] = []
+    highest_term: int = -1
     reporters: dict[int, int | None] = {}
 
 
@@ -86,17 +86,17 @@ class ElectionStorm(Rule):
         history = self._histories.get(event.shard)
         # A lower term is usually just a late report. But if the reporters of the highest term may have ended, the
         # cluster may have been wiped, and its terms may have started again.
-        if history is None or (term < history.newest and members.may_have_ended(history.reporters)):
+        if history is None or (term < history.highest_term and members.may_have_ended(history.reporters)):
             history = _History()
         self._histories.set_newest(event.shard, history)
-        if term > history.newest:
-            history.newest = term
+        if term > history.highest_term:
+            history.highest_term = term
             history.reporters.clear()
             # A restated election can have happened at any earlier time.
             if not event.restated:
                 self._add_election(history)
                 self._check_storm(event, history)
-        if term == history.newest and len(history.reporters) < _MAX_REPORTERS:
+        if term == history.highest_term and len(history.reporters) < _MAX_REPORTERS:
             history.reporters[event.node] = members.incarnation(event.node)
 
     @property
@@ -106,24 +106,24 @@ class ElectionStorm(Rule):
 
     def _add_election(self, history: _History) -> None:
         time = self.cluster.time
-        history.begun.append(_Election(time.now_ms, time.position))
-        history.begun = history.begun[-self._storm_count :]
+        history.elections.append(_Election(time.now_ms, time.position))
+        history.elections = history.elections[-self._storm_count :]
 
     def _check_storm(self, event: Event, history: _History) -> None:
         """Report the condition if the newest election of a shard starts a storm, or continues one."""
         within_ms = self.threshold_values["within_s"] * 1_000
         now_ms = self.cluster.time.now_ms
         subject = {"shard": event.shard}
-        elections = history.begun
+        elections = history.elections
         count = len(elections)
         first_ms = elections[0].at_ms
         took_s = divide_up(now_ms - first_ms, 1_000)
         has_enough = count == self._storm_count
         if has_enough and now_ms - first_ms <= within_ms:
-            detail = f"Shard {event.shard} had {count} elections in {took_s} s, up to term {history.newest}."
+            detail = f"Shard {event.shard} had {count} elections in {took_s} s, up to term {history.highest_term}."
         elif subject in self.cases:
             # Slower elections start no storm, but they continue one.
-            detail = f"Shard {event.shard} keeps electing leaders: it is in term {history.newest}."
+            detail = f"Shard {event.shard} keeps electing leaders: it is in term {history.highest_term}."
         else:
             return
         # A storm can continue after a wipe, with too few known elections to state their rate.
