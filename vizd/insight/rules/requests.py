@@ -3,7 +3,7 @@
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
 
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wording, after_s
 from vizd.state.rounding import round_down
@@ -37,9 +37,16 @@ _LAPSES_AFTER_MS = 60_000
 """A finding closes if the node reports no request for this time, and so outlasts a short pause of the clients."""
 
 
-class _Counts(NamedTuple):
-    """How many requests a node has answered according to one Requests event, and how many of them have failed."""
+_Operations = Literal["writes", "reads"]
 
+
+class _Counts(NamedTuple):
+    """How many requests a node has answered according to one Requests event, and how many of them have failed.
+
+    :ivar operations: only these requests are counted; ``None``: all.
+    """
+
+    operations: _Operations | None
     answered: int
     failed: int
 
@@ -224,46 +231,36 @@ class RequestsFailing(NodeRule):
         if not self.cluster.members.is_talking(node):
             return
         limit_percent = self.threshold_values["percent"]
-        requests = self._count(event)
-        if not requests.answered:
+        counts = self._count(event)
+        if not counts.answered:
             return
-        if requests.percent >= limit_percent:
-            self._report(event, requests)
-            return
-
-        # Many reads must not hide failing writes, nor the other way round.
-        if has_operations(event):
-            writes = self._count(event, prefix="writes_")
-            reads = self._count(event, prefix="reads_")
-            # If both exceed the limit, the higher share is reported.
-            if writes.percent >= max(limit_percent, reads.percent):
-                self._report(event, writes, operations="writes")
-                return
-            if reads.percent >= limit_percent:
-                self._report(event, reads, operations="reads")
-                return
-
-        # While the verdicts still find that the node's writes end with errors, one good report is no recovery.
-        failures = self.cluster.client_writes.failing.get(node)
-        if failures is None or failures.outcome != FAILED:
+        if counts.percent < limit_percent and has_operations(event):
+            # Many reads must not hide failing writes, nor the other way round.
+            writes = self._count(event, "writes")
+            reads = self._count(event, "reads")
+            counts = writes if writes.percent >= reads.percent else reads
+        if counts.percent >= limit_percent:
+            self._report(event, counts)
+        elif not self._has_write_errors(node):
             self.cases.end_condition({"node": node})
 
-    def _report(self, event: Event, counts: _Counts, operations: str | None = None) -> None:
-        """Report that requests fail.
+    def _has_write_errors(self, node: int) -> bool:
+        """Return whether the verdicts still find that writes end with errors. One good report is then no recovery."""
+        failures = self.cluster.client_writes.failing.get(node)
+        return failures is not None and failures.outcome == FAILED
 
-        :param operations: ``writes`` or ``reads``, if ``counts`` has only these.
-        """
+    def _report(self, event: Event, counts: _Counts) -> None:
         node = event.subject_node
         subject = {"node": node}
         if subject not in self.cases:
             self._shares.forget(node)
         share = self._shares.update(node, counts.percent)
         name = self.cluster.node_text(node)
-        if operations is None:
+        if counts.operations is None:
             detail = f"Requests fail on {name}: {share} of them."
             values = {"percent": share}
         else:
-            detail = f"Requests fail on {name}: {share} of the {operations}."
+            detail = f"Requests fail on {name}: {share} of the {counts.operations}."
             # No values, because ``wording`` would present the percentage as a share of all requests.
             values = {}
         lapses_after_ms = self._lapses_after_ms(event, counts)
@@ -280,18 +277,16 @@ class RequestsFailing(NodeRule):
             return max(_MAX_PAUSE_MS, interval_ms + _REPORT_MARGIN_MS)
         return _MAX_PAUSE_MS
 
-    def _count(self, event: Event, prefix: str = "") -> _Counts:
-        """Count the requests of a report.
-
-        :param prefix: selects the fields of the event: ``writes_``, ``reads_``, or empty for all requests.
-        """
+    def _count(self, event: Event, operations: _Operations | None = None) -> _Counts:
+        """Count the requests of a report: all of them, or only its writes or its reads."""
+        prefix = f"{operations}_" if operations else ""
         failed = event.data[f"{prefix}failed"]
         not_leader = event.data[f"{prefix}not_leader"]
         answered = event.data[f"{prefix}succeeded"] + failed + not_leader
         # A client that is told "not leader" asks the leader instead. That fails only if a shard takes no writes.
         if not_leader and self._has_shard_without_writes(event.subject_node):
             failed += not_leader
-        return _Counts(answered=answered, failed=failed)
+        return _Counts(operations, answered=answered, failed=failed)
 
     def _has_shard_without_writes(self, node: int) -> bool:
         statuses = self.cluster.statuses
