@@ -66,7 +66,7 @@ class IncidentsLogger:
         else:
             # An incident that is updated without having been logged was open when the daemon started.
             logged_severity = self._severities.setdefault(incident.id, incident.severity)
-            # The highest severity is the first.
+            # ``SEVERITIES`` starts with the most severe.
             is_more_severe = SEVERITIES.index(incident.severity) < SEVERITIES.index(logged_severity)
             if is_more_severe:
                 self._log_open_incident(incident)
@@ -77,7 +77,7 @@ class IncidentsLogger:
         _incidents_logger.emit(level, "{id}: {text}", id=incident.id, text=_text(incident), about=incident.cause)
 
     def _log_end(self, incident: Incident) -> None:
-        # It has not really ended: it was merged into a larger incident.
+        # An incident also closes when it is merged into a larger one, although its problems last.
         if incident.part_of is not None:
             _incidents_logger.info("{id}: is a part of {whole}", id=incident.id, whole=incident.part_of)
             return
