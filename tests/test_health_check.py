@@ -28,6 +28,19 @@ class Address(SynchronousTestCase):
         [default] = [option.default for option in OPTIONS if option.name == "port"]
         self.assertEqual(str(daemon_address({})[1]), default)
 
+    def test_a_variable_without_a_usable_value_is_named_in_the_error(self) -> None:
+        for name, text in (
+            ("VIZD_PORT", "x"),
+            ("VIZD_PORT", "inf"),
+            ("VIZD_PORT", "80.5"),
+            ("VIZD_PORT", "-1"),
+            ("VIZD_PORT", "0"),
+            ("VIZD_PORT", "65536"),
+            ("VIZD_INTERFACE", "eth0"),
+        ):
+            error = self.assertRaises(ValueError, daemon_address, {name: text})
+            self.assertIn(f"{name}: {text!r} is wrong: use ", str(error))
+
 
 class Check(SynchronousTestCase):
     def test_a_healthy_daemon_has_status_0_and_a_proxy_is_not_used(self) -> None:
@@ -49,4 +62,10 @@ class Check(SynchronousTestCase):
     def test_the_reason_is_returned_if_the_daemon_does_not_answer(self) -> None:
         reason = unhealthy_reason({"VIZD_PORT": str(reserved_port())})
         self.assertIn(os.strerror(111), str(reason))
-        self.assertIn("does not answer", str(unhealthy_reason({"VIZD_PORT": "x"})))
+        self.assertIn("does not answer", str(reason))
+
+    def test_the_daemon_is_not_blamed_for_an_invalid_variable(self) -> None:
+        self.assertEqual(
+            unhealthy_reason({"VIZD_PORT": "x"}),
+            "the health check cannot find the daemon: VIZD_PORT: 'x' is wrong: use a whole number from 1 to 65535",
+        )

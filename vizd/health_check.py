@@ -9,12 +9,16 @@ import http.client
 import os
 import ssl
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import closing
+from typing import TypeVar
 
-from vizd.config.environment import is_service_link
+from vizd.config import parsers
+from vizd.config.environment import variable_text
 
 __all__ = ["daemon_address", "unhealthy_reason"]
+
+T = TypeVar("T")
 
 DEFAULT_PORT = 9090
 """The default of ``--port``. It is repeated here, because importing the options would make each check slow."""
@@ -22,24 +26,29 @@ _MAX_ANSWER_BYTES = 1_000
 """So much of an unhealthy answer is printed."""
 TIMEOUT_S = 4.0
 """Shorter than the timeout in the Containerfile, so that the reason is printed."""
-_LOOPBACK = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 -- compared, not bound
-"""Where to connect if the daemon listens on its default address, or on all addresses."""
+_LOOPBACK = {"localhost": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 -- compared, not bound
+"""Where to connect if the daemon listens on several addresses."""
 
 
 def daemon_address(environment: Mapping[str, str]) -> tuple[str, int]:
     """Return the host and the port on which a daemon with these variables listens for HTTP.
 
-    :raises ValueError: ``VIZD_PORT`` is not a number.
+    :raises ValueError: a variable is invalid; the message names it.
     """
-    # An IPv6 address may be written in brackets.
-    interface = environment.get("VIZD_INTERFACE", "").strip().strip("[]")
-    host = _LOOPBACK.get(interface, interface)
-    port = environment.get("VIZD_PORT", "").strip()
-    # Kubernetes sets the variable to a URL if there is a Service named "vizd". The daemon ignores that, too.
-    if not port or is_service_link(port):
-        return host, DEFAULT_PORT
-    # The daemon also accepts "9090.0".
-    return host, int(float(port))
+    interface = _parse_variable(environment, "VIZD_INTERFACE", parsers.interface, default="localhost")
+    # The daemon also accepts 0. It then selects a free port, which this process cannot know.
+    port = _parse_variable(environment, "VIZD_PORT", parsers.whole_number(1, 65535), default=DEFAULT_PORT)
+    return _LOOPBACK.get(interface, interface), port
+
+
+def _parse_variable(environment: Mapping[str, str], name: str, parse: Callable[[str], T], default: T) -> T:
+    text = variable_text(environment, name)
+    if text is None:
+        return default
+    try:
+        return parse(text)
+    except ValueError as error:
+        raise ValueError(f"{name}: {text!r} is wrong: {error}") from None
 
 
 def unhealthy_reason(environment: Mapping[str, str]) -> str | None:
@@ -48,11 +57,15 @@ def unhealthy_reason(environment: Mapping[str, str]) -> str | None:
     :param environment: of the daemon, such as ``os.environ``.
     """
     try:
-        with closing(_create_connection(environment)) as connection:
+        connection = _create_connection(environment)
+    except ValueError as error:
+        return f"the health check cannot find the daemon: {error}"
+    try:
+        with closing(connection):
             connection.request("GET", "/health")
             response = connection.getresponse()
             answer = response.read(_MAX_ANSWER_BYTES).decode(errors="replace")
-    except (OSError, ValueError, http.client.HTTPException) as error:
+    except (OSError, http.client.HTTPException) as error:
         return f"the daemon does not answer: {error}"
     if response.status != 200:
         return f"the daemon answers with status {response.status}: {answer}"
@@ -60,8 +73,9 @@ def unhealthy_reason(environment: Mapping[str, str]) -> str | None:
 
 
 def _create_connection(environment: Mapping[str, str]) -> http.client.HTTPConnection:
+    """Return a connection that opens with its first request. Raises as ``daemon_address`` does."""
     host, port = daemon_address(environment)
-    if not environment.get("VIZD_TLS_CERT"):
+    if variable_text(environment, "VIZD_TLS_CERT") is None:
         return http.client.HTTPConnection(host, port, timeout=TIMEOUT_S)
     # The certificate is not checked, because it is valid for the public name and not for this address.
     context = ssl._create_unverified_context()  # noqa: S323

@@ -1,4 +1,4 @@
-"""Finds the environment variables that have the daemon's prefix ``VIZD_``, but are not meant as its options.
+"""Reads environment variables, and finds those that have the daemon's prefix ``VIZD_`` but are not its options.
 
 For a Service named ``vizd``, Kubernetes sets such variables in every pod. It calls them *service links*, and one
 even has the name of an option: ``VIZD_PORT=tcp://10.0.0.1:9090``. Other unknown variables are probably typing errors.
@@ -10,7 +10,7 @@ import difflib
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
-__all__ = ["is_service_link", "service_links", "unknown_variables"]
+__all__ = ["is_service_link", "service_links", "unknown_variables", "variable_text"]
 
 _PREFIX = "VIZD_"
 _SERVICE_LINK = re.compile(r"(tcp|udp|sctp)://\S+", re.IGNORECASE)
@@ -28,6 +28,14 @@ _REPLACEMENTS = {
     "VIZD_DEMO": "use the option --demo",
 }
 """What replaces the variables of NoriKV's own ``norikv-vizd``, and others that a user may expect."""
+
+
+def variable_text(environment: Mapping[str, str], name: str) -> str | None:
+    """Return the value of a variable without surrounding spaces; ``None`` if it is not set, empty or a service link."""
+    text = environment.get(name, "").strip()
+    if not text or is_service_link(text):
+        return None
+    return text
 
 
 def is_service_link(text: str) -> bool:

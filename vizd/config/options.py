@@ -14,7 +14,7 @@ from typing import Any
 from vizd.access.forwarded import Network, parse_network
 from vizd.access.hosts import Origin, parse_host, parse_origin
 from vizd.config import parsers
-from vizd.config.environment import is_service_link
+from vizd.config.environment import variable_text
 from vizd.eventlog.redis.url import RedisAddress, parse_address
 from vizd.insight.thresholds import Thresholds
 from vizd.watch.address import NodeAddress, parse_addresses
@@ -61,12 +61,11 @@ class Option:
 
         :raises ConfigError: the value is invalid.
         """
-        variable_text = environment.get(self.variable, "").strip()
         if options.get(self.name) is not None:
             return self._parse_from(f"--{self.name}", str(options[self.name]))
-        # Kubernetes sets VIZD_PORT to a URL if there is a Service named "vizd".
-        if variable_text and not is_service_link(variable_text):
-            return self._parse_from(self.variable, variable_text)
+        text = variable_text(environment, self.variable)
+        if text is not None:
+            return self._parse_from(self.variable, text)
         if self.default is not None:
             return self.parse(self.default)
         return None

@@ -2,18 +2,22 @@
 
 Each converts the text of an option to its value. For an invalid text it raises a ``ValueError`` that says what would be
 valid; ``options`` adds the name of the option.
+
+A parser of a file imports the module that reads it only when it is called. So a daemon without that option does not
+load the module, and ``vizd.health_check`` starts fast.
 """
 
 import ipaddress
 import re
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
-from vizd.access.tokens import TokenFile
-from vizd.insight.thresholds import Thresholds, parse_thresholds
 from vizd.util.text_file import describe_read_error, to_utf8
+
+if TYPE_CHECKING:
+    from vizd.insight.thresholds import Thresholds
 
 __all__ = [
     "certificates_file",
@@ -135,8 +139,10 @@ def _is_http_url(text: str) -> bool:
         return False
 
 
-def thresholds_file(name: str) -> Thresholds:
+def thresholds_file(name: str) -> "Thresholds":
     """Return the thresholds in a JSON file."""
+    from vizd.insight.thresholds import parse_thresholds
+
     try:
         with Path(name).open("rb") as file:
             content = file.read(_MAX_THRESHOLDS_BYTES + 1)
@@ -152,8 +158,7 @@ def thresholds_file(name: str) -> Thresholds:
     return parse_thresholds(text)
 
 
-# The remaining parsers return absolute paths, because ``twistd`` may change the working directory. Some import a
-# module only when they are called, so that a daemon without their option does not load it.
+# The remaining parsers return absolute paths, because ``twistd`` may change the working directory.
 
 
 def directory(name: str) -> Path:
@@ -168,6 +173,8 @@ def directory(name: str) -> Path:
 
 def token_file(name: str) -> Path:
     """Return the path of a valid file of tokens."""
+    from vizd.access.tokens import TokenFile
+
     return _checked_path(name, TokenFile)
 
 
@@ -200,7 +207,7 @@ def receivers_file(name: str) -> Path:
 
 
 def _checked_path(name: str, check: Callable[[Path], object]) -> Path:
-    """:param check: reads the file, and raises a ``ValueError`` if it is invalid. Its result is not kept."""
+    """Return the absolute path of a file, after ``check`` has read it without raising a ``ValueError``."""
     path = Path(name)
     check(path)
     return path.absolute()
