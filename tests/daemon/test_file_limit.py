@@ -46,6 +46,12 @@ class RaiseFileLimitTests(TestCase):
         self.assertEqual(limit, 512)
         self.assertIn("512 open files is enough for 192 HTTP and WebSocket connections, but 300 are", text)
 
+    def test_dashboards_can_have_all_files_that_nodes_do_not_need(self) -> None:
+        self.assertEqual(raise_limit(256, 1_000, 800, 100), ("None", 964))
+        text, limit = raise_limit(256, 1_000, 900, 100)
+        self.assertEqual(limit, 1_000)
+        self.assertIn("1000 open files is enough for 836 HTTP and WebSocket connections, but 900 are", text)
+
 
 class DaemonTests(TestCase):
     timeout = 120

@@ -39,13 +39,15 @@ def raise_file_limit(http_connections: int, grpc_connections: int) -> str | None
     limit, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
     if hard_limit == resource.RLIM_INFINITY:
         hard_limit = _UNLIMITED_FILES
-    # gRPC may use up to half of the limit, so only the other half is certain to be left for HTTP.
-    needed = RESERVED_FILES + http_connections + max(grpc_connections, http_connections)
+    needed = RESERVED_FILES + http_connections + grpc_connections
     possible = min(needed, hard_limit)
     if possible > limit:
         resource.setrlimit(resource.RLIMIT_NOFILE, (possible, hard_limit))
         limit = possible
-    room_for_http = limit // 2 - RESERVED_FILES
+
+    # The gRPC port lowers its own maximum to half of the limit; see ``vizd.ingest.limits``.
+    grpc_files = min(grpc_connections, limit // 2)
+    room_for_http = limit - grpc_files - RESERVED_FILES
     if http_connections <= room_for_http:
         return None
     return (
