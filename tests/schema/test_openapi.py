@@ -28,7 +28,9 @@ class OpenApiTests(SynchronousTestCase):
         for path, operations in self.described.document["paths"].items():
             statuses = set(operations["get"]["responses"])
             if path in ("/health", "/ready"):
-                self.assertEqual(statuses, {"200", "429", "503"}, path)
+                self.assertEqual(statuses, {"200", "503"}, path)
+            elif path == "/":
+                self.assertEqual(statuses, {"200", "403"})
             else:
                 self.assertLessEqual({"200", "401", "403", "429"}, statuses, path)
             has_query = any(each["in"] == "query" for each in operations["get"]["parameters"])

@@ -2,13 +2,14 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from vizd import __version__
 from vizd.schema.messages import shared_schemas
 from vizd.schema.schema import STRING, Schema, integer, object_with, ref, with_description
 
-__all__ = ["SECURITY_SCHEMES", "Operation", "Parameter", "openapi_document"]
+__all__ = ["SECURITY_SCHEMES", "Access", "Operation", "Parameter", "openapi_document"]
 
 T = TypeVar("T", covariant=True)
 
@@ -54,6 +55,23 @@ _ERROR_FIELDS = {
 _ERROR = object_with({"error": object_with(_ERROR_FIELDS)}, description="the answer to a refused request")
 
 
+class Access(Enum):
+    """Which checks a request has to pass before an endpoint answers it.
+
+    :cvar PROTECTED: those of Host, Origin and the request rate, and of the token if the daemon has a token file.
+    :cvar PUBLIC: only that of Host. For files that contain nothing about the cluster.
+    :cvar UNCHECKED: none. For health checks, which have no token and may use any host name.
+    """
+
+    PROTECTED = auto()
+    PUBLIC = auto()
+    UNCHECKED = auto()
+
+
+_ACCESS_STATUSES = {Access.PROTECTED: (401, 403, 429), Access.PUBLIC: (403,), Access.UNCHECKED: ()}
+"""The statuses with which these checks can refuse a request."""
+
+
 @dataclass(frozen=True, slots=True)
 class Parameter(Generic[T]):
     """A parameter of the query, or a part of the path such as ``{id}``.
@@ -81,7 +99,7 @@ class Operation:
     :ivar summary: what the answer contains, in one line.
     :ivar schemas: the schemas that it adds to the document, by name.
     :ivar content: the answer by media type; ``None``: it is JSON, with the first of ``schemas``.
-    :ivar refusals: its own error statuses. Those for access control and for invalid parameters are added.
+    :ivar refusals: its own error statuses. Those for ``access`` and for invalid parameters are added.
     :ivar fails_when: only for a health check: when it sends its usual answer with the status 503.
     """
 
@@ -92,7 +110,7 @@ class Operation:
     schemas: Mapping[str, Schema] = field(default_factory=dict)
     content: Mapping[str, Mapping[str, Schema]] | None = None
     refusals: Sequence[int] = ()
-    requires_token: bool = True
+    access: Access = Access.PROTECTED
     fails_when: str | None = None
 
 
@@ -123,7 +141,7 @@ def _describe_operation(operation: Operation) -> dict[str, Any]:
         "parameters": [_describe_parameter(parameter, operation) for parameter in operation.parameters],
         "responses": _describe_responses(operation),
     }
-    if not operation.requires_token:
+    if operation.access is not Access.PROTECTED:
         description["security"] = []
     return description
 
@@ -156,11 +174,7 @@ def _describe_responses(operation: Operation) -> dict[str, Any]:
 
 
 def _error_statuses(operation: Operation) -> list[int]:
-    statuses = {429, *operation.refusals}
-    # A health check needs no token, and may use any Host and Origin.
-    is_health_check = operation.fails_when is not None
-    if not is_health_check:
-        statuses |= {401, 403}
+    statuses = {*operation.refusals, *_ACCESS_STATUSES[operation.access]}
     has_query = any(not _is_in_path(parameter, operation) for parameter in operation.parameters)
     if has_query:
         statuses.add(400)

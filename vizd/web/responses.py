@@ -142,7 +142,7 @@ class ApiEndpoint(Endpoint):
     is_compressed: ClassVar[bool] = True
 
     def __init__(self, parts: DaemonParts) -> None:
-        super().__init__(parts.admission)
+        super().__init__(parts.admission, self.operation.access)
         self.parts = parts
 
     def query(self, request: Request) -> Query:

@@ -10,7 +10,7 @@ import msgspec
 from twisted.web.server import Request
 
 from vizd.schema.asyncapi import asyncapi_document
-from vizd.schema.openapi import Operation, openapi_document
+from vizd.schema.openapi import Access, Operation, openapi_document
 from vizd.schema.schema import STRING
 from vizd.web.endpoints import (
     archive,
@@ -33,7 +33,7 @@ __all__ = ["ENDPOINTS", "asyncapi", "create_root", "openapi"]
 
 _ANY_OBJECT = {"application/json": {"schema": {"type": "object"}}}
 _PAGE = Operation(
-    path="/", name="page", summary="The built-in page", content={"text/html": {"schema": STRING}}, requires_token=False
+    path="/", name="page", summary="The built-in page", content={"text/html": {"schema": STRING}}, access=Access.PUBLIC
 )
 
 

@@ -17,6 +17,7 @@ from twisted.web.resource import EncodingResourceWrapper, IResource, Resource
 from twisted.web.server import NOT_DONE_YET, GzipEncoderFactory, Request, Site
 
 from vizd.access.forwarded import Client, find_client
+from vizd.schema.openapi import Access
 from vizd.web.admission import Admission, Refused, is_loopback
 from vizd.web.connections import Connections
 from vizd.web.http_channel import (
@@ -94,27 +95,23 @@ def _is_browser_with_password(request: Request) -> bool:
 
 
 class Endpoint(Resource):
-    """A resource that answers GET, HEAD and OPTIONS.
+    """A resource that answers GET, HEAD and OPTIONS. A subclass implements ``get``.
 
-    A subclass implements ``get``, and can relax the checks with these class variables.
-
-    :cvar checks_host_and_origin: false skips the checks of Host and Origin, and also those of the rate and the number
-        of parameters.
-    :cvar is_public: the answer contains nothing about the cluster. Requests of any origin and at any rate are answered.
-    :cvar requires_token: whether a token is required if the daemon has a token file.
     :cvar methods: the methods that ``get`` answers; ``None``: all.
     :cvar log_source: the ``source`` of its log lines.
     """
 
-    checks_host_and_origin: ClassVar[bool] = True
-    is_public: ClassVar[bool] = False
-    requires_token: ClassVar[bool] = True
     methods: ClassVar[frozenset[bytes] | None] = frozenset([b"GET", b"HEAD"])
     log_source: ClassVar[str] = "site"
 
-    def __init__(self, admission: Admission) -> None:
+    def __init__(self, admission: Admission, access: Access = Access.PROTECTED) -> None:
+        """
+        :param admission: the access rules of the daemon.
+        :param access: which of them apply to this endpoint.
+        """
         super().__init__()
         self._admission = admission
+        self._access = access
 
     @property
     def logger(self) -> Logger:
@@ -159,12 +156,12 @@ class Endpoint(Resource):
             return self.send_refusal(request, internal_error())
 
     def _check_and_answer(self, request: Request) -> bytes | int:
-        if self.checks_host_and_origin:
+        if self._access is not Access.UNCHECKED:
             self._check_request(request)
         # A CORS preflight request has no token.
         if request.method == b"OPTIONS":
             return self._answer_preflight(request)
-        if self.requires_token:
+        if self._access is Access.PROTECTED:
             self._admission.check_token(self.authorization_values(request), self.client_of(request).address)
         if self.methods is not None and request.method not in self.methods:
             request.setHeader(b"Allow", _METHODS)
@@ -182,7 +179,7 @@ class Endpoint(Resource):
         self._check_origin(request, host)
         if request.isSecure() and not is_loopback(host):
             request.setHeader(b"Strict-Transport-Security", _HSTS)
-        if not self.is_public:
+        if self._access is Access.PROTECTED:
             self._admission.check_rate(self.client_of(request).address)
         if getattr(request, "has_too_many_parameters", False):
             raise Refused(400, "parameter", f"over {MAX_PARAMETERS} parameters: use fewer")
@@ -195,7 +192,7 @@ class Endpoint(Resource):
             self._admission.check_origin(origin, host, peer_address(request))
         except Refused:
             # A public answer is sent all the same, but without the CORS headers.
-            if self.is_public:
+            if self._access is Access.PUBLIC:
                 return
             raise
         if origin is not None:

@@ -108,7 +108,7 @@ class HttpTests(SynchronousTestCase):
                     continue
                 refused = self.check(f"{path}?{parameter['name']}=x", wanted=400)
                 self.assertIn(parameter["name"], refused["error"]["message"])
-            if "401" in operations["get"]["responses"]:
+            if "403" in operations["get"]["responses"]:
                 self.check(path, wanted=403, Host="evil.example")
                 if path != "/":  # The page has no data, and is served for any origin.
                     self.check(path, wanted=403, Origin="http://evil.example")

@@ -5,7 +5,7 @@ from twisted.web.server import Request
 from vizd.messages.websocket import FileInfo
 from vizd.schema.daemon_stats import CLIENT_SCHEMA, PUBLISHER_FIELDS, STATS, fields_schema
 from vizd.schema.messages import schema_of, summary_of
-from vizd.schema.openapi import Operation
+from vizd.schema.openapi import Access, Operation
 from vizd.schema.schema import STRING, Schema, array, object_with, string_enum, with_description
 from vizd.web.request_headers import parse_weights
 from vizd.web.responses import ApiEndpoint
@@ -16,16 +16,14 @@ __all__ = ["HealthEndpoint", "MetricsEndpoint", "ReadyEndpoint", "StatsEndpoint"
 _REASONS = {"reasons": with_description(array(STRING), "what is wrong; missing if nothing is")}
 
 
-class _Probe(ApiEndpoint):
-    """An endpoint for health checks, which have no token and may use any host name."""
+class _StatusEndpoint(ApiEndpoint):
+    """An endpoint that answers with the status of the daemon, in JSON."""
 
     log_source = "status_endpoints"
-    checks_host_and_origin = False
-    requires_token = False
     is_compressed = False
 
 
-class HealthEndpoint(_Probe):
+class HealthEndpoint(_StatusEndpoint):
     """The liveness probe. A degraded daemon still answers with 200, so that it is not restarted."""
 
     operation = Operation(
@@ -35,7 +33,7 @@ class HealthEndpoint(_Probe):
         schemas={
             "Health": object_with({"status": string_enum(("ok", "degraded", "unhealthy")), "version": STRING}, _REASONS)
         },
-        requires_token=False,
+        access=Access.UNCHECKED,
         fails_when="The tick is more than 5 s late.",
     )
 
@@ -44,7 +42,7 @@ class HealthEndpoint(_Probe):
         return send_json(request, status, body)
 
 
-class ReadyEndpoint(_Probe):
+class ReadyEndpoint(_StatusEndpoint):
     """The readiness probe: whether a load balancer should send nodes and clients to this daemon."""
 
     operation = Operation(
@@ -52,7 +50,7 @@ class ReadyEndpoint(_Probe):
         name="ready",
         summary="Whether the daemon accepts connections",
         schemas={"Ready": object_with({"status": string_enum(("ready", "not ready"))}, _REASONS)},
-        requires_token=False,
+        access=Access.UNCHECKED,
         fails_when="A port is not open, events cannot be stored, or the daemon is shutting down.",
     )
 
@@ -68,11 +66,9 @@ def _stats_schema() -> Schema:
     return schema
 
 
-class StatsEndpoint(ApiEndpoint):
+class StatsEndpoint(_StatusEndpoint):
     """Sends the counters that ``vizd.schema.daemon_stats`` lists."""
 
-    log_source = "status_endpoints"
-    is_compressed = False
     operation = Operation(
         path="/api/stats",
         name="stats",

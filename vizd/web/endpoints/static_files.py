@@ -18,6 +18,7 @@ from typing import NamedTuple
 from twisted.web.server import NOT_DONE_YET, Request
 
 import vizd
+from vizd.schema.openapi import Access
 from vizd.web.admission import Admission
 from vizd.web.request_headers import accepts_gzip, header
 from vizd.web.site import Endpoint, send_body
@@ -69,11 +70,9 @@ class FileEndpoint(Endpoint):
     """One file. It needs no token, because a browser loads the page before the user enters one."""
 
     log_source = "static_files"
-    requires_token = False
-    is_public = True
 
     def __init__(self, admission: Admission, file: PageFile) -> None:
-        super().__init__(admission)
+        super().__init__(admission, Access.PUBLIC)
         self._file = file
 
     def get(self, request: Request) -> bytes | int:
