@@ -3,12 +3,13 @@
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support.web.memory_http import Answer, Browser
+from tests.support.web.memory_http import LOCAL, Answer, Browser, Transport
 from tests.support.web.parts import some_parts
 from vizd.web.admission import Admission, Refused
 from vizd.web.endpoints.monitoring import HealthEndpoint, StatsEndpoint
 from vizd.web.endpoints.static_files import page_files
-from vizd.web.site import Endpoint, Root, with_gzip
+from vizd.web.http_channel import MAX_HEADER_BYTES
+from vizd.web.site import Endpoint, Root, make_site, with_gzip
 
 
 class _Busy(Endpoint):
@@ -63,6 +64,35 @@ class HeaderTests(SynchronousTestCase):
             self.assertIn("frame-ancestors 'none'", policy)
             self.assertNotIn("strict-transport-security", answer.headers, "there is no TLS")
         self.flushLoggedErrors(KeyError)
+
+    def assert_has_common_headers(self, answer: Answer) -> None:
+        expected = self.get("/health").headers
+        for name in ("content-type", "content-length", "date"):
+            del expected[name]
+        self.assertEqual({name: answer.headers.get(name) for name in expected}, expected)
+        self.assertIn("date", answer.headers)
+
+    def test_an_answer_without_an_endpoint_has_the_same_headers(self) -> None:
+        for request, status in (
+            (b"hello\r\n\r\n", 400),
+            (b"GET /" + b"x" * MAX_HEADER_BYTES, 431),
+            (b"OPTIONS * HTTP/1.1\r\nHost: localhost\r\n\r\n", 200),
+            (b"GET * HTTP/1.1\r\nHost: localhost\r\n\r\n", 405),
+        ):
+            browser = Browser(self.root)
+            browser.send(request)
+            answer = browser.heard()
+            self.assertEqual(answer.status, status)
+            self.assert_has_common_headers(answer)
+
+    def test_the_refusal_of_a_connection_has_the_same_headers(self) -> None:
+        site = make_site(self.root, Clock(), max_connections=lambda: 0)
+        transport = Transport(hostAddress=LOCAL)
+        transport.protocol = site.buildProtocol(LOCAL)
+        transport.protocol.makeConnection(transport)
+        answer = Answer(transport.value())
+        self.assertEqual(answer.status, 503)
+        self.assert_has_common_headers(answer)
 
     def test_the_page_can_use_only_its_own_files_and_daemon(self) -> None:
         policy = self.policy("/")

@@ -1,10 +1,12 @@
 """Twisted's HTTP connection and request, with limits for the duration and the size of a request.
 
 All clients share one reactor, so no request may take long to parse, and no silent client may keep a connection.
-``connections`` limits the number of connections.
+``connections`` limits the number of connections. The headers that all answers share are here too, because some answers
+are sent without an endpoint.
 """
 
 import re
+from collections.abc import Mapping
 from io import BytesIO
 from itertools import islice
 from typing import Any
@@ -12,7 +14,7 @@ from typing import Any
 from twisted.internet.protocol import connectionDone
 from twisted.logger import Logger, LogPublisher
 from twisted.python.failure import Failure
-from twisted.web.http import HTTPChannel
+from twisted.web.http import HTTPChannel, datetimeToString
 from twisted.web.server import Request
 
 __all__ = [
@@ -22,6 +24,7 @@ __all__ = [
     "SPARE_CONNECTIONS",
     "BoundedRequest",
     "HttpConnection",
+    "set_common_headers",
 ]
 
 HEADERS_TIMEOUT_S = 10
@@ -45,6 +48,25 @@ _TLS_HANDSHAKE = b"\x16"
 _INVALID_ESCAPE = re.compile(rb"%(?![0-9A-Fa-f]{2})")
 _ABSOLUTE_TARGET = re.compile(rb"https?://(?P<host>[^/?#]*)(?P<path>[^#]*)(?:#.*)?", re.IGNORECASE | re.DOTALL)
 """The form of a request target that clients of HTTP proxies send."""
+
+_COMMON_HEADERS = {
+    b"Server": b"norikv-vizd",  # Without the version of Twisted.
+    b"Cache-Control": b"no-store",
+    b"X-Content-Type-Options": b"nosniff",
+    b"X-Frame-Options": b"DENY",
+    b"Referrer-Policy": b"no-referrer",
+    # For answers of the API. The page has its own policy.
+    b"Content-Security-Policy": b"default-src 'none'; frame-ancestors 'none'",
+    # Other sites cannot embed an answer. CORS requests of allowed origins are not affected.
+    b"Cross-Origin-Resource-Policy": b"same-origin",
+    b"Cross-Origin-Opener-Policy": b"same-origin",
+}
+
+
+def set_common_headers(request: Request) -> None:
+    """Set the headers that every answer has. An endpoint can replace them afterwards."""
+    for name, value in _COMMON_HEADERS.items():
+        request.setHeader(name, value)
 
 
 class HttpConnection(HTTPChannel):
@@ -73,7 +95,7 @@ class HttpConnection(HTTPChannel):
         self.setTimeout(HEADERS_TIMEOUT_S)
         self._is_accepted = self.site.connections.add_connection(self)
         if not self._is_accepted:
-            self._send_error(b"503 Service Unavailable", headers=b"Retry-After: 5\r\n")
+            self._send_error(b"503 Service Unavailable", {b"Retry-After": b"5"})
 
     def close_immediately(self) -> None:
         """Close the connection without an answer, and drop what it has not sent."""
@@ -114,11 +136,20 @@ class HttpConnection(HTTPChannel):
         self.site.refusals["malformed"] += 1
         self._send_error(b"400 Bad Request")
 
-    def _send_error(self, status: bytes, headers: bytes = b"") -> None:
-        """Send an answer without a body, and close the connection. Each line of ``headers`` has its line end."""
-        if self.transport is not None:
-            self.transport.write(b"HTTP/1.1 %s\r\n%sContent-Length: 0\r\nConnection: close\r\n\r\n" % (status, headers))
-            self.loseConnection()
+    def _send_error(self, status: bytes, own_headers: Mapping[bytes, bytes] | None = None) -> None:
+        """Send an answer without a body, and close the connection."""
+        if self.transport is None:
+            return
+        headers = {
+            **(own_headers or {}),
+            **_COMMON_HEADERS,
+            b"Date": datetimeToString(),
+            b"Content-Length": b"0",
+            b"Connection": b"close",
+        }
+        header_lines = b"".join(b"%s: %s\r\n" % header for header in headers.items())
+        self.transport.write(b"HTTP/1.1 %s\r\n%s\r\n" % (status, header_lines))
+        self.loseConnection()
 
     def allHeadersReceived(self) -> None:
         self.setTimeout(REQUEST_TIMEOUT_S)
@@ -189,6 +220,11 @@ class BoundedRequest(Request):
             self.has_too_many_parameters = True
             path, _, _ = path.partition(b"?")
         self.channel.site.request_limit.call_when_allowed(lambda: self._start_processing(command, path, version))
+
+    def _handleStar(self) -> None:
+        """Answer a request for the target ``*``, which Twisted does not pass to an endpoint."""
+        set_common_headers(self)
+        super()._handleStar()
 
     def write(self, data: bytes) -> None:
         """Write a part of the body."""

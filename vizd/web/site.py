@@ -27,25 +27,13 @@ from vizd.web.http_channel import (
     SPARE_CONNECTIONS,
     BoundedRequest,
     HttpConnection,
+    set_common_headers,
 )
 from vizd.web.request_headers import accepts_gzip, header, headers
 from vizd.web.scheduling import IterationLimit
 
 __all__ = ["Endpoint", "Root", "internal_error", "make_site", "peer_address", "send_body", "send_json", "with_gzip"]
 
-_HEADERS = {
-    b"Server": b"norikv-vizd",  # Without the version of Twisted.
-    b"Cache-Control": b"no-store",
-    b"X-Content-Type-Options": b"nosniff",
-    b"X-Frame-Options": b"DENY",
-    b"Referrer-Policy": b"no-referrer",
-    # For answers of the API. The page has its own policy.
-    b"Content-Security-Policy": b"default-src 'none'; frame-ancestors 'none'",
-    # Other sites cannot embed an answer. CORS requests of allowed origins are not affected.
-    b"Cross-Origin-Resource-Policy": b"same-origin",
-    b"Cross-Origin-Opener-Policy": b"same-origin",
-}
-"""The headers of every answer. An endpoint can replace them."""
 _METHODS = b"GET, HEAD, OPTIONS"
 TOKEN_HEADER = "vizd-token"  # noqa: S105 -- a name, no token
 """Carries the token if a proxy needs ``Authorization`` for its own passwords."""
@@ -142,8 +130,7 @@ class Endpoint(Resource):
 
     def render(self, request: Request) -> bytes | int:
         """Answer any request, with a JSON error if it fails."""
-        for name, value in _HEADERS.items():
-            request.setHeader(name, value)
+        set_common_headers(request)
         try:
             return self._check_and_answer(request)
         except Refused as why:
