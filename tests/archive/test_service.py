@@ -168,6 +168,11 @@ class KeepingTests(ArchiveCase):
         self.served.clock.pump([120, 120])
         self.assertEqual(len(self.files._opened), 0)
 
+    def test_a_path_can_start_with_any_number_of_slashes(self) -> None:
+        _, _, name = self.outage(5).rpartition("/")
+        for slashes in ("", "/", "//"):
+            self.assertEqual(self.served.get(f"{slashes}archive/{name}/api/cluster").status, 200)
+
     def test_wrong_names_are_refused(self) -> None:
         path = self.outage(5)
         targets = ("/archive/x/api/stats", "/archive/../api/stats", "/archive//api", "/api/incidents/%2e%2e%2fx/file")

@@ -30,7 +30,7 @@ PREFIX = "/archive/"
 _ANY_PART = "|".join(PARTS).encode()
 _PATH = re.compile(
     rb"""
-    /+archive/(?P<name>[^/]*)
+    /*archive/(?P<name>[^/]*)  # ``Root`` accepts any number of slashes at the start.
     (?:/(?P<part>%s)(?=/|$))?  # Only a whole segment is a part.
     (?P<path>.*)
     """
