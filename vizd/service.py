@@ -63,8 +63,8 @@ from vizd.monitoring.metrics import DaemonCollector, Exposition
 from vizd.monitoring.tally import Tally
 from vizd.staleness import StalenessMonitor
 from vizd.web.admission import Admission
-from vizd.web.endpoints.archive import OpenedFiles
 from vizd.web.http_channel import SPARE_CONNECTIONS
+from vizd.web.opened_files import OpenedFiles
 from vizd.web.parts import DaemonParts
 from vizd.web.routes import create_root
 from vizd.web.service import HttpService

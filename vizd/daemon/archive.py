@@ -16,8 +16,8 @@ from vizd.config.options import Config
 from vizd.daemon.opened_file import open_file
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
 from vizd.util.time_units import DAY_MS
-from vizd.web.endpoints.archive import OpenedFiles
 from vizd.web.file_export import write_file
+from vizd.web.opened_files import OpenedFiles
 from vizd.web.parts import DaemonParts
 
 __all__ = ["create_archive", "space_of_log"]

@@ -8,7 +8,7 @@ import dataclasses
 import importlib
 import sys
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, BinaryIO
 
 from twisted.application.service import MultiService
@@ -98,7 +98,7 @@ def run_server(loaded: LoadedFile, port: int, announce: Callable[[str], None]) -
 
 
 class OpenedFile(MultiService):
-    """One file, while it is served.
+    """One file, while it is served. It is the ``ServedFile`` of ``vizd.web.opened_files``.
 
     :ivar parts: what the endpoints read.
     :ivar root: the page and all endpoints.
@@ -125,6 +125,18 @@ class OpenedFile(MultiService):
         sessions.clients.setServiceParent(self)
         budget_waker = BudgetWaker(loaded.log, sessions.conflated_streams, sessions.clients.schedule_wake, reactor)
         budget_waker.setServiceParent(self)
+
+    @property
+    def memory_bytes(self) -> int:
+        return self.loaded.memory_bytes
+
+    @property
+    def damage(self) -> Sequence[str]:
+        return self.loaded.info.damage
+
+    @property
+    def has_websockets(self) -> bool:
+        return len(self.parts.sessions.clients) > 0
 
     def serve(self, request: Request, path: bytes) -> None:
         """Answer a request that a daemon has received for a file of its archive.

@@ -24,6 +24,7 @@ from vizd.web.endpoints import (
     timeline,
 )
 from vizd.web.endpoints.static_files import page_files
+from vizd.web.opened_files import OpenedFiles
 from vizd.web.parts import DaemonParts
 from vizd.web.responses import ApiEndpoint
 from vizd.web.site import Root, send_body, with_gzip
@@ -110,7 +111,7 @@ ENDPOINTS: tuple[type[ApiEndpoint], ...] = (
 ``create_root``."""
 
 
-def create_root(parts: DaemonParts, archived: archive.OpenedFiles | None = None) -> Root:
+def create_root(parts: DaemonParts, archived: OpenedFiles | None = None) -> Root:
     """Return the root resource with the page, all endpoints, the WebSocket, and the files of the archive.
 
     :param archived: opens the files of the archive; ``None``: there is no archive.

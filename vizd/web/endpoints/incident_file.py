@@ -18,9 +18,10 @@ from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import STRING, string_enum
 from vizd.stream.history import end_of_range
 from vizd.web.admission import Refused
-from vizd.web.endpoints.archive import part_of, unreadable
+from vizd.web.endpoints.archive import select_part
 from vizd.web.endpoints.incidents import ID, find_incident
 from vizd.web.file_export import NoWindows, write_file
+from vizd.web.opened_files import report_unreadable
 from vizd.web.query import FROM, TO, invalid_value
 from vizd.web.request_headers import header
 from vizd.web.responses import PacedEndpoint, PacedResponse
@@ -131,7 +132,7 @@ class IncidentFileEndpoint(_DownloadEndpoint):
 
         archive = self.parts.archive
         if archive and entry and (wanted_part or self._needs_archive(incident, entry)):
-            part = part_of(entry, wanted_part)
+            part = select_part(entry, wanted_part)
             return self._send(request, name, partial(self._copy_file, request, archive, entry, part))
 
         from_ms = max(0, incident.from_ms - MARGIN_MS)
@@ -154,7 +155,7 @@ class IncidentFileEndpoint(_DownloadEndpoint):
         try:
             file = await archive.on_disk(lambda: archive.directory.part_path(entry.name, part).open("rb"))
         except OSError as why:
-            refusal = unreadable(archive, entry, part, why)
+            refusal = report_unreadable(archive, entry, part, why)
             paced.finish(self.send_refusal(request, refusal))
             return
         try:
