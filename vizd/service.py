@@ -35,10 +35,11 @@ from twisted.logger import Logger
 
 from vizd import __version__
 from vizd.access.forwarded import join_address
+from vizd.archive.service import Archive
 from vizd.coalescer import Coalescer
 from vizd.config.credentials import Credentials
 from vizd.config.options import Config, has_ipv6_loopback
-from vizd.daemon.archive import create_archive
+from vizd.daemon.archive import create_archive, create_opened_files
 from vizd.daemon.certificate_renewal import CertificateRenewal
 from vizd.daemon.cluster_queries import ClusterQueries
 from vizd.daemon.file_limits import SELECT_CLIENTS, SELECT_CONNECTIONS, raise_file_limit, uses_select
@@ -160,10 +161,10 @@ class Vizd(MultiService):
         self._ingest = self._create_ingest()
         self.status = self._create_status()
         parts = self._create_parts()
-        opened_files = self._create_archive(parts)
         # The archive reads the parts, and then becomes one of them.
-        archive = opened_files.archive if opened_files is not None else None
+        archive = self._create_archive(parts)
         self.status.archive = archive
+        opened_files = None if archive is None else create_opened_files(archive, parts, reactor)
         self._http = self._create_http(dataclasses.replace(parts, archive=archive), opened_files)
         self._demo = self._create_demo()
         self._watch = self._create_watch()
@@ -410,7 +411,7 @@ class Vizd(MultiService):
         settings = msgspec.structs.replace(folds.settings, coalesce_ms=self._config.coalesce_ms)
         return create_parts(self._sessions, folds, self.status, self._create_metrics(), settings)
 
-    def _create_archive(self, parts: DaemonParts) -> OpenedFiles | None:
+    def _create_archive(self, parts: DaemonParts) -> Archive | None:
         try:
             return create_archive(self._config, parts, self._reactor)
         except OSError as error:

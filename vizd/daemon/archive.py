@@ -1,14 +1,14 @@
 """Connects a daemon to its archive, the directory in which it keeps a file for each incident.
 
-The archive only decides what to save and delete. Its files are written and served by the code of the HTTP API, which
-it is given here.
+``Archive`` decides what to save and delete, and ``OpenedFiles`` which files are kept in memory. Neither knows the
+format of a file. This module gives them the functions that write and load one.
 """
 
 import time
 from collections.abc import Awaitable, Callable
 from functools import partial
 from io import BytesIO
-from typing import Any, BinaryIO
+from typing import Any
 
 from vizd.archive.directory import Directory
 from vizd.archive.service import Archive, Clocks, Retention
@@ -20,7 +20,7 @@ from vizd.web.file_export import write_file
 from vizd.web.opened_files import OpenedFiles
 from vizd.web.parts import DaemonParts
 
-__all__ = ["create_archive", "space_of_log"]
+__all__ = ["create_archive", "create_opened_files", "space_of_log"]
 
 _LONG_READS_BYTES = 64 << 20
 """While a long read is running, the files of the log can exceed their limit by this much."""
@@ -32,10 +32,8 @@ def create_archive(
     reactor: Any,
     start_thread: Callable[[], IWorkerThread] | None = None,
     monotonic: Callable[[], float] = time.monotonic,
-) -> OpenedFiles | None:
-    """Return the service that serves the files of the archive; ``None`` if the daemon has no archive.
-
-    Its attribute ``archive`` is the service that saves them.
+) -> Archive | None:
+    """Return the service that saves the incidents; ``None`` if the daemon has no archive.
 
     :param parts: what the endpoints of the daemon read.
     :param start_thread: returns the thread for the files; ``None``: a real one is started.
@@ -47,17 +45,13 @@ def create_archive(
     # Only a directory that the user has named is checked now. The default one never keeps the daemon from starting.
     if config.incident_dir is not None:
         directory.create()
-    wait_for_turn = parts.read_scheduler.schedule_read
 
     async def write(file: BytesIO, from_ms: int, to_ms: int | None, flush: Callable[[], Awaitable[None]]) -> None:
         async def before_each_slice() -> None:
             await flush()
-            await wait_for_turn()
+            await parts.read_scheduler.schedule_read()
 
         await write_file(parts, file, from_ms, to_ms, wait=before_each_slice, url=config.public_url or "")
-
-    async def open_archived(file: BinaryIO) -> Any:
-        return await open_file(file, parts.admission, reactor, wait=wait_for_turn)
 
     retention = Retention(
         max_age_ms=config.keep_incidents_days * DAY_MS,
@@ -65,7 +59,7 @@ def create_archive(
         history_ms=config.buffer_minutes * 60_000,
     )
     start_thread = start_thread or partial(WorkerThread, "archive", reactor)
-    archive = Archive(
+    return Archive(
         directory=directory,
         retention=retention,
         log=parts.log,
@@ -76,7 +70,12 @@ def create_archive(
         clocks=Clocks(parts.wall_ms, monotonic),
         start_thread=start_thread,
     )
-    return OpenedFiles(archive, open_archived, reactor)
+
+
+def create_opened_files(archive: Archive, parts: DaemonParts, reactor: Any) -> OpenedFiles:
+    """Return the service that loads the files of the archive for requests, with the access rules of the daemon."""
+    load = partial(open_file, admission=parts.admission, reactor=reactor, wait=parts.read_scheduler.schedule_read)
+    return OpenedFiles(archive, load, reactor)
 
 
 def _select_directory(config: Config) -> Directory | None:

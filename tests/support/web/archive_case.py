@@ -14,7 +14,7 @@ from tests.support.folds.windows import mark
 from tests.support.web.served_log import Served, serve_file, serve_log
 from vizd.archive.service import Archive
 from vizd.config.options import Config
-from vizd.daemon.archive import create_archive
+from vizd.daemon.archive import create_archive, create_opened_files
 from vizd.eventlog.window import WindowDraft
 from vizd.web.routes import create_root
 
@@ -53,14 +53,14 @@ class ArchiveCase(SynchronousTestCase):
         """Start a daemon with the present log and directory. It answers the further requests."""
         options = {"incident-dir": str(self.path), "buffer-minutes": self._history_ms // MINUTE_MS}
         served = serve_log(self.cluster.log, self.cluster.folds)
-        self.files = create_archive(
+        self.archive = create_archive(
             Config.read(options, {}),
             replace(served.parts, wall_ms=lambda: self.cluster.now_ms + self.wall_offset_ms),
             served.clock,
             start_thread=lambda: worker or InlineWorker(),
             monotonic=lambda: self.monotonic_s,
         )
-        self.archive = self.files.archive
+        self.files = create_opened_files(self.archive, served.parts, served.clock)
         self.archives.append(self.archive)
         self.addCleanup(self.archive.directory.release)
         parts = replace(served.parts, archive=self.archive)
