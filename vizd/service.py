@@ -47,7 +47,7 @@ from vizd.daemon.log_service import LogService, create_folds, open_log
 from vizd.daemon.memory_release import MemoryRelease, free_memory_trimmer
 from vizd.daemon.sessions import create_parts, create_sessions
 from vizd.daemon.systemd import SupervisorNotifier
-from vizd.eventlog.interfaces import ILog, UnusableDirectory, as_stalling
+from vizd.eventlog.interfaces import ILog, UnusableDirectory
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.ingest.access import AccessRules
 from vizd.ingest.allowance import CpuTimes
@@ -255,21 +255,19 @@ class Vizd(MultiService):
             return None
         from vizd.notify.heartbeat import Heartbeat
 
-        return Heartbeat(self._config.heartbeat_url, self._find_problem, self._reactor, self._monotonic)
+        return Heartbeat(self._config.heartbeat_url, self._heartbeat_problem, self._reactor, self._monotonic)
 
-    def _find_problem(self) -> str | None:
-        """Return why this daemon can't store, judge or notify, as a clause; ``None`` if it can. For the heartbeat."""
-        log = self._storage.log
+    def _heartbeat_problem(self) -> str | None:
+        """Return why this daemon can't store, judge or notify, as a clause; ``None`` if it can."""
         if self._staleness.current is not None:
             return self._staleness.current.reason
-        stored_count = self._coalescer.appended_count - as_stalling(log).waiting_count
-        if stored_count <= 0:
+        if self._staleness.stored_count <= 0:
             return "nothing has been stored since the start"
         _, health = self.status.health()
         if health["status"] != "ok":
             return str(health["reasons"][0])
         failed_ms = self._storage.folds.failed_ms
-        now_ms = log.head.end_ms or 0
+        now_ms = self._storage.log.head.end_ms or 0
         if failed_ms is not None and now_ms - failed_ms < _FOLD_FAILURE_MS:
             return "an error has kept the daemon from judging some events"
         if self._notifier is not None:
@@ -584,7 +582,7 @@ class Vizd(MultiService):
         log = self._storage.log
         clients = self._sessions.clients
         self.status.is_draining = True
-        nodes = len(self.status.registry.node_streams())
+        nodes = len(self._registry.node_streams())
         _logger.info("draining: {clients} dashboards, {nodes} nodes", clients=len(clients), nodes=nodes)
         # For the supervisor, a process whose daemon is only replaced keeps running.
         if not self.is_replaced:

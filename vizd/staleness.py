@@ -113,7 +113,7 @@ class StalenessMonitor(Service):
             self._loop.stop()
 
     @property
-    def _stored_count(self) -> int:
+    def stored_count(self) -> int:
         """The number of the coalescer's windows that are stored. A log stores them in order."""
         return self._coalescer.appended_count - self._stalling.waiting_count
 
@@ -121,7 +121,7 @@ class StalenessMonitor(Service):
         # A tick that fails loses its events, even if the next one stores an empty window.
         has_failed_tick = self._coalescer.failures > self._seen_tick_failures
         self._seen_tick_failures = self._coalescer.failures
-        if self._stored_count >= self._awaited_count and not has_failed_tick:
+        if self.stored_count >= self._awaited_count and not has_failed_tick:
             self._failed_checks = 0
             self._progress_s = self._monotonic()
             self._await_waiting_windows()
@@ -135,12 +135,12 @@ class StalenessMonitor(Service):
 
     def _await_waiting_windows(self) -> None:
         """Let the next checks wait for the windows that are not stored yet, or for the next one if there are none."""
-        self._awaited_count = max(self._coalescer.appended_count, self._stored_count + 1)
+        self._awaited_count = max(self._coalescer.appended_count, self.stored_count + 1)
 
     def _check_stall_at_start(self) -> None:
         """Become stale at once if the log stalls before this daemon has stored anything, and the log is old."""
         newest_ms = self._log.head.end_ms
-        if self.current is not None or self._stored_count > 0 or newest_ms is None:
+        if self.current is not None or self.stored_count > 0 or newest_ms is None:
             return
         age_ms = self._wall_ms() - newest_ms
         if age_ms >= _STALE_AFTER_MS:
