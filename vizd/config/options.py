@@ -316,6 +316,16 @@ class Config:
     demo: bool = False
 
     @property
+    def buffer_ms(self) -> int:
+        """``--buffer-minutes`` in milliseconds."""
+        return self.buffer_minutes * 60_000
+
+    @property
+    def buffer_bytes(self) -> int:
+        """``--buffer-mb`` in bytes."""
+        return self.buffer_mb << 20
+
+    @property
     def thresholds(self) -> Thresholds:
         """All options that verdicts and rules use."""
         forget_after_ms = self.forget_after_hours * 3_600_000

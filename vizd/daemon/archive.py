@@ -56,7 +56,7 @@ def create_archive(
     retention = Retention(
         max_age_ms=config.keep_incidents_days * DAY_MS,
         max_bytes=config.keep_incidents_mb << 20,
-        history_ms=config.buffer_minutes * 60_000,
+        history_ms=config.buffer_ms,
     )
     start_thread = start_thread or partial(WorkerThread, "archive", reactor)
     return Archive(

@@ -29,7 +29,7 @@ __all__ = ["LogService", "create_folds", "disconnect_mark", "open_log", "stored_
 def create_folds(config: Config) -> Folds:
     """Return folds that have seen no window yet."""
     return Folds(
-        max_age_ms=config.buffer_minutes * 60_000,
+        max_age_ms=config.buffer_ms,
         thresholds=config.thresholds,
         incident_end_ms=config.incident_end_s * 1_000,
     )
@@ -48,13 +48,11 @@ def open_log(
     """
     # Each window names the run of a daemon that has appended it.
     origin = secrets.token_hex(4)
-    max_age_ms = config.buffer_minutes * 60_000
-    max_bytes = config.buffer_mb << 20
     if config.data_dir is None:
         return MemoryLog(
             origin=origin,
-            max_age_ms=max_age_ms,
-            max_bytes=max_bytes,
+            max_age_ms=config.buffer_ms,
+            max_bytes=config.buffer_bytes,
             epoch=secrets.token_bytes(EPOCH_BYTES),
             keyframe=folds.state_pieces,
         )
@@ -64,26 +62,27 @@ def open_log(
     log = DiskLog(
         directory=config.data_dir,
         origin=origin,
-        max_age_ms=max_age_ms,
-        max_bytes=max_bytes,
+        max_age_ms=config.buffer_ms,
+        max_bytes=config.buffer_bytes,
         reactor=reactor,
         parts=folds.keyframe_parts,
         part_retention_ms=PART_RETENTION_MS,
         monotonic=monotonic,
     )
-    _restore_folds(folds, log, max_age_ms)
+    _restore_folds(folds, log, config.buffer_ms)
     for publisher in stored_publishers(folds):
         registry.add_stored_publisher(publisher)
     return log
 
 
 def _restore_folds(folds: Folds, log: "DiskLog", max_age_ms: int) -> None:
+    """Restore the folds from the newest keyframe of the log, and give them the windows after it."""
     with log.open_restored_history() as history:
         has_keyframe = history.position.seq > 0
         if has_keyframe:
             folds.restore(history.position, history.newest_pieces, history.pieces_by_keyframe)
-        # The folds are trimmed only from the window on at which the log itself was trimmed to its present start. If
-        # they forgot the past earlier than they did then, a finding could close and open again as a new one.
+        # The log was trimmed to its present start at this time, so only later windows may trim the folds to it. If
+        # the folds forgot the past earlier than before the restart, a finding could close and open again as a new one.
         trimmed_at_ms = (log.oldest.end_ms or 0) + max_age_ms
         for window in history.windows():
             oldest_ms = log.oldest_start_ms if window.end_ms > trimmed_at_ms else None

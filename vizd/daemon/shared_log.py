@@ -66,7 +66,7 @@ async def open_shared_log(
     connector = connector or Connector(config.redis_url, None, reactor)
     while True:
         try:
-            starting_point = await _read_starting_point(connector, config.buffer_mb << 20, reactor)
+            starting_point = await _read_starting_point(connector, config.buffer_bytes, reactor)
         except RedisError:
             # The log reports the error itself, until Redis is available.
             empty = StartingPoint(secrets.token_bytes(EPOCH_BYTES))
@@ -139,8 +139,8 @@ def _create_shared_log(
         connector=connector,
         starting_point=starting_point,
         origin=secrets.token_hex(8),
-        max_age_ms=config.buffer_minutes * 60_000,
-        max_bytes=config.buffer_mb << 20,
+        max_age_ms=config.buffer_ms,
+        max_bytes=config.buffer_bytes,
         reactor=reactor,
         parts=keyframe_parts,
         monotonic=monotonic,
