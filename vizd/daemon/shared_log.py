@@ -75,26 +75,34 @@ async def open_shared_log(
             return shared
         shared = _create_shared_log(config, connector, starting_point, reactor, monotonic)
         try:
-            await shared.log.catch_up()
-            shared.log.start()
-            await shared.log.wait_connected()
+            await _read_and_start(shared.log, where=str(connector.address))
         except LogReplaced as error:
             _logger.warn("{why}: restarting with the current log", why=error)
-            await shared.log.close()
             await deferLater(reactor, RETRY_S)
-        except BaseException:
-            # This includes the cancellation when the daemon is stopped.
-            await shared.log.close()
-            raise
         else:
-            head = shared.log.head
-            _logger.info(
-                "read the log in {where}: {windows} windows, {events} events",
-                where=str(connector.address),
-                windows=head.seq,
-                events=head.total_events,
-            )
             return shared
+
+
+async def _read_and_start(log: RedisLog, where: str) -> None:
+    """Read the log to its end, and start it. After any error, the log is closed.
+
+    :param where: the address of Redis, for a log line.
+    :raises LogReplaced: Redis has begun another log meanwhile.
+    """
+    try:
+        await log.catch_up()
+        log.start()
+        await log.wait_connected()
+    except BaseException:
+        # This includes the cancellation when the daemon is stopped.
+        await log.close()
+        raise
+    _logger.info(
+        "read the log in {where}: {windows} windows, {events} events",
+        where=where,
+        windows=log.head.seq,
+        events=log.head.total_events,
+    )
 
 
 async def _read_starting_point(connector: Connector, max_bytes: int, reactor: Any) -> StartingPoint:
