@@ -44,7 +44,7 @@ from vizd.daemon.certificate_renewal import CertificateRenewal
 from vizd.daemon.cluster_queries import ClusterQueries
 from vizd.daemon.file_limits import SELECT_CLIENTS, SELECT_CONNECTIONS, raise_file_limit, uses_select
 from vizd.daemon.log_service import LogService, create_folds, open_log
-from vizd.daemon.memory_release import MemoryRelease, free_memory_trimmer
+from vizd.daemon.memory_release import MemoryRelease, find_malloc_trim
 from vizd.daemon.sessions import create_parts, create_sessions
 from vizd.daemon.systemd import SupervisorNotifier
 from vizd.eventlog.interfaces import ILog, UnusableDirectory
@@ -182,7 +182,7 @@ class Vizd(MultiService):
             BudgetWaker(log, self._sessions.conflated_streams, clients.schedule_wake, reactor),
             self._coalescer,
             self._staleness,
-            MemoryRelease(log, reactor, free_memory_trimmer()),
+            MemoryRelease(log, reactor, find_malloc_trim()),
             self._create_adoption(),
             self._ingest,
             opened_files,

@@ -4,7 +4,7 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import TestCase
 
 from tests.support.eventlog.drafts import draft
-from vizd.daemon.memory_release import SEAL_INTERVAL_S, TRIMMED_BYTES, MemoryRelease, free_memory_trimmer
+from vizd.daemon.memory_release import RELEASE_BYTES, SEAL_INTERVAL_S, MemoryRelease, find_malloc_trim
 from vizd.eventlog.base_log import BLOCK_BYTES
 from vizd.eventlog.memory import MemoryLog
 
@@ -31,7 +31,7 @@ class MemoryReleaseTests(TestCase):
 
     def test_one_window_after_a_burst_is_enough_to_compress_it(self) -> None:
         burst_bytes = self.append_burst()
-        self.assertGreater(burst_bytes, 2 * TRIMMED_BYTES)
+        self.assertGreater(burst_bytes, 2 * RELEASE_BYTES)
         self.log.append(draft(60_000, 0))
         while self.clock.getDelayedCalls():
             before_bytes = self.log.uncompressed_bytes
@@ -45,7 +45,7 @@ class MemoryReleaseTests(TestCase):
         self.log.append(draft(60_000, 0))
         while self.clock.getDelayedCalls():
             self.clock.advance(SEAL_INTERVAL_S)
-        expected = (burst_bytes - self.log.uncompressed_bytes) // TRIMMED_BYTES
+        expected = (burst_bytes - self.log.uncompressed_bytes) // RELEASE_BYTES
         self.assertGreaterEqual(expected, 1)
         self.assertIn(len(self.trimmed_at_bytes), (expected, expected + 1))
         self.assertEqual(self.trimmed_at_bytes[-1], self.log.uncompressed_bytes, "also the last piece")
@@ -62,7 +62,7 @@ class MemoryReleaseTests(TestCase):
         log.append(draft(0, 200_000))
         for at_ms in range(60_000, 70_000, 50):
             log.append(draft(at_ms, 0))
-        self.assertLess(log.uncompressed_bytes, TRIMMED_BYTES)
+        self.assertLess(log.uncompressed_bytes, RELEASE_BYTES)
 
     def test_it_ends_with_the_daemon(self) -> None:
         self.append_burst()
@@ -74,6 +74,6 @@ class MemoryReleaseTests(TestCase):
         self.assertEqual(self.clock.getDelayedCalls(), [])
 
     def test_the_function_of_this_system_can_be_called(self) -> None:
-        trim = free_memory_trimmer()
+        trim = find_malloc_trim()
         if trim is not None:
             self.assertIn(trim(0), (0, 1))

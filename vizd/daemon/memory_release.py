@@ -16,17 +16,17 @@ from twisted.internet.interfaces import IDelayedCall
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Window
 
-__all__ = ["TRIMMED_BYTES", "MemoryRelease", "free_memory_trimmer"]
+__all__ = ["RELEASE_BYTES", "MemoryRelease", "find_malloc_trim"]
 
 SEAL_INTERVAL_S = 0.02
 """Compressing a block takes about 3 ms, so this uses a sixth of the reactor's time until the rest is compressed."""
-TRIMMED_BYTES = 16 << 20
+RELEASE_BYTES = 16 << 20
 """Memory is returned in pieces of about this size. One takes about 3 ms, in which no event is sent."""
-LAST_TRIMMED_BYTES = 1 << 20
+LAST_RELEASE_BYTES = 1 << 20
 """When nothing is left to compress, the rest is returned if it is at least this much."""
 
 
-def free_memory_trimmer() -> Callable[[int], object] | None:
+def find_malloc_trim() -> Callable[[int], object] | None:
     """Return ``malloc_trim`` of the C library; ``None`` if it has none. musl returns memory by itself."""
     try:
         # Without executable memory, this import fails on some systems.
@@ -42,21 +42,21 @@ class MemoryRelease(Service):
 
     name = "memory release"
 
-    def __init__(self, log: ILog, reactor: Any, trim: Callable[[int], object] | None) -> None:
+    def __init__(self, log: ILog, reactor: Any, malloc_trim: Callable[[int], object] | None) -> None:
         """
         :param reactor: provides IReactorTime.
-        :param trim: ``malloc_trim``, or ``None`` if the C library has none.
+        :param malloc_trim: ``None`` if the C library has none.
         """
         self._event_log = log
         self._reactor = reactor
-        self._trim = trim
+        self._malloc_trim = malloc_trim
         self._highest_bytes = 0
         """The largest size of the uncompressed windows since memory was last returned."""
         self._scheduled: IDelayedCall | None = None
         log.listen(self._on_append)
 
     def _on_append(self, _: Window) -> None:
-        self._release_free_memory(TRIMMED_BYTES)
+        self._release_free_memory(RELEASE_BYTES)
         if self._scheduled is None and self.running and self._event_log.has_unsealed_block:
             self._scheduled = self._reactor.callLater(SEAL_INTERVAL_S, self._seal)
 
@@ -64,20 +64,20 @@ class MemoryRelease(Service):
         self._scheduled = None
         self._event_log.seal_block()
         if self._event_log.has_unsealed_block:
-            self._release_free_memory(TRIMMED_BYTES)
+            self._release_free_memory(RELEASE_BYTES)
             self._scheduled = self._reactor.callLater(SEAL_INTERVAL_S, self._seal)
         else:
-            self._release_free_memory(LAST_TRIMMED_BYTES)
+            self._release_free_memory(LAST_RELEASE_BYTES)
 
     def _release_free_memory(self, at_least_bytes: int) -> None:
         """Return free memory to the system if the uncompressed windows have shrunk by ``at_least_bytes``."""
         size_bytes = self._event_log.uncompressed_bytes
         self._highest_bytes = max(self._highest_bytes, size_bytes)
         freed_bytes = self._highest_bytes - size_bytes
-        if self._trim is not None and freed_bytes >= at_least_bytes:
+        if self._malloc_trim is not None and freed_bytes >= at_least_bytes:
             self._highest_bytes = size_bytes
             # The argument is the number of free bytes that the library may keep.
-            self._trim(0)
+            self._malloc_trim(0)
 
     def stopService(self) -> None:
         super().stopService()
