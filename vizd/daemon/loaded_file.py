@@ -40,6 +40,10 @@ _BLOCK_EVENTS = 2_000
 """For the same reason, a block ends as soon as it has so many events."""
 _PIECES_PER_STEP = 8
 """How many pieces of a keyframe are compressed in one step."""
+_MAX_NAMED_DAMAGES = 3
+"""The error about a file without a window names only its first damaged parts, so that it stays short."""
+_EPOCH_CHUNKS = 3
+"""The epoch of a file without folds is a hash of so many chunks. Another number would invalidate its positions."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,24 +95,24 @@ def load(file: BinaryIO, max_bytes: int = MAX_FILE_BYTES) -> Steps[LoadedFile]:
     has_indexed_windows = content.log.head.seq > content.log.oldest.seq
     if content.header is not None and has_indexed_windows:
         try:
-            return (yield from _restore(content, content.header))
+            return (yield from _load_with_folds(content, content.header))
         except (ValueError, LookupError, TypeError, OverflowError) as error:
             # The last three come from values that no daemon writes.
             content.reader.report(f"the verdicts of the daemon cannot be read ({error})")
-    return (yield from _fold_events(content))
+    return (yield from _load_without_folds(content))
 
 
 def _new_folds(settings: Settings) -> Folds:
     return Folds(settings.max_age_ms, settings.thresholds, settings.incident_end_ms)
 
 
-def _trim(folds: Folds, log: FileLog) -> None:
+def _trim_to_log(folds: Folds, log: FileLog) -> None:
     """Leave out what happened before the file. The coverage keeps the nodes that have been disconnected since then."""
     folds.coverage.oldest_ms = log.oldest_start_ms
     folds.trim(log.oldest_start_ms or 0)
 
 
-def _info(log: FileLog, content: FileContent, *, exact: bool) -> FileInfo:
+def _file_info(log: FileLog, content: FileContent, *, exact: bool) -> FileInfo:
     return FileInfo(from_ms=log.oldest_start_ms or 0, to_ms=log.latest_ms, exact=exact, damage=content.reader.damage)
 
 
@@ -121,7 +125,7 @@ def _compress(keyframe: Keyframe) -> Steps[None]:
 # Files with folds.
 
 
-def _restore(content: FileContent, header: LogHeader) -> Steps[LoadedFile]:
+def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFile]:
     """Load a file with the folds that it contains.
 
     :raises ValueError: they cannot be read.
@@ -139,7 +143,7 @@ def _restore(content: FileContent, header: LogHeader) -> Steps[LoadedFile]:
     yield from _add_state_keyframes(content)
     yield from _compute_state(log, log.head, folds.projection)
     yield from _restore_timeline(log, content.keyframes[log.head], folds)
-    _trim(folds, log)
+    _trim_to_log(folds, log)
 
     # The folds were saved when the file was written, which can be long after its last window.
     if position.seq > log.head.seq:
@@ -147,7 +151,7 @@ def _restore(content: FileContent, header: LogHeader) -> Steps[LoadedFile]:
         folds.cluster.rewind(log.head, log.latest_ms)
         folds.insight.rewind(log.head, log.latest_ms)
         folds.incidents.rewind(log.latest_ms)
-    return LoadedFile(log, folds, header.settings, _info(log, content, exact=header.exact), stored_folds)
+    return LoadedFile(log, folds, header.settings, _file_info(log, content, exact=header.exact), stored_folds)
 
 
 def _find_stored_folds(content: FileContent) -> StoredFolds:
@@ -156,12 +160,9 @@ def _find_stored_folds(content: FileContent) -> StoredFolds:
     :raises ValueError: it is missing, lacks a part, or is older than the last window.
     """
     for position, parts in content.keyframes.items():
-        if FOLD_PARTS[0] not in parts:
-            continue
         has_all_parts = all(part in parts for part in FOLD_PARTS)
         if has_all_parts and position.seq >= content.log.head.seq:
             return position, {part: parts[part] for part in FOLD_PARTS}
-        break
     raise ValueError("they are missing")
 
 
@@ -224,7 +225,7 @@ def _restore_timeline(log: FileLog, parts: dict[str, list[bytes]], folds: Folds)
 # Files without folds.
 
 
-def _fold_events(content: FileContent) -> Steps[LoadedFile]:
+def _load_without_folds(content: FileContent) -> Steps[LoadedFile]:
     """Load a file by folding its events, as a daemon would if it received them.
 
     :raises NotAnIncident: it has no undamaged window, or needs too much memory.
@@ -234,7 +235,7 @@ def _fold_events(content: FileContent) -> Steps[LoadedFile]:
     drafts = _WindowReader(content).drafts()
     state_draft = next(drafts, None)
     if state_draft is None:
-        reasons = ["the file has no undamaged window", *content.reader.damage[:3]]
+        reasons = ["the file has no undamaged window", *content.reader.damage[:_MAX_NAMED_DAMAGES]]
         raise NotAnIncident("; ".join(reasons))
 
     # The folds receive the state at the start as a window, but the log starts after it.
@@ -252,13 +253,13 @@ def _fold_events(content: FileContent) -> Steps[LoadedFile]:
             folds.fold(window, oldest_ms=None)
         yield
     builder.seal_block()
-    _trim(folds, log)
-    return LoadedFile(log, folds, settings, _info(log, content, exact=False), stored_folds=None)
+    _trim_to_log(folds, log)
+    return LoadedFile(log, folds, settings, _file_info(log, content, exact=False), stored_folds=None)
 
 
 def _derive_epoch(content: FileContent) -> bytes:
     """Return an epoch that is the same whenever this file is loaded, so that positions stay valid."""
-    first_chunks = b"".join(chunk.body for chunk in content.chunks[:3] if chunk is not None)
+    first_chunks = b"".join(chunk.body for chunk in content.chunks[:_EPOCH_CHUNKS] if chunk is not None)
     return hashlib.sha256(first_chunks).digest()[:EPOCH_BYTES]
 
 
@@ -329,7 +330,10 @@ def _sealed_windows(block: Block, unpacked: UnpackedCache) -> Callable[[int], Wi
 
 
 class _WindowReader:
-    """Makes windows of the chunks that all versions write. Marks, which these chunks lack, are inferred."""
+    """Makes windows of the chunks that all versions write.
+
+    These chunks have only events. The marks of a window, such as that a node has connected, are inferred.
+    """
 
     def __init__(self, content: FileContent) -> None:
         self._content = content
