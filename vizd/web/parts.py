@@ -1,4 +1,4 @@
-"""The parts of the daemon that the endpoints read.
+"""The parts of the daemon that the endpoints read, and two optional fields that many answers take from them.
 
 A running daemon and an opened incident file each fill a ``DaemonParts``, so the same endpoints serve both.
 """
@@ -15,7 +15,10 @@ from vizd.folds import Settings
 from vizd.incident_file.stored import StoredFolds
 from vizd.incidents.fold import Incidents
 from vizd.insight.fold import Insight
+from vizd.messages.incidents import Stale
 from vizd.messages.websocket import FileInfo
+from vizd.schema.messages import schema_of
+from vizd.schema.schema import MS, nullable, object_with
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.fold import Timeline
 from vizd.stream.history import ReadSlots
@@ -26,7 +29,17 @@ from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.websocket.services import DaemonServices
 
-__all__ = ["DaemonParts"]
+__all__ = ["OUTSIDE", "STALE", "DaemonParts"]
+
+STALE = {"stale": schema_of(Stale, "only while the daemon stores no new events")}
+"""The schema of ``DaemonParts.stale_field``, for each answer that is made from the folds."""
+OUTSIDE = {
+    "outside": object_with(
+        {"from_ms": nullable(MS), "to_ms": nullable(MS), "stored_from_ms": MS, "stored_to_ms": MS},
+        description="only if the range lies wholly outside the log: the range as it was read, and that of the log",
+    )
+}
+"""The schema of ``DaemonParts.outside_field``, for each answer about a time range."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

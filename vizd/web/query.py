@@ -1,7 +1,6 @@
 """Query parameters: functions that declare them, those that several endpoints share, and the values of one request.
 
-An endpoint lists its parameters in its ``Operation``, and reads a value as ``query[PARAMETER]``. The schemas of two
-fields that many answers share, ``OUTSIDE`` and ``STALE``, are here too.
+An endpoint lists its parameters in its ``Operation``, and reads a value as ``query[PARAMETER]``.
 
 Unknown parameters are ignored, like unknown keys of messages, so that a newer client works with an older daemon.
 """
@@ -11,27 +10,11 @@ from dataclasses import replace
 from typing import Any, TypeVar
 
 from vizd.events.catalogue import TYPES
-from vizd.messages.incidents import Stale
-from vizd.schema.messages import schema_of
 from vizd.schema.openapi import Parameter
-from vizd.schema.schema import BOOLEAN, MAX_U64, MS, U32, array, integer, nullable, object_with, string_enum
+from vizd.schema.schema import BOOLEAN, MAX_U64, U32, array, integer, string_enum
 from vizd.stream.filter import Filter, ids_from_text
 
-__all__ = [
-    "AT",
-    "FILTER",
-    "FROM",
-    "NODES",
-    "OUTSIDE",
-    "SHARDS",
-    "STALE",
-    "TO",
-    "Query",
-    "flag",
-    "instant",
-    "invalid_value",
-    "number",
-]
+__all__ = ["AT", "FILTER", "FROM", "NODES", "SHARDS", "TO", "Query", "flag", "instant", "invalid_value", "number"]
 
 T = TypeVar("T")
 
@@ -135,16 +118,6 @@ _TYPES = Parameter(
 NODES = _ids("nodes", "only events about these nodes")
 SHARDS = _ids("shards", "only events of these shards, and events without a shard")
 FILTER = (_TYPES, NODES, SHARDS)
-
-OUTSIDE = {
-    "outside": object_with(
-        {"from_ms": nullable(MS), "to_ms": nullable(MS), "stored_from_ms": MS, "stored_to_ms": MS},
-        description="only if the range lies wholly outside the log: the range as it was read, and that of the log",
-    )
-}
-"""An optional field of each answer about a time range."""
-STALE = {"stale": schema_of(Stale, "only while the daemon stores no new events")}
-"""An optional field of each answer that is made from the folds."""
 
 
 class Query:

@@ -24,7 +24,8 @@ from vizd.stream.filter import Filter
 from vizd.stream.frames import SelectedEvents, select_events
 from vizd.stream.gaps import gap_fields, trimmed_gap
 from vizd.stream.history import PAGE_LIMITS, end_of_range
-from vizd.web.query import FILTER, FROM, OUTSIDE, TO, number
+from vizd.web.parts import OUTSIDE
+from vizd.web.query import FILTER, FROM, TO, number
 from vizd.web.request_headers import parse_weights
 from vizd.web.responses import PacedEndpoint, PacedResponse, last_fields
 

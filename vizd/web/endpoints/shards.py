@@ -19,8 +19,8 @@ from vizd.schema.schema import COUNT, NUMBER, U32, Schema, array, nullable, obje
 from vizd.verdicts.shard_table import ShardStorage, ShardTable
 from vizd.verdicts.status import ShardStatus
 from vizd.web.admission import Refused
-from vizd.web.parts import DaemonParts
-from vizd.web.query import AT, SHARDS, STALE
+from vizd.web.parts import STALE, DaemonParts
+from vizd.web.query import AT, SHARDS
 from vizd.web.responses import BUSY_RETRY_S, PacedEndpoint, PacedResponse, json_items, with_fields, write_slices
 from vizd.web.scheduling import Urgency
 

@@ -14,7 +14,8 @@ from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
 from vizd.verdicts.status import NodeStatus, ShardStatus, SubjectStatus, status_fields
 from vizd.web.admission import Refused
-from vizd.web.query import AT, FILTER, FROM, OUTSIDE, STALE, TO, Query, number
+from vizd.web.parts import OUTSIDE, STALE
+from vizd.web.query import AT, FILTER, FROM, TO, Query, number
 from vizd.web.responses import (
     BUSY_RETRY_S,
     PacedEndpoint,

@@ -28,7 +28,8 @@ from vizd.schema.schema import (
 from vizd.state.coverage import COMPLETE, DISCONNECTED, LOSSY, Coverage
 from vizd.state.timeline.answer import REQUEST_COLUMNS, timeline_json
 from vizd.state.timeline.node import LIVENESS
-from vizd.web.query import FROM, NODES, OUTSIDE, STALE, TO, Query, number
+from vizd.web.parts import OUTSIDE, STALE
+from vizd.web.query import FROM, NODES, TO, Query, number
 from vizd.web.responses import SlicedEndpoint, json_items
 
 __all__ = ["CoverageEndpoint", "TimelineEndpoint"]
