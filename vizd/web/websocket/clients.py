@@ -149,7 +149,7 @@ class Clients(Service):
         """Return the values of each client for ``/api/stats``."""
         return [client.stats_fields() for client in self._clients]
 
-    # Clients that come and go.
+    # Connecting and disconnecting.
 
     def check_capacity(self) -> None:
         """Check whether another client can connect.
@@ -254,13 +254,20 @@ class Clients(Service):
             self._scheduled_group_wake = self._reactor.callLater(due_ms / 1000, self._wake_groups)
 
     def _serve_single_clients(self) -> None:
+        if not self._due:
+            return
         # The time starts after the first client, because that one reads the new windows for all others.
-        until_s = math.inf
+        self._serve_next_client()
+        until_s = self._monotonic() + SLICE_S
         while self._due and self._monotonic() < until_s:
-            client, _ = self._due.popitem(last=False)
-            self._call_each([client], lambda due_client: due_client.wake())
-            if until_s == math.inf:
-                until_s = self._monotonic() + SLICE_S
+            self._serve_next_client()
+
+    def _serve_next_client(self) -> None:
+        client, _ = self._due.popitem(last=False)
+        try:
+            client.wake()
+        except Exception:
+            _abort_after_error(client)
 
     def _cancel_group_wake(self) -> None:
         if self._scheduled_group_wake is not None and self._scheduled_group_wake.active():
@@ -287,8 +294,7 @@ class Clients(Service):
             try:
                 function(client)
             except Exception:
-                _logger.failure("error in a client, closing its connection")
-                client.abort()
+                _abort_after_error(client)
 
     # Shutdown.
 
@@ -316,3 +322,9 @@ class Clients(Service):
             self._next_slice = None
         if self._liveness_loop.running:
             self._liveness_loop.stop()
+
+
+def _abort_after_error(client: ConnectedClient) -> None:
+    """Log the exception that is being handled, and close the connection of the client that has raised it."""
+    _logger.failure("error in a client, closing its connection")
+    client.abort()
