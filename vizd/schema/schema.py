@@ -18,13 +18,13 @@ __all__ = [
     "U32",
     "Schema",
     "array",
-    "timestamp",
     "integer",
     "map_of",
     "nullable",
     "object_with",
     "ref",
     "string_enum",
+    "timestamp",
     "with_description",
 ]
 

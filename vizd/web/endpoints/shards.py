@@ -34,8 +34,10 @@ SHARED_MS = 3_000
 """Requests for the present get the same measurements for this time, so the load does not grow with the viewers."""
 MAX_PENDING = 8
 """How many requests for earlier times may wait, of all clients together. Further ones are answered with 503."""
+# How much is read from the log, and how much is written, before the reactor does other work.
 _PAGE_LIMITS = PageLimits(memory_bytes=128 * 1024)
 _ROWS_PER_SLICE = 50
+
 _SHARDS = replace(SHARDS, description="only these shards")
 
 
@@ -91,6 +93,7 @@ class ShardsEndpoint(PacedEndpoint):
         now_ms = self.parts.now_ms()
         at_ms = now_ms if requested_ms is None else min(requested_ms, now_ms)
         is_present = at_ms == now_ms
+        # An empty log refuses no time, and no log refuses the present.
         oldest_ms = min(self.parts.log.oldest_start_ms or at_ms, now_ms)
 
         if at_ms < oldest_ms:
@@ -119,7 +122,7 @@ class ShardsEndpoint(PacedEndpoint):
         async with self._lock:
             # The difference is negative if the clock was set back.
             if self._present_storage is None or abs(to_ms - self._present_storage.to_ms) > SHARED_MS:
-                self._present_storage = await self._read(from_ms, to_ms, Urgency.ANSWER)
+                self._present_storage = await self._read_measurements(from_ms, to_ms, Urgency.ANSWER)
             return self._present_storage
 
     async def _measure_past(self, from_ms: int, to_ms: int) -> ShardStorage:
@@ -128,12 +131,13 @@ class ShardsEndpoint(PacedEndpoint):
         try:
             async with self._lock:
                 if self._past_storage is None or self._past_storage.to_ms != to_ms:
-                    self._past_storage = await self._read(from_ms, to_ms, Urgency.PAST)
+                    self._past_storage = await self._read_measurements(from_ms, to_ms, Urgency.PAST)
                 return self._past_storage
         finally:
             self._pending_count -= 1
 
-    async def _read(self, from_ms: int, to_ms: int, urgency: Urgency) -> ShardStorage:
+    async def _read_measurements(self, from_ms: int, to_ms: int, urgency: Urgency) -> ShardStorage:
+        """Read a span of the log, one page in each turn. A span with over ``MAX_EVENTS`` loses its beginning."""
         log = self.parts.log
         from_ms = _limit_start_ms(log, from_ms, to_ms)
         storage = ShardStorage(from_ms, to_ms)

@@ -1,4 +1,8 @@
-"""``GET /api/state`` and ``/api/cluster``: the newest events, and the verdicts, now or at an earlier time."""
+"""``GET /api/cluster`` and ``/api/state``: what is known about the cluster, now or at an earlier time.
+
+``/api/cluster`` has the statuses of nodes and shards, with the daemon's verdicts. Their history is in memory.
+``/api/state`` also has the newest event of each key. For an earlier time, ``PastStates`` computes these from the log.
+"""
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import compress, islice
@@ -36,6 +40,7 @@ _VIEW_SLICES_PER_TURN = 8
 """How many results of ``View.slices`` make one slice of the answer. They take about 0.5 ms."""
 _STATUSES_PER_SLICE = 200
 _END_OF_TIME_MS = 2**64
+"""The end of a range without ``to``. It is later than any time that a request can name."""
 
 _AFTER = number("after", "the `change` of an earlier answer: return only later changes, and ignore the range")
 
@@ -71,6 +76,7 @@ class ClusterEndpoint(SlicedEndpoint):
         return self._answer_slices(self.parts.statuses.change_count, statuses)
 
     def _select_statuses(self, from_ms: int | None, to_ms: int | None, after: int | None) -> Sequence[SubjectStatus]:
+        """Return the changes after a number, the statuses of one time, or those at ``from_ms`` and their changes."""
         statuses = self.parts.statuses
         if after is not None:
             return statuses.changed_since(after)
