@@ -21,5 +21,6 @@ Shared by several of these
     ``address``, ``credentials``, ``errors``, ``backoff`` and ``timestamps``.
 
 Old names
-    ``handshake``, ``moments`` and ``trouble`` have no code of their own. They keep programs for version 0.1.0 working.
+    ``filter_lists``, ``handshake``, ``moments``, ``tls_errors`` and ``trouble`` have no code of their own. They keep
+    programs for version 0.1.0 working.
 """

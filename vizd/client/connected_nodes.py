@@ -1,22 +1,40 @@
-"""Finds out which nodes are connected to a daemon, so that a tool does not publish as one of them.
+"""Asks a daemon about its nodes, so that a tool does not publish as one that is connected.
 
 If a program publishes as a node that is connected, the daemon treats it as a newer process of this node. It ends the
 stream of the running node, and refuses that node until it is restarted. The simulator and ``vizctl replay`` therefore
-check first.
+check first. ``request_connected_nodes`` lists all connected nodes, and ``request_node`` describes a single one.
 """
 
 from collections.abc import Callable, Collection, Mapping
 
 import grpc
+import grpc.aio
 
 from vizd.client.credentials import Token
 from vizd.client.errors import DaemonError
-from vizd.client.grpc_calls import SERVICE, call_daemon, status_text
-from vizd.wire.vizd_pb2 import ListConnectedNodesRequest, ListConnectedNodesResponse
+from vizd.client.grpc_calls import (
+    SERVICE,
+    TIMEOUT_S,
+    call_daemon,
+    call_metadata,
+    channel_options,
+    open_async_channel,
+    status_text,
+)
+from vizd.client.operator_requests import request_forget
+from vizd.wire.vizd_pb2 import (
+    DescribeNodeRequest,
+    DescribeNodeResponse,
+    ListConnectedNodesRequest,
+    ListConnectedNodesResponse,
+)
 
-__all__ = ["ListingNotOffered", "conflict_message", "request_connected_nodes"]
+__all__ = ["FORCE_ADVICE", "ListingNotOffered", "conflict_message", "request_connected_nodes", "request_node"]
 
 METHOD = f"{SERVICE}/ListConnectedNodes"
+DESCRIBE_METHOD = f"{SERVICE}/DescribeNode"
+FORCE_ADVICE = ": use another daemon, or --force"
+"""The ``advice`` of a ``conflict_message``, for a tool that refuses to publish."""
 MAX_NAMES = 5
 """An error message names this many nodes, and counts the others."""
 _NOT_OFFERED = (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.PERMISSION_DENIED)
@@ -59,11 +77,39 @@ def request_connected_nodes(
     return {entry.node: entry.node_name for entry in response.nodes}
 
 
-def conflict_message(target: str, connected: Mapping[int, str], nodes: Collection[int]) -> str | None:
+async def request_node(
+    target: str,
+    node: int,
+    name: str,
+    token: Token | None,
+    credentials: grpc.ChannelCredentials | None,
+    tls_name: str | None,
+) -> DescribeNodeResponse:
+    """Ask a daemon, and return what its log has about the newest process of the node with this number and name.
+
+    :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
+    :param credentials: those for TLS; ``None``: no TLS.
+    :param tls_name: the name that the daemon's certificate must have; ``None``: the host of ``target``.
+    :raises DaemonError: the token file cannot be read, no daemon has answered, or it has refused the call.
+    """
+    request = DescribeNodeRequest(node=node, node_name=name)
+    metadata = call_metadata(token)
+    async with open_async_channel(target, credentials, channel_options(tls_name)) as channel:
+        describe = channel.unary_unary(
+            DESCRIBE_METHOD, DescribeNodeRequest.SerializeToString, DescribeNodeResponse.FromString
+        )
+        try:
+            return await describe(request, timeout=TIMEOUT_S, metadata=metadata)
+        except grpc.aio.AioRpcError as error:
+            raise DaemonError(status_text(error)) from None
+
+
+def conflict_message(target: str, connected: Mapping[int, str], nodes: Collection[int], advice: str = "") -> str | None:
     """Return an error message if one of ``nodes`` is connected; otherwise ``None``.
 
     :param connected: the result of ``request_connected_nodes`` for ``target``.
     :param nodes: the numbers under which a tool wants to publish.
+    :param advice: is appended to the message.
     """
     conflicts = [f"{_printable(connected[node])} ({node})" for node in sorted(nodes) if node in connected]
     if not conflicts:
@@ -71,7 +117,9 @@ def conflict_message(target: str, connected: Mapping[int, str], nodes: Collectio
     names = ", ".join(conflicts[:MAX_NAMES])
     if len(conflicts) > MAX_NAMES:
         names += f" and {len(conflicts) - MAX_NAMES} more"
-    return f"connected to {target}: {names}. Publishing as a connected node disconnects it until it is restarted"
+    return (
+        f"connected to {target}: {names}. Publishing as a connected node disconnects it until it is restarted{advice}"
+    )
 
 
 def _printable(name: str) -> str:
@@ -80,3 +128,8 @@ def _printable(name: str) -> str:
         return name
     quoted = repr(name)
     return quoted[1:-1]
+
+
+# The names of version 0.1.0, which also had ``request_forget`` in this module.
+NotListed = ListingNotOffered
+__all__ += ["NotListed", "request_forget"]

@@ -14,7 +14,7 @@ from vizd.events.catalogue import OWNER_SHARD, EventClass, Kind
 from vizd.events.decode import kind_of
 from vizd.wire.vizd_pb2 import Events, VizEvent
 
-__all__ = ["NewestTransitions"]
+__all__ = ["MAX_EVENT_BYTES", "MAX_KEYS", "NewestTransitions"]
 
 MAX_KEYS = 10_000
 """This many keys take about 3 MB. Beyond it, the key that has not changed for the longest time is deleted."""
@@ -54,6 +54,9 @@ class NewestTransitions:
         if len(self._events) > self._max_keys:
             stalest_key = next(iter(self._events))
             del self._events[stalest_key]
+
+    # The name of version 0.1.0.
+    note = add
 
 
 def _key_of(framed_event: bytes) -> _Key | None:

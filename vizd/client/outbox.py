@@ -11,12 +11,14 @@ from collections.abc import Callable, Iterable
 
 from vizd.client.buffer import Batch, SendBuffer
 from vizd.client.encode import EMPTY_EVENT, ENVELOPE_BYTES
-from vizd.client.newest_transitions import NewestTransitions
+from vizd.client.newest_transitions import MAX_EVENT_BYTES, MAX_KEYS, NewestTransitions
 from vizd.client.stats import Counts
 from vizd.events.catalogue import EventClass
 from vizd.wire.vizd_pb2 import Welcome
 
 __all__ = ["DEFAULT_MAX_MESSAGE_BYTES", "FULL_BATCH_EVENTS", "Outbox"]
+# Version 0.1.0 had these names in this module.
+__all__ += ["MAX_EVENT_BYTES", "MAX_KEYS", "NewestTransitions"]
 
 DEFAULT_MAX_MESSAGE_BYTES = 1024 * 1024
 """The limit until a ``Welcome`` sets another one."""
