@@ -297,6 +297,19 @@ class Cases:
 
         return self.run_with(talk())
 
+    def test_a_text_message_that_is_not_utf8_ends_the_connection(self) -> Any:
+        def send_invalid_text(connection: Any) -> None:
+            connection.send(b"\xff", text=True)
+
+        async def talk() -> None:
+            steps = [{"type": "pong", "timestamp_ms": 1}, send_invalid_text, {"type": "pong", "timestamp_ms": 2}]
+            async with self.make(ScriptedDaemon(self, steps).url) as stream:
+                messages = aiter(stream)
+                self.assertEqual(await anext(messages), Pong(timestamp_ms=1))
+                self.assertIsInstance(await anext(messages), Disconnected)
+
+        return self.run_with(talk())
+
     def test_a_closed_connection_is_reported_with_its_reason_and_takes_no_request(self) -> Any:
         async def talk() -> None:
             for step, reason in (

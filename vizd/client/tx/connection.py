@@ -41,7 +41,7 @@ _DATA_OPCODES = (Opcode.TEXT, Opcode.BINARY, Opcode.CONT)
 class WebSocket(Protocol, TimeoutMixin):
     """A ``vizd.client.websocket_connection.Connection`` for Twisted.
 
-    One timeout aborts it: after ``SILENCE_S`` without data, or ``CLOSE_WITHIN_S`` after ``close``.
+    One timeout aborts it: after ``SILENCE_S`` without data, or ``CLOSE_WITHIN_S`` after it has started to close.
 
     :ivar opened: fires when the WebSocket handshake is complete or has failed.
     """
@@ -138,17 +138,23 @@ class WebSocket(Protocol, TimeoutMixin):
         self._fragments.append(frame)
         if not frame.fin:
             return
-        payload = b"".join(fragment.data for fragment in self._fragments)
-        if self._fragments[0].opcode is Opcode.TEXT:
-            self._messages.append(payload.decode())
-        else:
-            self._messages.append(payload)
+        try:
+            self._messages.append(_join_fragments(self._fragments))
+        except UnicodeDecodeError:
+            self._fail(CloseCode.INVALID_DATA, "a text message is not UTF-8")
+            return
         self._fragments = []
         if len(self._messages) >= MAX_WAITING_MESSAGES and not self._is_lost:
             self.transport.pauseProducing()
             # While this side does not read, silence says nothing about the daemon.
             self.setTimeout(None)
         self._wake_reader()
+
+    def _fail(self, code: CloseCode, reason: str) -> None:
+        """Close the connection after an invalid message, as RFC 6455 requires. Earlier messages can still be read."""
+        self._is_closing = True
+        self._websocket.fail(code, reason)
+        self.setTimeout(CLOSE_WITHIN_S)
 
     def _send_pending(self) -> None:
         pending = self._websocket.data_to_send()
@@ -207,6 +213,17 @@ class WebSocket(Protocol, TimeoutMixin):
         else:
             self.transport.abortConnection()
         await self._disconnected
+
+
+def _join_fragments(fragments: list[Frame]) -> str | bytes:
+    """Return the message in these frames.
+
+    :raises UnicodeDecodeError: it is a text message, and not valid UTF-8.
+    """
+    payload = b"".join(fragment.data for fragment in fragments)
+    if fragments[0].opcode is Opcode.TEXT:
+        return payload.decode()
+    return payload
 
 
 def _opening_error(error: BaseException | None) -> OSError:
