@@ -357,6 +357,20 @@ class Cases:
 
         return self.run_with(talk())
 
+    def test_only_an_unknown_authority_gets_advice_about_the_ca(self) -> Any:
+        authority = Authority(Path(self.mktemp()).absolute())  # type: ignore[attr-defined]
+        cert, key = authority.signed("localhost")
+        daemon = self.daemon("--tls-cert", str(cert), "--tls-key", str(key))
+
+        async def talk() -> None:
+            with self.assertRaisesRegex(DaemonError, "pass the PEM file"):
+                await self.make(f"https://localhost:{daemon.http_port}").__aenter__()
+            with self.assertRaisesRegex(DaemonError, "not valid for") as refused:
+                await self.make(f"https://127.0.0.1:{daemon.http_port}", ca=authority.path).__aenter__()
+            self.assertNotIn("pass the PEM file", str(refused.exception))
+
+        return self.run_with(talk())
+
     def test_a_server_with_the_certificate_of_another_host_receives_no_token(self) -> Any:
         authority = Authority(Path(self.mktemp()).absolute())  # type: ignore[attr-defined]
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

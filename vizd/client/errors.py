@@ -148,9 +148,9 @@ def tls_error(url: str, error: ssl.SSLError) -> DaemonError:
 def _certificate_error_text(error: ssl.SSLCertVerificationError) -> str:
     """Return why a certificate was refused, and what to do about it if that is known."""
     code = getattr(error, "verify_code", 0)
-    # The errors that ``tx.connection`` makes have no code, so they get the advice for the usual cause.
+    # With Twisted, pyOpenSSL does not tell why it has refused a certificate. So the text names both usual causes.
     if not code:
-        return f"{system_error_text(error)}; {_UNKNOWN_ISSUER_ADVICE}"
+        return f"{system_error_text(error)}; if the certificate has not expired, {_UNKNOWN_ISSUER_ADVICE}"
     reason = f"certificate verify failed: {error.verify_message}"
     if code in _UNKNOWN_ISSUER_CODES:
         return f"{reason}; {_UNKNOWN_ISSUER_ADVICE}"

@@ -35,6 +35,8 @@ __all__ = ["WebSocket", "connection_error_text"]
 SILENCE_S = 60.0
 """A connection without data for this time is lost: it has missed about three pings of the daemon."""
 _DATA_OPCODES = (Opcode.TEXT, Opcode.BINARY, Opcode.CONT)
+_HOSTNAME_MISMATCH = 62
+"""OpenSSL's code for a certificate of another host, ``X509_V_ERR_HOSTNAME_MISMATCH``."""
 
 
 @implementer(IHandshakeListener)
@@ -84,8 +86,7 @@ class WebSocket(Protocol, TimeoutMixin):
         try:
             self._tls.check_host()
         except ValueError:
-            text = f"certificate verify failed: it is not valid for this host ({self._tls.host})"
-            self.opened.errback(ssl.SSLCertVerificationError(ssl.SSL_ERROR_SSL, text))
+            self.opened.errback(_wrong_host_error(self._tls.host))
             self.transport.abortConnection()
         else:
             self._send_request()
@@ -224,6 +225,14 @@ def _join_fragments(fragments: list[Frame]) -> str | bytes:
     if fragments[0].opcode is Opcode.TEXT:
         return payload.decode()
     return payload
+
+
+def _wrong_host_error(host: str) -> ssl.SSLCertVerificationError:
+    """Return the error that asyncio would raise for a certificate of another host."""
+    error = ssl.SSLCertVerificationError(ssl.SSL_ERROR_SSL, "certificate verify failed")
+    error.verify_code = _HOSTNAME_MISMATCH
+    error.verify_message = f"it is not valid for this host ({host})"
+    return error
 
 
 def _opening_error(error: BaseException | None) -> OSError:
