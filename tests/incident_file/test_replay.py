@@ -171,6 +171,13 @@ class ReplayErrorTests(ReplayCase):
         playing.result(60)
         self.assertEqual([each["event"]["type"] for each in events_in(exported(second))], ["Raft", "Swim"])
 
+    def test_a_file_without_a_window_is_refused_with_the_reason(self) -> None:
+        daemon = self.daemon()
+        empty = file_of().getvalue()
+        for content, reason in ((empty, "it was exported without any"), (empty[:-1], "at byte .* within a chunk")):
+            with self.assertRaisesRegex(CannotReplay, f"no undamaged window: {reason}"):
+                self.replay(io.BytesIO(content), daemon)
+
     def test_events_of_unknown_types_are_skipped_and_counted(self) -> None:
         newer = {"ts": 5, "node": 5, "event": {"type": "Quorum", "data": {}}}
         file = file_of({"window_start": 1, "window_end": 2, "events": [alive(5, 5), newer, alive(5, 5)]})

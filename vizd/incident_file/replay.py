@@ -165,7 +165,8 @@ class Replay:
                     state.clear()
                 await self._publish_window(item)
         if not self.result.windows:
-            raise CannotReplay("the file has no undamaged window: " + "; ".join(self._incident.damage))
+            reasons = self._incident.damage or ["it was exported without any; export a time span that has events"]
+            raise CannotReplay("the file has no undamaged window: " + "; ".join(reasons))
 
     def _store_coverage(self, coverage: Any) -> None:
         for node in coverage["nodes"]:
