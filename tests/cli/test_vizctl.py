@@ -22,7 +22,7 @@ from tests.support.processes.vizctl import VIZCTL, VizctlCase, environment
 from tests.support.programs import program
 from tests.support.tcp_proxy import Proxy
 from tests.support.web.scripted_daemon import ScriptedDaemon, closing
-from vizd.cli.commands import events as event_commands
+from vizd.cli.commands import tail
 from vizd.cli.filters import FilterOptions
 from vizd.cli.options import CommonOptions
 from vizd.client.errors import DaemonError
@@ -254,13 +254,11 @@ class RareAnswerTests(VizctlCase):
         )
 
     def test_tail_requests_the_name_of_a_new_node_until_it_gets_it(self) -> None:
-        self.patch(event_commands, "NAMES_INTERVAL_S", -1.0)
+        self.patch(tail, "NAMES_INTERVAL_S", -1.0)
         coverage: list[Any] = [{"nodes": []}, 503, {"nodes": [{"node": 1, "name": "db-1"}]}]
         daemon = ScriptedDaemon(self, [BATCH, BATCH, BATCH, ERROR], coverage=coverage)
         with redirect_stdout(io.StringIO()) as output, self.assertRaisesRegex(DaemonError, "the end"):
-            asyncio.run(
-                event_commands._print_stream(CommonOptions(daemon.url), Subscription(), FilterOptions((), (), ()))
-            )
+            asyncio.run(tail.print_stream(CommonOptions(daemon.url), Subscription(), FilterOptions((), (), ())))
         self.assertEqual(re.findall("node 1|db-1", output.getvalue()), ["node 1", "db-1", "db-1"])
         self.assertEqual(daemon.targets.count("/api/coverage"), 3)
 

@@ -4,7 +4,7 @@
 are what the commands share:
 
 - parsing the options: ``options``, ``grpc_options``, ``filters`` and ``times``
-- further requests to the daemon: ``lookup`` and ``nodes_over_http``
+- further requests to the daemon: ``lookup``, ``last_events`` and ``nodes_over_http``
 - running and printing: ``running``, ``output`` and ``progress``
 - turning answers into text: ``event_text``, ``incident_text``, ``shard_text``, ``table_text``, ``spreadsheet`` and
   ``text``

@@ -8,9 +8,9 @@ import click
 
 from vizd import __version__
 from vizd.cli.commands.availability import availability
-from vizd.cli.commands.events import history, tail
 from vizd.cli.commands.findings import findings
 from vizd.cli.commands.forget import forget
+from vizd.cli.commands.history import history
 from vizd.cli.commands.incident_files import export, open_command, replay
 from vizd.cli.commands.incidents import incidents
 from vizd.cli.commands.notify import notify_test
@@ -21,6 +21,7 @@ from vizd.cli.commands.simulate import simulate
 from vizd.cli.commands.state import state
 from vizd.cli.commands.stats import stats
 from vizd.cli.commands.status import ExitStatus, status
+from vizd.cli.commands.tail import tail
 from vizd.cli.commands.top import top
 from vizd.cli.commands.watch import watch
 from vizd.cli.options import store_options, with_group_options

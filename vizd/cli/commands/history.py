@@ -1,0 +1,147 @@
+"""The command ``history``, which prints past events from ``/api/history``, one per line.
+
+With ``--last``, ``vizd.cli.last_events`` finds the events. With ``--follow``, the command reads the live stream as
+``tail`` does, but starts it at a position in the past.
+"""
+
+import os
+import stat
+import sys
+from collections.abc import AsyncGenerator
+from contextlib import aclosing
+
+import click
+
+from vizd.cli.commands.tail import print_stream
+from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
+from vizd.cli.last_events import HistoryItem, last_items
+from vizd.cli.lookup import daemon_now_ms, load_node_names, resolve_span
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.output import Output
+from vizd.cli.progress import progress_bar
+from vizd.cli.running import STDOUT_FD, run_to_end
+from vizd.cli.spreadsheet import EVENT_COLUMNS
+from vizd.cli.text import quantity_text
+from vizd.cli.times import TIME_TYPE, Time, span_text
+from vizd.client.api import Api
+from vizd.client.subscription import Subscription
+
+__all__ = ["history"]
+
+MAX_LAST = 100_000
+"""The highest value of ``--last``. Its events are kept in memory, and this many take about 100 MB."""
+
+
+@click.command()
+@click.option(
+    "--from", "start", type=TIME_TYPE, metavar="TIME", help="start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
+)
+@click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="end, in the same form  [now]")
+@click.option("--limit", type=click.IntRange(1), metavar="N", help="stop after the window with the Nth event")
+@click.option("--last", type=click.IntRange(1, MAX_LAST), metavar="N", help="only the newest N events")
+@click.option("--follow", is_flag=True, help="continue with new events, until Ctrl-C")
+@click.option("--csv", "is_csv", is_flag=True, help="print CSV for a spreadsheet")
+@with_filter_options
+@with_common_options
+def history(
+    options: CommonOptions,
+    start: Time | None,
+    end: Time | None,
+    limit: int | None,
+    last: int | None,
+    follow: bool,
+    is_csv: bool,
+    filter_options: FilterOptions,
+) -> None:
+    """Show past events."""
+    if follow and (end or limit or last):
+        raise click.UsageError("--follow cannot be used with --to, --limit or --last")
+    if follow and is_csv:
+        raise click.UsageError("--follow cannot be used with --csv")
+    if limit and last:
+        raise click.UsageError("--last cannot be used with --limit")
+    if follow:
+        # 0 means no limit on the lag. With a limit, the daemon would skip the past events as too old.
+        subscription = Subscription(state="none", max_lag_ms=0)
+        # Without --from, the earliest possible time makes the stream start at the oldest window.
+        start = start or Time("fixed", 0)
+        run_to_end(print_stream(options, subscription, filter_options, start), is_endless=True)
+    else:
+        columns = EVENT_COLUMNS if is_csv else ()
+        output = Output(options.is_json, columns)
+        run_to_end(_print_past(options, output, filter_options, start=start, end=end, limit=limit, last=last))
+
+
+async def _print_past(
+    options: CommonOptions,
+    output: Output,
+    filter_options: FilterOptions,
+    *,
+    start: Time | None,
+    end: Time | None,
+    limit: int | None,
+    last: int | None,
+) -> None:
+    """Print the events from ``start`` to ``end``, and then their number.
+
+    :param limit: stop after the window that reaches this number of events.
+    :param last: print only this many events, the newest ones.
+    """
+    async with options.api() as api:
+        if not output.is_json:
+            await load_node_names(output, api)
+        from_ms, to_ms = await resolve_span(api, start, end)
+        filter_lists = await resolve_filter(output, api, filter_options)
+        query = {"from_ms": from_ms, "to_ms": to_ms, **filter_lists}
+        if last:
+            items = last_items(api, query, last)
+        else:
+            items = api.history(**query, limit=limit)
+        async with aclosing(items):
+            totals = await _print_items(output, api, items, from_ms, to_ms)
+    _print_totals(output, totals, span_text(from_ms, to_ms))
+
+
+async def _print_items(
+    output: Output, api: Api, items: AsyncGenerator[HistoryItem, None], from_ms: int | None, to_ms: int | None
+) -> HistoryItem:
+    """Print the batches and gaps of a history, and return its totals.
+
+    There is a progress bar only if the events go to a file. In a terminal, the events themselves show the progress.
+    The reader of a pipe may write to the terminal, where its lines would mix with the bar.
+    """
+    has_bar = sys.stderr.isatty() and _is_output_a_file()
+    bar_end_ms = to_ms or 0
+    if has_bar and not bar_end_ms:
+        bar_end_ms = await daemon_now_ms(api)
+    bar_start_ms = from_ms
+    totals: HistoryItem = {}
+    output.print_csv_header()
+    with progress_bar(has_bar) as update_progress:
+        async for item in items:
+            if "gap" in item:
+                output.print_gap(item["gap"])
+            elif "events" in item:
+                # Without --from, the bar starts at the first batch.
+                bar_start_ms = bar_start_ms or item["window_start"]
+                update_progress(item["window_start"], bar_start_ms, bar_end_ms)
+                for event in item["events"]:
+                    output.print_event(event)
+            else:
+                totals = item
+    return totals
+
+
+def _is_output_a_file() -> bool:
+    return stat.S_ISREG(os.fstat(STDOUT_FD).st_mode)
+
+
+def _print_totals(output: Output, totals: HistoryItem, span: str) -> None:
+    """Print the last item of a history. ``span`` is the ``span_text`` of its time range."""
+    if output.is_json:
+        output.print_json(totals)
+    text = quantity_text(totals["total_events"], "event") + span
+    if totals["next_from"] is not None:
+        text += f"; continue with --from {totals['next_from']}"
+    output.print_message(text)
+    output.warn_if_outside_history(totals)

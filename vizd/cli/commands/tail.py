@@ -1,0 +1,131 @@
+"""The command ``tail``, which prints the events of the live stream, one per line.
+
+``history --follow`` uses the same ``print_stream``, and gives it a start in the past.
+"""
+
+import math
+import sys
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from http import HTTPStatus
+
+import click
+
+from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
+from vizd.cli.lookup import load_node_names, read_state_without_events, resolve_time
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.output import Output
+from vizd.cli.running import run_to_end
+from vizd.cli.times import Time
+from vizd.client.api import Api
+from vizd.client.errors import DaemonError
+from vizd.client.messages import Batch, Disconnected, Error, Event, Gap
+from vizd.client.subscription import Subscription
+
+__all__ = ["print_stream", "tail"]
+
+MAX_POSITION_ATTEMPTS = 3
+"""The most requests for a position. A request fails if the log has just deleted the window that it asks for."""
+NAMES_INTERVAL_S = 5.0
+"""The minimum time between two requests for node names. Until then, a new node is shown by its number."""
+_GAP_FIELDS = ("from_ms", "to_ms", "windows", "events", "reason")
+"""The fields of a gap in ``/api/history``. A gap of the live stream is printed with the same fields."""
+
+
+@click.command()
+@with_filter_options
+@with_common_options
+def tail(options: CommonOptions, filter_options: FilterOptions) -> None:
+    """Show new events, until Ctrl-C."""
+    run_to_end(print_stream(options, Subscription(state="none"), filter_options), is_endless=True)
+
+
+async def print_stream(
+    options: CommonOptions, subscription: Subscription, filter_options: FilterOptions, start: Time | None = None
+) -> None:
+    """Print the events of the live stream until the task is cancelled.
+
+    :param start: the time of the first events to print; ``None``: only new events.
+    :raises DaemonError: the daemon can't be reached at first, refuses the stream, or sends an error.
+    """
+    output = Output(options.is_json)
+    async with options.api() as api:
+        printer = _BatchPrinter(output, api)
+        await printer.load_names()
+        filter_lists = await resolve_filter(output, api, filter_options)
+        subscription = replace(subscription, **filter_lists)
+        from_ms = await resolve_time(api, start)
+        if from_ms is not None:
+            subscription = replace(subscription, position=await _position_at(api, from_ms))
+        async with options.subscriber(subscription) as stream:
+            async for message in stream:
+                match message:
+                    case Batch():
+                        await printer.print_batch(message)
+                    case Gap():
+                        output.print_gap({name: getattr(message, name) for name in _GAP_FIELDS})
+                    case Disconnected():
+                        output.print_disconnected(message)
+                    case Error():
+                        raise DaemonError(f"{options.url}: {message.message}")
+
+
+class _BatchPrinter:
+    """Prints the batches of the live stream, and looks up the names of the nodes that appear in them."""
+
+    def __init__(self, output: Output, api: Api) -> None:
+        self._output = output
+        self._api = api
+        self._names_loaded_at_s = -math.inf
+        """When the names were last requested, by ``time.monotonic``."""
+        self._is_stalled = False
+        """Whether the last batch was provisional. The user has then been told that the daemon can't store events."""
+
+    async def load_names(self) -> None:
+        """Request the names of all nodes, unless the output is JSON, which has only numbers."""
+        if not self._output.is_json:
+            self._names_loaded_at_s = time.monotonic()
+            await load_node_names(self._output, self._api)
+
+    async def print_batch(self, batch: Batch) -> None:
+        """Print the events of a batch. A provisional batch is skipped, because the daemon sends its events again."""
+        if batch.provisional and not self._is_stalled:
+            self._output.print_message("the daemon cannot store events now; new events are shown when they are stored")
+        self._is_stalled = batch.provisional
+        if batch.provisional:
+            return
+        if self._needs_names(batch.data.events):
+            # If this request fails, the new node is shown by its number. A lost connection is reported by the stream.
+            with suppress(DaemonError):
+                await self.load_names()
+        for event in batch.data.events:
+            self._output.print_event(event)
+        sys.stdout.flush()
+
+    def _needs_names(self, events: Sequence[Event]) -> bool:
+        has_new_node = any(event["node"] not in self._output.node_names for event in events)
+        may_request = time.monotonic() - self._names_loaded_at_s > NAMES_INTERVAL_S
+        return has_new_node and may_request
+
+
+async def _position_at(api: Api, from_ms: int) -> str:
+    """Return the position before the first window that ends after ``from_ms`` and is still in the log."""
+    for _ in range(MAX_POSITION_ATTEMPTS - 1):
+        try:
+            return await _request_position(api, from_ms)
+        except DaemonError as error:
+            if error.status != HTTPStatus.GONE:
+                raise
+    # The error of the last attempt is passed on.
+    return await _request_position(api, from_ms)
+
+
+async def _request_position(api: Api, from_ms: int) -> str:
+    stats = await api.stats()
+    oldest_ms = stats["oldest_event_ms"]
+    # An empty log has only its present position.
+    at_ms = None if oldest_ms is None else max(from_ms, oldest_ms)
+    state = await read_state_without_events(api, at_ms)
+    return str(state["position"])
