@@ -1,6 +1,6 @@
 """``vizctl top``: the current status of the cluster on one screen of a terminal.
 
-``run`` reads from the daemon and from the keyboard, and writes to the terminal. The other modules do no I/O:
+``run`` reads from the daemon, and ``terminal`` reads the keyboard and redraws the screen. The other modules do no I/O:
 
 - ``model`` holds what the daemon has sent, and ``rates`` counts its events.
 - ``verdict``, ``node_table`` and ``sections`` turn the model into the parts of the screen.

@@ -1,25 +1,18 @@
-"""The running ``top``: it fills the model from the daemon, draws it in the terminal, and processes keys and signals."""
+"""The running ``top``: it fills the model from the daemon, renders it, and obeys the keys that pause and scroll."""
 
 import asyncio
-import contextlib
 import copy
-import os
-import re
-import signal
-import sys
-import termios
-import tty
-from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from collections.abc import Awaitable, Callable, Coroutine
 from http import HTTPStatus
 from typing import Any, NamedTuple
 
 from rich.console import Console, Group
-from rich.live import Live
 
 from vizd.cli.options import CommonOptions
 from vizd.cli.times import DaemonClock
 from vizd.cli.top.model import STEP_MS, TIMELINE_MS, Model
 from vizd.cli.top.screen import draw, is_large
+from vizd.cli.top.terminal import LiveTerminal
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.messages import Connected
@@ -27,8 +20,6 @@ from vizd.client.subscriber import Subscriber
 
 __all__ = ["Top"]
 
-REFRESH_S = 0.25
-"""The screen is drawn at this interval, and after each key."""
 POLL_STATUSES_S = 0.5
 """The pause between two requests for changes of nodes and shards. It can be short, because most answers are empty."""
 POLL_NODES_S = 2.0
@@ -37,20 +28,11 @@ POLL_SHARDS_S = 5.0
 """The pause between two requests for the measurements of the shards, which have the largest answers."""
 _UNLIMITED_HEIGHT = 10_000
 """The height for a screen that is printed. Nothing has to be left out there, because the terminal can scroll."""
-_JOB_CONTROL = (signal.SIGTSTP, signal.SIGCONT)
-"""At these signals, ``top`` restores the terminal and then sets it up again. For SIGTSTP (Ctrl-Z), the process stops in
-between. SIGCONT is handled because of SIGSTOP: that signal stops the process without notice, and the shell may change
-the terminal's settings before it continues."""
 
-_KEY = re.compile(rb"\x1b[\[O].|.", re.DOTALL)
-"""An escape sequence such as that of an arrow key, or one byte."""
-_QUIT_KEYS = (b"q", b"Q", b"\x03")  # The last one is Ctrl-C.
 _PAUSE_KEY = b"p"
 # An arrow key sends one of two sequences, depending on the mode of the terminal. The letters are those of vi.
 _DOWN_KEYS = (b"\x1b[B", b"\x1bOB", b"j")
 _UP_KEYS = (b"\x1b[A", b"\x1bOA", b"k")
-_READ_BYTES = 64
-"""The most bytes that are read from the keyboard at once. Any further ones remain for the next read."""
 
 
 class _Moment(NamedTuple):
@@ -79,11 +61,7 @@ class Top:
         """What is shown while the screen is paused; ``None`` while it is not."""
         self._scroll = 0
         """The number of nodes that the table skips."""
-        self._released_by: signal.Signals | None = None
-        """The signal of ``_JOB_CONTROL`` for which the terminal is being restored."""
         self._connected = asyncio.Event()
-        self._needs_redraw = asyncio.Event()
-        self._ended = asyncio.Event()
 
     def render(self) -> Group:
         """Return the current screen."""
@@ -183,23 +161,21 @@ class Top:
         else:
             self.model.shard_measurements = None
 
-    # The keyboard.
+    # The live screen.
 
-    def _read_keys(self, keyboard_fd: int) -> None:
-        for key in _KEY.findall(os.read(keyboard_fd, _READ_BYTES)):
-            self._process_key(key)
+    async def run_screen(self) -> None:
+        """Show the screen in the terminal, until a key or a signal ends it."""
+        terminal = LiveTerminal(self._console, self.render, on_key=self._process_key)
+        await terminal.run()
 
     def _process_key(self, key: bytes) -> None:
-        if key in _QUIT_KEYS:
-            self._ended.set()
-        elif key == _PAUSE_KEY:
+        if key == _PAUSE_KEY:
             self._toggle_pause()
         elif key in _DOWN_KEYS:
             last_node = max(0, len(self.model.members) - 1)
             self._scroll = min(self._scroll + 1, last_node)
         elif key in _UP_KEYS:
             self._scroll = max(0, self._scroll - 1)
-        self._needs_redraw.set()
 
     def _toggle_pause(self) -> None:
         if self._paused_moment is None:
@@ -207,65 +183,3 @@ class Top:
             self._paused_moment = _Moment(copy.deepcopy(self.model), self.clock.now_ms())
         else:
             self._paused_moment = None
-
-    # The terminal.
-
-    async def run_screen(self) -> None:
-        """Draw the screen until a key or a signal ends it.
-
-        While the process is stopped, for example by Ctrl-Z, the terminal is as it was before.
-        """
-        loop = asyncio.get_running_loop()
-        for number in (signal.SIGINT, signal.SIGTERM):
-            loop.add_signal_handler(number, self._ended.set)
-        loop.add_signal_handler(signal.SIGWINCH, self._needs_redraw.set)
-        while not self._ended.is_set():
-            self._released_by = None
-            for number in _JOB_CONTROL:
-                loop.add_signal_handler(number, self._release_terminal, number)
-            await self._draw_until_released()
-            for number in _JOB_CONTROL:
-                loop.remove_signal_handler(number)
-            if self._released_by == signal.SIGTSTP:
-                # Without its handler, the signal stops this process here, until SIGCONT.
-                signal.raise_signal(signal.SIGTSTP)
-
-    def _release_terminal(self, number: signal.Signals) -> None:
-        """Handle a signal of ``_JOB_CONTROL``: make ``_draw_until_released`` restore the terminal and return."""
-        if self._released_by is None:
-            self._released_by = number
-        self._needs_redraw.set()
-
-    async def _draw_until_released(self) -> None:
-        """Set up the terminal and draw, until ``top`` ends or ``_release_terminal`` is called. Then restore it."""
-        loop = asyncio.get_running_loop()
-        with _single_keys() as keyboard_fd, Live(console=self._console, screen=True, auto_refresh=False) as live:
-            if keyboard_fd is not None:
-                loop.add_reader(keyboard_fd, self._read_keys, keyboard_fd)
-            try:
-                while not self._ended.is_set() and self._released_by is None:
-                    live.update(self.render(), refresh=True)
-                    self._needs_redraw.clear()
-                    with contextlib.suppress(TimeoutError):
-                        await asyncio.wait_for(self._needs_redraw.wait(), REFRESH_S)
-            finally:
-                if keyboard_fd is not None:
-                    loop.remove_reader(keyboard_fd)
-
-
-@contextlib.contextmanager
-def _single_keys() -> Iterator[int | None]:
-    """Make the terminal pass on each key at once and without echo, and restore it at the end.
-
-    Yield the file descriptor of the keyboard; ``None`` if standard input is no terminal.
-    """
-    if not sys.stdin.isatty():
-        yield None
-        return
-    keyboard_fd = sys.stdin.fileno()
-    settings = termios.tcgetattr(keyboard_fd)
-    try:
-        tty.setcbreak(keyboard_fd)
-        yield keyboard_fd
-    finally:
-        termios.tcsetattr(keyboard_fd, termios.TCSADRAIN, settings)
