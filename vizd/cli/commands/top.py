@@ -10,7 +10,8 @@ from rich.console import Console
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output, new_console
 from vizd.cli.running import run_to_end
-from vizd.cli.top.model import Model, NodeRow
+from vizd.cli.top.model import Model
+from vizd.cli.top.node_row import NodeRow
 from vizd.cli.top.run import Top
 from vizd.cli.top.verdict import verdict_of
 from vizd.client.subscription import Subscription

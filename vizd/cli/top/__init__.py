@@ -2,7 +2,7 @@
 
 ``run`` reads from the daemon, and ``terminal`` reads the keyboard and redraws the screen. The other modules do no I/O:
 
-- ``model`` holds what the daemon has sent, and ``rates`` counts its events.
+- ``model`` holds what the daemon has sent, with a ``node_row`` for each node and the ``rates`` of events.
 - ``verdict``, ``node_table`` and ``sections`` turn the model into the parts of the screen.
 - ``screen`` fits these parts into the size of the terminal.
 """

@@ -2,13 +2,14 @@
 
 The live stream brings the summary, incidents, findings and events. The *statuses*, which are the daemon's verdicts
 about each node and shard, are polled from ``/api/cluster``. A summary such as "Node 2 died" must not appear above a
-table in which node 2 is still up, nor the reverse. So a new summary waits for the next answer with statuses, and a
-status waits until the summary that is shown *counts* it: until that summary is no older than the status.
+table in which node 2 is still up, nor the reverse. So each waits for the other:
+
+- A new summary is shown with the next answer of ``/api/cluster``.
+- A status is shown when the summary on the screen *counts* it, which means that the summary is at least as new.
 """
 
 from collections import Counter, deque
 from collections.abc import Mapping
-from dataclasses import dataclass, field
 from typing import Any, cast
 
 import msgspec
@@ -16,12 +17,12 @@ import msgspec
 from vizd.cli.event_text import kind_of
 from vizd.cli.incident_text import is_over
 from vizd.cli.lookup import distinct_labels
-from vizd.cli.table_text import state_word
+from vizd.cli.top.node_row import NodeRow, current_measures
 from vizd.cli.top.rates import EventRates
 from vizd.client.incidents import Incident, Silence
 from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, IncidentUpdate, Message, Summary
 
-__all__ = ["STEP_MS", "TIMELINE_MS", "Model", "NodeRow"]
+__all__ = ["Model"]
 
 # These limits bound the memory, whatever a server sends. What exceeds them is not shown.
 MAX_NODES = 10_000
@@ -31,92 +32,9 @@ MAX_INCIDENTS = 1_000
 
 MAX_WAITING = 100
 """The most messages that wait for statuses. If another one arrives, the oldest is shown without waiting further."""
-TIMELINE_MS = 60_000
-"""The span of the timeline that is read. A report of write pressure stays valid for this long."""
-STEP_MS = 5_000
-"""The resolution in which the timeline is read."""
-_RECENT_STEPS = 3
-"""A measurement is current if it is from the running step of the timeline, or from the two before it."""
-_ALL_STEPS = TIMELINE_MS // STEP_MS + 1
-"""The steps that ``TIMELINE_MS`` touches. It starts and ends in the middle of a step, which adds one."""
-_CURRENT_STEPS = {
-    "fsync_p99": _RECENT_STEPS,
-    "requests": _RECENT_STEPS,
-    "requests_failed": _RECENT_STEPS,
-    "writes_unanswered": _RECENT_STEPS,
-    "writes_not_leader": _RECENT_STEPS,
-    "request_mean_ms": _RECENT_STEPS,
-    "pressure": _ALL_STEPS,
-}
-"""The measurements that are taken from the timeline, each with the number of newest steps whose values are current."""
 
 Status = Mapping[str, Any]
 """An item of ``/api/cluster``, about a node or a shard."""
-
-
-@dataclass(slots=True)
-class NodeRow:
-    """What is known about one node.
-
-    :ivar name: the name that the node has given itself; empty if it is not known.
-    :ivar state: the state in its status, such as ``alive``; empty if it has no status.
-    :ivar verdict: the verdict in its status, such as ``unreachable``; empty if it has no status, or the daemon is too
-        old for verdicts. The properties then judge by ``state`` and ``is_connected``.
-    :ivar label: the short name in its status, or empty.
-    :ivar is_connected: whether the node publishes; ``None`` if it never did.
-    :ivar fsync_ms: the duration of its newest fsync.
-    :ivar measures: the current values, by the name of their array in ``/api/timeline``.
-    :ivar since_ms: when its state started; ``None`` if it never had a status.
-    :ivar is_watched: whether a watcher publishes for it, so that it has no measurements of its storage.
-    :ivar compactions: the shard and the level of each running compaction. The shard is ``None`` if it is not reported.
-    :ivar lost: the number of its events that were lost.
-    """
-
-    number: int
-    name: str = ""
-    state: str = ""
-    verdict: str = ""
-    label: str = ""
-    is_connected: bool | None = None
-    fsync_ms: int | None = None
-    measures: dict[str, float] = field(default_factory=dict)
-    since_ms: int | None = None
-    is_watched: bool = False
-    compactions: set[tuple[int | None, int]] = field(default_factory=set)
-    lost: int = 0
-
-    @property
-    def is_disconnected(self) -> bool:
-        """Whether the node has published, and does not now."""
-        return self.is_connected is False
-
-    @property
-    def is_healthy(self) -> bool:
-        """Whether no problem of the node is known."""
-        if self.verdict:
-            return self.verdict == "up"
-        return self.state in ("", "alive", "connected") and not self.is_disconnected
-
-    @property
-    def sends_data(self) -> bool:
-        """Whether the node's events reach the daemon, so that its measurements are current."""
-        if self.verdict:
-            return self.verdict in ("up", "partitioned")
-        return not self.is_disconnected
-
-    @property
-    def state_word(self) -> str:
-        """The word in the column ``state``: for the node's verdict, or else its state, or else its connection."""
-        connection = ""
-        if self.is_connected is not None:
-            connection = "connected" if self.is_connected else "disconnected"
-        return state_word(self.verdict or self.state or connection)
-
-    def measure(self, name: str) -> float | None:
-        """Return one of ``measures``; ``None`` if it is not known, or the node sends no data."""
-        if not self.sends_data:
-            return None
-        return self.measures.get(name)
 
 
 class Model:
@@ -295,10 +213,10 @@ class Model:
                 node.lost = sum(loss["events"] for loss in entry["lost"] if loss["events"] is not None)
 
     def update_measures(self, timeline: Mapping[str, Any]) -> None:
-        """Process an answer of ``/api/timeline`` for the last ``TIMELINE_MS``."""
+        """Process an answer of ``/api/timeline`` for the last ``node_row.TIMELINE_MS``."""
         arrays_by_node = {arrays["node"]: arrays for arrays in timeline["nodes"]}
         for node in self.nodes.values():
-            node.measures = _current_values(arrays_by_node.get(node.number, {}))
+            node.measures = current_measures(arrays_by_node.get(node.number, {}))
 
     def update_statuses(self, cluster: Mapping[str, Any]) -> None:
         """Process an answer of ``/api/cluster``. A status that is newer than the summary waits for a later call."""
@@ -419,14 +337,3 @@ class Model:
     def led_counts(self) -> Counter[int]:
         """Return the number of shards that each node leads."""
         return Counter(status["leader"] for status in self.shards.values() if status["leader"] is not None)
-
-
-def _current_values(arrays: Mapping[str, Any]) -> dict[str, float]:
-    """Return the newest value in each array of a node's timeline, unless it is too old."""
-    values = {}
-    for name, step_count in _CURRENT_STEPS.items():
-        current_steps = arrays.get(name, ())[-step_count:]
-        known_values = [value for value in current_steps if value is not None]
-        if known_values:
-            values[name] = known_values[-1]
-    return values

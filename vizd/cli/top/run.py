@@ -10,7 +10,8 @@ from rich.console import Console, Group
 
 from vizd.cli.options import CommonOptions
 from vizd.cli.times import DaemonClock
-from vizd.cli.top.model import STEP_MS, TIMELINE_MS, Model
+from vizd.cli.top.model import Model
+from vizd.cli.top.node_row import STEP_MS, TIMELINE_MS
 from vizd.cli.top.screen import draw, is_large
 from vizd.cli.top.terminal import LiveTerminal
 from vizd.client.api import Api

@@ -1,0 +1,108 @@
+"""What ``top`` knows about one node, and which of its measurements are still current.
+
+``Model`` fills a ``NodeRow`` from four sources: the node's *status* in ``/api/cluster``, its entry in
+``/api/coverage``, its measurements in ``/api/timeline``, and its events.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from vizd.cli.table_text import state_word
+
+__all__ = ["STEP_MS", "TIMELINE_MS", "NodeRow", "current_measures"]
+
+TIMELINE_MS = 60_000
+"""The span of the timeline that is read. A report of write pressure stays valid for this long."""
+STEP_MS = 5_000
+"""The resolution in which the timeline is read."""
+_RECENT_STEPS = 3
+"""A measurement is current if it is from the running step of the timeline, or from the two before it."""
+_ALL_STEPS = TIMELINE_MS // STEP_MS + 1
+"""The steps that ``TIMELINE_MS`` touches. It starts and ends in the middle of a step, which adds one."""
+_CURRENT_STEPS = {
+    "fsync_p99": _RECENT_STEPS,
+    "requests": _RECENT_STEPS,
+    "requests_failed": _RECENT_STEPS,
+    "writes_unanswered": _RECENT_STEPS,
+    "writes_not_leader": _RECENT_STEPS,
+    "request_mean_ms": _RECENT_STEPS,
+    "pressure": _ALL_STEPS,
+}
+"""The measurements that are taken from the timeline, each with the number of newest steps whose values are current."""
+
+
+@dataclass(slots=True)
+class NodeRow:
+    """What is known about one node.
+
+    :ivar name: the name that the node has given itself; empty if it is not known.
+    :ivar state: the state in its status, such as ``alive``; empty if it has no status.
+    :ivar verdict: the verdict in its status, such as ``unreachable``; empty if it has no status, or the daemon is too
+        old for verdicts. The properties then judge by ``state`` and ``is_connected``.
+    :ivar label: the short name in its status, or empty.
+    :ivar is_connected: whether the node publishes; ``None`` if it never did.
+    :ivar fsync_ms: the duration of its newest fsync.
+    :ivar measures: the current values, by the name of their array in ``/api/timeline``.
+    :ivar since_ms: when its state started; ``None`` if it never had a status.
+    :ivar is_watched: whether a watcher publishes for it, so that it has no measurements of its storage.
+    :ivar compactions: the shard and the level of each running compaction. The shard is ``None`` if it is not reported.
+    :ivar lost: the number of its events that were lost.
+    """
+
+    number: int
+    name: str = ""
+    state: str = ""
+    verdict: str = ""
+    label: str = ""
+    is_connected: bool | None = None
+    fsync_ms: int | None = None
+    measures: dict[str, float] = field(default_factory=dict)
+    since_ms: int | None = None
+    is_watched: bool = False
+    compactions: set[tuple[int | None, int]] = field(default_factory=set)
+    lost: int = 0
+
+    @property
+    def is_disconnected(self) -> bool:
+        """Whether the node has published, and does not now."""
+        return self.is_connected is False
+
+    @property
+    def is_healthy(self) -> bool:
+        """Whether no problem of the node is known."""
+        if self.verdict:
+            return self.verdict == "up"
+        return self.state in ("", "alive", "connected") and not self.is_disconnected
+
+    @property
+    def sends_data(self) -> bool:
+        """Whether the node's events reach the daemon, so that its measurements are current."""
+        if self.verdict:
+            return self.verdict in ("up", "partitioned")
+        return not self.is_disconnected
+
+    @property
+    def state_word(self) -> str:
+        """The word in the column ``state``: for the node's verdict, or else its state, or else its connection."""
+        connection = ""
+        if self.is_connected is not None:
+            connection = "connected" if self.is_connected else "disconnected"
+        return state_word(self.verdict or self.state or connection)
+
+    def measure(self, name: str) -> float | None:
+        """Return one of ``measures``; ``None`` if it is not known, or the node sends no data."""
+        if not self.sends_data:
+            return None
+        return self.measures.get(name)
+
+
+def current_measures(arrays: Mapping[str, Any]) -> dict[str, float]:
+    """Return the newest value in each array of a node's timeline, unless it is too old."""
+    values = {}
+    for name, step_count in _CURRENT_STEPS.items():
+        current_steps = arrays.get(name, ())[-step_count:]
+        known_values = [value for value in current_steps if value is not None]
+        if known_values:
+            values[name] = known_values[-1]
+    return values
