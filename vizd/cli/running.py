@@ -6,7 +6,7 @@ import select
 import signal
 import sys
 from collections.abc import Coroutine
-from typing import Any, NoReturn, cast
+from typing import Any, NoReturn, TypeVar, cast
 
 import click
 
@@ -28,6 +28,8 @@ CANCEL_TIMEOUT_S = 2
 """After SIGTERM, a command has this long to end by itself. Then the process exits anyway, because a command can't be
 cancelled while it is blocked in a write to a full pipe."""
 
+_Result = TypeVar("_Result")
+
 
 def exit_with_error(text: str, status: int = 1) -> NoReturn:
     """Print an error as one line on standard error, and exit."""
@@ -35,11 +37,11 @@ def exit_with_error(text: str, status: int = 1) -> NoReturn:
     sys.exit(status)
 
 
-def run_to_end(work: Coroutine[Any, Any, None], is_endless: bool = False) -> None:
-    """Run ``work``, and return if it succeeds. After a signal or a closed pipe, exit the process without a message.
+def run_to_end(work: Coroutine[Any, Any, _Result], *, is_endless: bool = False, error_status: int = 1) -> _Result:
+    """Run ``work``, and return its result. After a signal or a closed pipe, exit the process without a message.
 
-    A ``DaemonError``, a ``ValueError`` or an ``OSError`` is printed, and the process exits with 1. Any other exception
-    is passed on.
+    A ``DaemonError``, a ``ValueError`` or an ``OSError`` is printed, and the process exits with ``error_status``. Any
+    other exception is passed on.
 
     :param is_endless: whether the command runs until Ctrl-C, so that Ctrl-C is not an error. Such a command also
         ends when the reader of its output does.
@@ -47,10 +49,10 @@ def run_to_end(work: Coroutine[Any, Any, None], is_endless: bool = False) -> Non
     if is_endless:
         work = _until_reader_is_gone(work)
     try:
-        asyncio.run(_cancel_on_sigterm(work))
+        result = asyncio.run(_cancel_on_sigterm(work))
         sys.stdout.flush()
     except (DaemonError, ValueError) as error:
-        exit_with_error(str(error))
+        exit_with_error(str(error), error_status)
     except KeyboardInterrupt:
         status = 0 if is_endless else INTERRUPTED
         sys.exit(status)
@@ -62,10 +64,11 @@ def run_to_end(work: Coroutine[Any, Any, None], is_endless: bool = False) -> Non
     except OSError as error:
         # This must be about standard output: the commands handle the errors of files, and the client those of sockets.
         _discard_output()
-        exit_with_error(f"standard output: {error.strerror or error}")
+        exit_with_error(f"standard output: {error.strerror or error}", error_status)
+    return result
 
 
-async def _until_reader_is_gone(work: Coroutine[Any, Any, None]) -> None:
+async def _until_reader_is_gone(work: Coroutine[Any, Any, _Result]) -> _Result:
     """Run ``work``, and cancel it when the reader of standard output ends, without waiting for a write to fail.
 
     :raises BrokenPipeError: the reader has ended.
@@ -79,7 +82,7 @@ async def _until_reader_is_gone(work: Coroutine[Any, Any, None]) -> None:
 
     watching = asyncio.create_task(cancel_when_closed())
     try:
-        await work
+        return await work
     except asyncio.CancelledError:
         # Any other cancellation is from a signal.
         if watching.done():
@@ -97,7 +100,7 @@ def _output_has_reader() -> bool:
     return not any(events & (select.POLLERR | select.POLLHUP) for _, events in poller.poll(timeout_ms))
 
 
-async def _cancel_on_sigterm(work: Coroutine[Any, Any, None]) -> None:
+async def _cancel_on_sigterm(work: Coroutine[Any, Any, _Result]) -> _Result:
     """Run ``work``. SIGTERM cancels it at an ``await``, as Ctrl-C does, so that it deletes its temporary files.
 
     A signal handler that raises an exception would not do: it could interrupt any statement, even one in a finalizer,
@@ -110,16 +113,16 @@ async def _cancel_on_sigterm(work: Coroutine[Any, Any, None]) -> None:
     # ``task.cancel`` is still called, because asyncio learns of signals through a socket, whatever their handler is.
     signal.signal(signal.SIGTERM, _start_cancel_timeout)
     try:
-        await work
+        return await work
     finally:
         # The work has ended, so stop the timeout. From now on, SIGTERM has nothing to wait for.
         signal.alarm(0)
         signal.signal(signal.SIGTERM, _exit_without_waiting)
 
 
-def _current_task() -> asyncio.Task[None]:
+def _current_task() -> asyncio.Task[Any]:
     # ``current_task`` returns ``None`` only outside a task, and the callers are coroutines.
-    return cast(asyncio.Task[None], asyncio.current_task())
+    return cast(asyncio.Task[Any], asyncio.current_task())
 
 
 def _start_cancel_timeout(*_: object) -> None:

@@ -43,22 +43,17 @@ def status(options: CommonOptions) -> None:
 
     The exit status is 0 if all is well, 1 for a warning, 2 for a critical problem, and 3 if it is not known.
     """
-    exit_status = ExitStatus.UNKNOWN
-
-    async def print_status() -> None:
-        nonlocal exit_status
-        verdict, silences = await _read_status(options)
-        exit_status = _BY_SEVERITY.get(verdict.severity, ExitStatus.UNKNOWN)
-        _print_status(Output(options.is_json), exit_status, verdict, silences)
-
-    try:
-        run_to_end(print_status())
-    except SystemExit as early_exit:
-        # ``run_to_end`` exits with 1 after an error, which a monitoring system would take for a warning.
-        if early_exit.code == ExitStatus.WARNING:
-            sys.exit(ExitStatus.UNKNOWN.value)
-        raise
+    # The usual status after an error is 1, which a monitoring system would take for a warning about the cluster.
+    exit_status = run_to_end(_report_status(options), error_status=ExitStatus.UNKNOWN.value)
     sys.exit(exit_status.value)
+
+
+async def _report_status(options: CommonOptions) -> ExitStatus:
+    """Ask the daemon, print the line, and return the exit status that belongs to it."""
+    verdict, silences = await _read_status(options)
+    exit_status = _BY_SEVERITY.get(verdict.severity, ExitStatus.UNKNOWN)
+    _print_status(Output(options.is_json), exit_status, verdict, silences)
+    return exit_status
 
 
 async def _read_status(options: CommonOptions) -> tuple[Verdict, list[Silence]]:
