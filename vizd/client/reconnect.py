@@ -9,6 +9,7 @@ the cluster over ``PORT_CHECK_S``.
 import asyncio
 import contextlib
 import random
+from typing import NamedTuple
 
 import grpc
 
@@ -36,6 +37,32 @@ _RETRY_SOON = {
 """After any other code, somebody has to fix the cause first. So the delays then have their longest bound at once."""
 
 
+class _Port(NamedTuple):
+    """The TCP port of a daemon."""
+
+    host: str
+    number: int
+
+    async def is_open(self) -> bool:
+        """Return whether the port accepts a connection now."""
+        loop = asyncio.get_running_loop()
+        try:
+            transport, _ = await loop.create_connection(asyncio.Protocol, self.host, self.number)
+        except OSError:
+            return False
+        transport.close()
+        return True
+
+
+def _port_of(target: str) -> _Port | None:
+    """Return the port in a target of gRPC; ``None`` for other forms, such as ``unix:///path`` or ``dns:///host:1``."""
+    host, _, number = target.rpartition(":")
+    if "/" in host or not number.isdecimal():
+        return None
+    # An IPv6 address is in brackets.
+    return _Port(host.strip("[]"), int(number))
+
+
 class Reconnect:
     """The delays of one publisher."""
 
@@ -46,12 +73,7 @@ class Reconnect:
         :param backoff: the delays; ``None``: from ``FIRST_DELAY_S`` to ``LONGEST_DELAY_S``.
         """
         rng = random.Random()  # noqa: S311 -- no secret depends on it
-        host, _, port = target.rpartition(":")
-        self._host = host.strip("[]")
-        # gRPC also accepts targets such as ``unix:///path`` and ``dns:///host:port``.
-        is_host_and_port = port.isdecimal() and "/" not in host
-        self._port = int(port) if is_host_and_port else 0
-        """0 if the target has no port that can be checked."""
+        self._port = _port_of(target)
         self._backoff = backoff or Backoff(FIRST_DELAY_S, LONGEST_DELAY_S, rng)
         # With equal bounds, a backoff has only its jitter.
         self._check_delays = Backoff(first_s=PORT_CHECK_S, longest_s=PORT_CHECK_S, rng=rng)
@@ -66,35 +88,22 @@ class Reconnect:
             self._backoff.slow_down()
         elif connected_s >= STEADY_STREAM_S:
             self._backoff.reset()
-        # The timeout is the delay. Only a port that opens ends it earlier.
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(self._backoff.next_s()):
-                if code is grpc.StatusCode.UNAVAILABLE and self._port:
-                    await self._wait_for_port()
-                    # The daemon has just started. If it is not ready yet, it will be soon.
-                    self._backoff.reset()
-                else:
-                    await _wait_until_cancelled()
+        delay_s = self._backoff.next_s()
+        if code is grpc.StatusCode.UNAVAILABLE and self._port is not None:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(delay_s):
+                    await self._wait_for_start(self._port)
+        else:
+            await asyncio.sleep(delay_s)
 
-    async def _wait_for_port(self) -> None:
-        """Return when the port accepts a connection after it has refused one."""
-        # If it is open already, the daemon runs, but is busy or shutting down. Then the whole delay is kept.
-        if await self._port_accepts():
-            await _wait_until_cancelled()
-        accepts = False
-        while not accepts:
+    async def _wait_for_start(self, port: _Port) -> None:
+        """Wait until a closed port opens, and make the next delays short. If the port is open, this never returns."""
+        if await port.is_open():
+            # The daemon runs, but is busy or shutting down. It is spared a new stream for the whole delay.
+            await asyncio.Event().wait()
+        is_open = False
+        while not is_open:
             await asyncio.sleep(self._check_delays.next_s())
-            accepts = await self._port_accepts()
-
-    async def _port_accepts(self) -> bool:
-        loop = asyncio.get_running_loop()
-        try:
-            transport, _ = await loop.create_connection(asyncio.Protocol, self._host, self._port)
-        except OSError:
-            return False
-        transport.close()
-        return True
-
-
-async def _wait_until_cancelled() -> None:
-    await asyncio.Event().wait()
+            is_open = await port.is_open()
+        # The daemon has just started. If it is not ready yet, it will be soon.
+        self._backoff.reset()
