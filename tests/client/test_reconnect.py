@@ -44,6 +44,12 @@ class ReconnectTests(TestCase):
 
         self.assertFalse(asyncio.run(scenario()))
 
+    def test_an_invalid_host_or_port_counts_as_a_closed_port(self) -> None:
+        """Python refuses both addresses before it opens a connection or looks up a name."""
+        for target in ("127.0.0.1:65536", "a..invalid:9091"):
+            reconnect = Reconnect(target, Backoff(0.2, 0.2, Random(1)))
+            asyncio.run(reconnect.wait(UNAVAILABLE, 0))
+
     def test_after_a_long_stream_the_delays_are_short_again(self) -> None:
         async def scenario() -> list[bool]:
             reconnect = Reconnect("unix:/nowhere", Backoff(0.01, LONG_S, Random(1)))

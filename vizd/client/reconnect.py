@@ -48,7 +48,8 @@ class _Port(NamedTuple):
         loop = asyncio.get_running_loop()
         try:
             transport, _ = await loop.create_connection(asyncio.Protocol, self.host, self.number)
-        except OSError:
+        # The other two are raised for a number above 65535, and for a host name with an empty or overlong part.
+        except (OSError, OverflowError, UnicodeError):
             return False
         transport.close()
         return True
