@@ -13,6 +13,7 @@ from click.shell_completion import CompletionItem
 from vizd.cli.lookup import MAX_ID, distinct_labels, read_labels, read_node_names
 from vizd.cli.options import Command
 from vizd.cli.output import Output
+from vizd.cli.text import without_isolates
 from vizd.client.api import Api
 from vizd.events.catalogue import TYPES, TYPES_BY_NAME
 
@@ -24,8 +25,6 @@ _NUMBERED_SHARD = re.compile(r"(?:s|shard[ -]?)?0*([0-9]{1,10})")
 """``2``, ``s2`` or ``shard 2``. The group is the number without leading zeros."""
 _TYPES_BY_WORD = TYPES_BY_NAME | {event_type.label.lower(): event_type for event_type in TYPES}
 """The event types by the words that a user can type, in lower case: their names, and their labels in the output."""
-_ISOLATES = "\u2068\u2069"
-"""The daemon puts these invisible characters around a name that is written from right to left."""
 _MAX_LISTED_NODES = 8
 """A message about an unknown node lists at most this many known ones."""
 
@@ -205,7 +204,7 @@ def _nodes_called(word: str, names: Mapping[int, str]) -> list[int]:
 
 def _normalize(name: str) -> str:
     """Return a name for comparisons: ``node 2``, ``Node-2`` and ``2`` are the same."""
-    name = name.lower().strip(_ISOLATES)
+    name = without_isolates(name).lower()
     match = _NUMBERED_NODE.fullmatch(name)
     return match[1] if match else name
 

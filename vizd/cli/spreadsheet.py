@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from vizd.cli.event_text import NameOf, event_text, fields_of, kind_of
-from vizd.cli.text import escape_unprintable
+from vizd.cli.text import escape_unprintable, without_isolates
 from vizd.client.incidents import Incident
 from vizd.client.timestamps import time_text
 from vizd.events.catalogue import KINDS
@@ -46,8 +46,6 @@ _MAX_EXACT_NUMBER = 10**15 - 1
 _FORMULA_START = re.compile(r"""(^|;)(?=[\s"]*[=+\-@\uff1d\uff0b\uff0d\uff20])""")
 """Matches the start of a cell that a spreadsheet would take for a formula: one that starts with ``=``, ``+``, ``-`` or
 ``@``, or with the full-width form of one. In many countries, spreadsheets also start a new cell after a semicolon."""
-_ISOLATES = re.compile("[\u2068\u2069]")
-"""The daemon puts these invisible characters around a name that is written from right to left."""
 _NUMERIC = re.compile(r"\s*[\d.,][\d\s.,:/eE+%-]*")
 """Text that a spreadsheet would change into a number or a date."""
 
@@ -119,7 +117,7 @@ def _cell(value: Any) -> Any:
         return f"'{value}"
     if value is None or isinstance(value, int | float):
         return value
-    text = escape_unprintable(_ISOLATES.sub("", str(value)))
+    text = escape_unprintable(without_isolates(str(value)))
     if _NUMERIC.fullmatch(text):
         return f"'{text}"
     # The group keeps the semicolon, if there is one.

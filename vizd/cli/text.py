@@ -3,7 +3,7 @@
 import textwrap
 from typing import Literal
 
-__all__ = ["escape_unprintable", "file_name_text", "join_sentences", "quantity_text", "wrap"]
+__all__ = ["escape_unprintable", "file_name_text", "join_sentences", "quantity_text", "without_isolates", "wrap"]
 
 _NARROW_INDENT = 2
 """Replaces an indent that would take more than half of a line."""
@@ -23,6 +23,11 @@ def _escape_character(character: str) -> str:
     if character.isprintable():
         return character
     return character.encode("unicode_escape").decode()
+
+
+def without_isolates(text: str) -> str:
+    """Remove the invisible characters that the daemon puts around a name that is written from right to left."""
+    return text.replace("\N{FIRST STRONG ISOLATE}", "").replace("\N{POP DIRECTIONAL ISOLATE}", "")
 
 
 def wrap(text: str, width: int, indent: int = 0) -> list[str]:

@@ -11,7 +11,7 @@ import click
 
 from vizd.cli.output import Output
 from vizd.cli.running import exit_with_error
-from vizd.cli.text import escape_unprintable, file_name_text, quantity_text
+from vizd.cli.text import file_name_text, quantity_text
 from vizd.client.timestamps import time_text
 from vizd.daemon.loaded_file import LoadedFile, load_path
 from vizd.daemon.opened_file import run_server
@@ -24,7 +24,7 @@ _NOTICE_AFTER_S = 5
 _NOTICE = "still loading; a file that is incomplete, or of an earlier version, takes about a minute per million events"
 
 
-def _load_or_exit(name: str) -> LoadedFile:
+def _load_or_exit(output: Output, name: str) -> LoadedFile:
     """Load an incident file, and warn if it is damaged or lacks verdicts. Exit if it cannot be loaded."""
     notice = threading.Timer(_NOTICE_AFTER_S, click.echo, args=[_NOTICE], kwargs={"err": True})
     if sys.stderr.isatty():
@@ -38,10 +38,10 @@ def _load_or_exit(name: str) -> LoadedFile:
     finally:
         notice.cancel()
     for damage in loaded.info.damage:
-        click.echo(escape_unprintable(f"vizctl: warning: {file_name_text(name)}: {damage}"), err=True)
+        output.print_warning(f"{file_name_text(name)}: {damage}")
     if not loaded.info.exact:
         text = "the file has no verdicts of its daemon; those shown are inferred from its events, and can differ"
-        click.echo(f"vizctl: warning: {text}", err=True)
+        output.print_warning(text)
     return loaded
 
 
@@ -52,7 +52,7 @@ def serve_file(output: Output, name: str, port: int, *, opens_browser: bool) -> 
     :param port: the port on 127.0.0.1; 0 selects a free one.
     :param opens_browser: whether to show the page in the user's browser.
     """
-    loaded = _load_or_exit(name)
+    loaded = _load_or_exit(output, name)
     info = loaded.info
     event_count = loaded.log.head.total_events - loaded.log.oldest.total_events
     incident_count = len(loaded.folds.incidents.between(from_ms=None, to_ms=None))
