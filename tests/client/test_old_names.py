@@ -19,6 +19,8 @@ NEW_NAMES = {
     "outbox:MAX_EVENT_BYTES": "newest_transitions:MAX_EVENT_BYTES",
     "outbox:MAX_KEYS": "newest_transitions:MAX_KEYS",
     "outbox:NewestTransitions": "newest_transitions:NewestTransitions",
+    "publisher:Reconnect": "reconnect:Reconnect",
+    "stream:WindowClock": "window_clock:WindowClock",
     "tls_errors:find_tls_error": "errors:find_tls_error",
     "tls_errors:tls_error": "errors:tls_error",
 }

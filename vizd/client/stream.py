@@ -22,6 +22,8 @@ from vizd.events.watchers import is_stand_in
 from vizd.wire.vizd_pb2 import Ack, Hello, NodeEnded, PublishRequest, PublishResponse, Welcome
 
 __all__ = ["PublishStream", "StreamEnded", "StreamTiming", "at_once"]
+# Version 0.1.0 had this name in this module.
+__all__ += ["WindowClock"]
 
 PUBLISH_METHOD = f"{SERVICE}/Publish"
 
