@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.protobuf import fsyncs
 from tests.support.processes.daemon import Daemon
-from vizd.client.connected_nodes import FORCE_ADVICE, conflict_message, request_node
+from vizd.client.connected_nodes import conflict_message, request_node
 from vizd.client.errors import DaemonError
 from vizd.client.subscriber import Subscriber
 
@@ -33,7 +33,7 @@ class OldNamesTests(SynchronousTestCase):
             self.assertIs(resolve_name(f"vizd.client.{old}"), resolve_name(f"vizd.client.{new}"), old)
 
     def test_a_conflict_message_ends_with_its_advice(self) -> None:
-        message = conflict_message("db:9091", {1: "db-1"}, [1], advice=FORCE_ADVICE)
+        message = conflict_message("db:9091", {1: "db-1"}, [1])
         self.assertRegex(message, "until it is restarted: use another daemon, or --force$")
 
     def test_request_node_describes_a_node_that_publishes(self) -> None:

@@ -15,7 +15,7 @@ from tests.support.processes.shared_case import SharedCase
 from tests.support.processes.vizctl import RunningCommand
 from tests.support.watch.answers import events, open_findings, open_troubles, statuses, wait_for_stream
 from tests.support.watch.server import NodeServer, metrics_text
-from vizd.watch.daemon_link import DESCRIBE_METHOD
+from vizd.client.connected_nodes import DESCRIBE_METHOD
 from vizd.watch.node_number import node_number
 from vizd.wire.vizd_pb2 import DescribeNodeRequest, DescribeNodeResponse, RaftEvt, VizEvent
 

@@ -104,7 +104,9 @@ async def request_node(
             raise DaemonError(status_text(error)) from None
 
 
-def conflict_message(target: str, connected: Mapping[int, str], nodes: Collection[int], advice: str = "") -> str | None:
+def conflict_message(
+    target: str, connected: Mapping[int, str], nodes: Collection[int], advice: str = FORCE_ADVICE
+) -> str | None:
     """Return an error message if one of ``nodes`` is connected; otherwise ``None``.
 
     :param connected: the result of ``request_connected_nodes`` for ``target``.

@@ -15,7 +15,7 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 
-from vizd.client.connected_nodes import ListingNotOffered, conflict_message, request_connected_nodes
+from vizd.client.connected_nodes import FORCE_ADVICE, ListingNotOffered, conflict_message, request_connected_nodes
 from vizd.client.errors import DaemonError
 from vizd.sim.accounting import Accounting
 from vizd.sim.cluster import SimulatedCluster
@@ -102,9 +102,9 @@ def main(
         return _fail(name, _no_daemon_text(options.grpc, [str(error)]))
 
     cluster = _create_cluster(options)
-    conflict = conflict_message(options.grpc, connected, cluster.names)
+    conflict = conflict_message(options.grpc, connected, cluster.names, advice="")
     if conflict and refuses_connected:
-        return _fail(name, f"{conflict}: use another daemon, or --force")
+        return _fail(name, conflict + FORCE_ADVICE)
     if conflict:
         _log.warning("warning: %s", conflict)
 

@@ -5,20 +5,16 @@ import logging
 from collections.abc import Awaitable, Callable
 
 import grpc
-import grpc.aio
 
+from vizd.client.connected_nodes import request_node
 from vizd.client.credentials import Token
-from vizd.client.errors import DaemonError
-from vizd.client.grpc_calls import SERVICE, TIMEOUT_S, call_metadata, channel_options, open_async_channel, status_text
 from vizd.client.publisher import Publisher
 from vizd.client.stream import at_once
 from vizd.client.thread import PublisherThread
 from vizd.watch.node_number import node_number
-from vizd.wire.vizd_pb2 import DescribeNodeRequest, DescribeNodeResponse
+from vizd.wire.vizd_pb2 import DescribeNodeResponse
 
 __all__ = ["DaemonLink"]
-
-DESCRIBE_METHOD = f"{SERVICE}/DescribeNode"
 
 # ``Watcher`` already logs why it waits for the daemon. A line from each of its publishers would only repeat that.
 _stream_log = logging.getLogger("vizd.watch.streams")
@@ -83,19 +79,13 @@ class DaemonLink:
 
         :raises DaemonError: the token file cannot be read, no daemon has answered, or it has refused the call.
         """
-        request = DescribeNodeRequest(node=node_number(name), node_name=name)
         # One call at a time, because the daemon refuses too many at once.
         async with self._describing:
-            return await self._call_describe(request)
-
-    async def _call_describe(self, request: DescribeNodeRequest) -> DescribeNodeResponse:
-        metadata = call_metadata(self._token)
-        options = channel_options(tls_name=self._tls_name)
-        async with open_async_channel(self.target, self._credentials, options) as channel:
-            describe = channel.unary_unary(
-                DESCRIBE_METHOD, DescribeNodeRequest.SerializeToString, DescribeNodeResponse.FromString
+            return await request_node(
+                self.target,
+                node=node_number(name),
+                name=name,
+                token=self._token,
+                credentials=self._credentials,
+                tls_name=self._tls_name,
             )
-            try:
-                return await describe(request, timeout=TIMEOUT_S, metadata=metadata)
-            except grpc.aio.AioRpcError as error:
-                raise DaemonError(status_text(error)) from None

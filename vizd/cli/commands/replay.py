@@ -23,7 +23,7 @@ from vizd.cli.progress import UpdateProgress, progress_bar
 from vizd.cli.running import INTERRUPTED, exit_with_error
 from vizd.cli.text import file_name_text, quantity_text
 from vizd.cli.times import duration_text
-from vizd.client.connected_nodes import FORCE_ADVICE, ListingNotOffered, conflict_message, request_connected_nodes
+from vizd.client.connected_nodes import ListingNotOffered, conflict_message, request_connected_nodes
 from vizd.client.credentials import Token
 from vizd.client.errors import DaemonError
 from vizd.incident_file.chunks import NotAnIncident
@@ -65,7 +65,7 @@ class _CheckedIncident(IncidentReader):
             yield kind, item
 
     def _refuse_connected(self, nodes: set[int]) -> None:
-        conflict = conflict_message(self._target, self.connected, nodes, FORCE_ADVICE)
+        conflict = conflict_message(self._target, self.connected, nodes)
         if conflict is not None:
             raise CannotReplay(conflict)
 
