@@ -166,7 +166,7 @@ class AccessControl:
                 context,
                 TOO_MANY_CALLS,
                 grpc.StatusCode.RESOURCE_EXHAUSTED,
-                "too many concurrent calls of health and reflection: end some of them",
+                "too many concurrent calls other than Publish: end some of them",
             )
         calls[network] += 1
         try:
