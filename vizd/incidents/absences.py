@@ -11,6 +11,7 @@ from typing import NamedTuple
 import msgspec
 
 from vizd.eventlog.window import CLOSED, INTERRUPTED, SILENT, Position
+from vizd.incidents.spans import Span
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.members import GONE, Members
 from vizd.verdicts.reports import CONFIRMED, Link, Report
@@ -140,7 +141,7 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
         return self.since_ms
 
     @property
-    def span(self) -> tuple[int, int | None]:
+    def span(self) -> Span:
         """Its start and its end. The end is ``None`` while it lasts."""
         end_ms = self.end.at_ms if self.end else None
         return self.since_ms, end_ms

@@ -9,7 +9,8 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from vizd.incidents.absences import Absence
-from vizd.incidents.record import CRITICAL, Problem, Record, Span, cause_of, join_spans, overlap
+from vizd.incidents.record import CRITICAL, Problem, Record, cause_of
+from vizd.incidents.spans import Span, join_spans, overlap
 
 __all__ = ["Cause", "past_cause", "present_cause"]
 

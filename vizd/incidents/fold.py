@@ -124,7 +124,7 @@ class Incidents:
         self._end_merged(now_ms)
         for record in self._groups.records.values():
             record.changed_ms = now_ms
-            record.update_quiet(now_ms)
+            record.update_state(now_ms)
             record.update_links(current_links(self._cluster.members, record.absences), now_ms)
             count_outages(record, self._cluster.statuses, now_ms)
 

@@ -1,14 +1,15 @@
 """What users of the database have noticed of an incident: for how long shards took no writes, or probably none.
 
-The two times are counted separately. A rule with a ``writes_reason`` finds shards that are known to take no writes; the
-other rule about outages finds those that are only at risk. In a template, ``[a|b]`` has the forms for one shard and for
-several.
+A shard is *stopped* if it is known to take no writes, and *at risk* if it probably takes none. ``count_outages`` adds
+up both times in the record of the incident, ``impact_of`` reads them, and ``impact_clauses`` puts them into words. In a
+template, ``[a|b]`` has the forms for one shard and for several.
 """
 
 from collections.abc import Callable, Iterator, Sequence
 
 from vizd.incidents.incident import Impact
-from vizd.incidents.record import RULES_BY_NAME, Problem, Record, join_spans
+from vizd.incidents.record import RULES_BY_NAME, Problem, Record
+from vizd.incidents.spans import join_spans
 from vizd.verdicts.phrases import duration_text, inflected, shard_count
 from vizd.verdicts.status import ShardStatus, Statuses
 
@@ -21,10 +22,17 @@ def count_outages(record: Record, statuses: Statuses, now_ms: int) -> None:
     if not has_had_outage:
         return
     lasting = _lasting_outages(record, statuses)
-    stopped = [problem for problem, status in lasting if problem.traits.writes_reason and status.writes == "no"]
-    at_risk = [problem for problem, status in lasting if not problem.traits.writes_reason and status.at_risk]
-    record.time_stopped = record.time_stopped.follow(stopped, now_ms)
-    record.time_at_risk = record.time_at_risk.follow(at_risk, now_ms)
+    stopped_since_ms = []
+    at_risk_since_ms = []
+    # A problem can outlast its verdict. Its time counts only while the two agree.
+    for problem, status in lasting:
+        is_about_stop = problem.traits.writes_reason is not None
+        if is_about_stop and status.writes == "no":
+            stopped_since_ms.append(problem.from_ms)
+        elif not is_about_stop and status.at_risk:
+            at_risk_since_ms.append(problem.from_ms)
+    record.time_stopped = record.time_stopped.follow(stopped_since_ms, now_ms)
+    record.time_at_risk = record.time_at_risk.follow(at_risk_since_ms, now_ms)
     _update_spans(record, [problem for problem, _ in lasting], now_ms)
 
 

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from vizd.eventlog.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, Window
 from vizd.incidents.incident import NodeVersion, Observation, Unseen
-from vizd.incidents.record import earliest
+from vizd.incidents.spans import earliest
 from vizd.insight.fold import Insight
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.status import ENDED, NEVER_OPENED, TALKING, NodeStatus

@@ -1,10 +1,12 @@
 """What is stored about an open incident: its problems, their subjects and their times.
 
-A record has no sentences. These are made from it and from the current verdicts, by ``describe``. Keyframes store the
-structs of this module as arrays, so a new field must be the last one, and needs a default.
+A ``Problem`` is something that a rule has found, such as a slow disk on one node. A ``Record`` collects the problems
+that belong together. It has no sentences: ``describe`` makes these from the record and from the current verdicts.
+
+Keyframes store the structs of this module as arrays, so a new field must be the last one, and needs a default.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from typing import NamedTuple
 
 import msgspec
@@ -12,6 +14,7 @@ import msgspec
 from vizd.eventlog.window import START, Position
 from vizd.incidents.absences import Absence
 from vizd.incidents.incident import Step
+from vizd.incidents.spans import Span, Stopwatch, join_spans, overlap
 from vizd.insight.cases import Case
 from vizd.insight.finding import SEVERITIES, Finding
 from vizd.insight.rule import Rule
@@ -25,14 +28,10 @@ __all__ = [
     "Measured",
     "Problem",
     "Record",
-    "Span",
     "case_key_of",
     "cause_of",
-    "earliest",
     "group_by_rule",
-    "join_spans",
     "nodes_of",
-    "overlap",
     "shards_of",
     "start_of",
     "worst",
@@ -41,13 +40,9 @@ __all__ = [
 CRITICAL = SEVERITIES[0]
 RULES_BY_NAME = {rule.name: rule for rule in RULES}
 CAUSES = tuple(rule.name for rule in sorted(RULES, key=lambda rule: rule.precedence))
-"""All rules. A problem explains those that follow it in this order."""
-Span = tuple[int, int | None]
-"""A start and an end. The end is ``None`` while the span lasts."""
+"""The names of all rules. The problems of a rule can explain those of the rules after it."""
 _MAX_ENDED = 25_000
 """A record keeps so many problems and absences that have ended. That is room for two problems in 10,000 shards."""
-_MAX_SPANS = 100
-"""A record keeps so many outages apart. Beyond it, the oldest ones become one."""
 _KEPT_MS = 3_600_000
 """A long incident keeps a problem or an absence for this time after its end, unless it overlaps an outage."""
 
@@ -65,7 +60,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
     :ivar finding: the id of its finding.
     :ivar values: texts for the placeholders in the ``Wording`` of its rule, by name.
     :ivar suspects: for a problem of a shard, the nodes whose problems can explain it.
-    :ivar has_ceased: its condition does not hold any more, and its finding waits whether this stays so.
+    :ivar has_ceased: its condition does not hold any more, but its finding is still open in case the condition returns.
     :ivar to_ms: when it ended; ``None`` while it lasts.
     :ivar end: how it ended, see ``CaseChange``.
     :ivar end_position: the position after the window in which it ended.
@@ -143,61 +138,56 @@ class Measured(msgspec.Struct, array_like=True, frozen=True):
     now: float
 
 
-class Stopwatch(NamedTuple):
-    """Adds up the times in which at least one shard has some problem.
+class _CurrentLinks(NamedTuple):
+    """Some broken links between nodes, and since when exactly these are broken."""
 
-    :ivar total_ms: the time before ``running_since_ms``.
-    :ivar running_since_ms: ``None`` if it does not run.
-    :ivar paused_ms: when it last stopped running.
-    """
+    links: frozenset[Link]
+    since_ms: int
 
-    total_ms: int
-    running_since_ms: int | None
-    paused_ms: int
 
-    def follow(self, problems: Sequence[Problem], now_ms: int) -> "Stopwatch":
-        """Return the stopwatch running if these problems last now, and paused if there are none."""
-        if problems and self.running_since_ms is None:
-            # A problem is found some time after its start, and counts from there. But if it started before the last
-            # pause, its shard had another verdict in between, so it counts from now.
-            starts_ms = (problem.from_ms for problem in problems if problem.from_ms >= self.paused_ms)
-            return self._replace(running_since_ms=min(starts_ms, default=now_ms))
-        if not problems and self.running_since_ms is not None:
-            total_ms = self.total_ms + now_ms - self.running_since_ms
-            return Stopwatch(total_ms, running_since_ms=None, paused_ms=now_ms)
-        return self
+class _PastLinks(NamedTuple):
+    """Some links between nodes, and for how long exactly these were broken."""
 
-    def including(self, other: "Stopwatch") -> "Stopwatch":
-        """Return the stopwatch of two merged incidents. Their times may overlap, so the longer one counts."""
-        return self._replace(
-            total_ms=max(self.total_ms, other.total_ms),
-            running_since_ms=earliest(self.running_since_ms, other.running_since_ms),
-        )
+    links: frozenset[Link]
+    lasted_ms: int
 
 
 class Record(msgspec.Struct, array_like=True, eq=False):
     """An open incident.
 
-    :ivar from_ms: when its first problem began.
-    :ivar rules: the rules of all its problems so far, with the number of problems of each that last.
-    :ivar severity: the worst of all its problems so far.
+    What has happened:
+
+    :ivar from_ms: when its first problem or absence began.
+    :ivar problems: those that last, and those that have ended and were not dropped by ``drop_old``.
+    :ivar absences: the times in which its nodes were not up. ``drop_old`` drops these too.
+    :ivar dropped: the number of problems and absences that were dropped.
+    :ivar rules: by the name of each rule that has had a problem in it, the number of those problems that last.
+    :ivar severity: the worst severity of these rules.
     :ivar quiet_ms: since when no problem keeps it open, see ``has_worst_problem``; ``None`` while one does.
-    :ivar dropped: the number of problems and absences that are not kept any more.
+    :ivar broken_links: those of the nodes that are partitioned now.
+    :ivar steadiest_links: of the earlier values of ``broken_links``, the one that lasted longest.
+
+    What this has meant for writes. ``impact`` keeps the times up to date:
+
     :ivar stopped_shards: all shards that have taken no writes in it.
+    :ivar risk_shards: all shards that have been at risk in it.
     :ivar no_writes_ms: with ``stopped_ms`` and ``resumed_ms``, the stored form of ``time_stopped``.
-    :ivar baseline: the measurements of the minute before the incident, by measure and node.
+    :ivar unknown_ms: with ``at_risk_ms`` and ``risk_resumed_ms``, the stored form of ``time_at_risk``.
+    :ivar outages: the times in which shards took no writes or were at risk, in order.
+
+    What ``measurements`` has found:
+
+    :ivar baseline: the values of the minute before the incident.
     :ivar measured: the largest changes now.
     :ivar peaks: the largest changes since the incident began.
     :ivar measure_ms: when the measurements have to be read again.
-    :ivar earlier_steps: the steps that an older daemon has stored, before an upgrade.
-    :ivar earlier_ms: those steps describe all that happened until this time.
+
+    Its versions:
+
     :ivar shown_ms: when its newest version was made; 0 while it ``needs_version_now``.
     :ivar changed_ms: when it last changed; ``None`` if its newest version has this change.
-    :ivar risk_shards: all shards that have been at risk in it.
-    :ivar unknown_ms: with ``at_risk_ms`` and ``risk_resumed_ms``, the stored form of ``time_at_risk``.
-    :ivar outages: the times in which shards took no writes or were at risk, in order.
-    :ivar links: the broken links of its partitioned nodes now, and since when they are the same.
-    :ivar longest_links: those that were the same for the longest time before, and that time in milliseconds.
+    :ivar earlier_steps: the steps that an older daemon has stored, before an upgrade.
+    :ivar earlier_ms: those steps describe all that happened until this time.
     """
 
     id: str
@@ -225,8 +215,8 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     at_risk_ms: int | None = None
     risk_resumed_ms: int = 0
     outages: list[Span] = []
-    links: tuple[frozenset[Link], int] = (frozenset(), 0)
-    longest_links: tuple[frozenset[Link], int] = (frozenset(), 0)
+    broken_links: _CurrentLinks = _CurrentLinks(frozenset(), since_ms=0)
+    steadiest_links: _PastLinks = _PastLinks(frozenset(), lasted_ms=0)
 
     @property
     def time_stopped(self) -> Stopwatch:
@@ -263,7 +253,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
 
     @property
     def has_worst_problem(self) -> bool:
-        """Whether a problem lasts that keeps it open. Lesser ones do not keep a critical incident open."""
+        """Whether a problem lasts that keeps it open. In a critical incident, only a critical problem does."""
         lasting_rules = self.lasting_rules
         if not lasting_rules:
             return False
@@ -278,10 +268,11 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         self.from_ms = min(self.from_ms, problem.from_ms)
         self.severity = worst(self.rules)
         if problem.traits.is_outage and problem.shard is not None:
+            # Only the rules about shards that certainly take no writes have a ``writes_reason``.
             shards = self.stopped_shards if problem.traits.writes_reason else self.risk_shards
             shards.add(problem.shard)
 
-    def update_quiet(self, now_ms: int) -> None:
+    def update_state(self, now_ms: int) -> None:
         """Bring ``severity`` and ``quiet_ms`` up to date with its problems."""
         self.severity = worst(self.rules)
         if self.has_worst_problem:
@@ -291,18 +282,16 @@ class Record(msgspec.Struct, array_like=True, eq=False):
 
     def update_links(self, links: frozenset[Link], now_ms: int) -> None:
         """Note the broken links. Gossip adds wrong ones for moments, so the past is described by those that lasted."""
-        previous_links, since_ms = self.links
-        if links == previous_links:
+        before = self.broken_links
+        if links == before.links:
             return
-        lasted_ms = now_ms - since_ms
-        if previous_links:
-            self._keep_if_longest(previous_links, lasted_ms)
-        self.links = (links, now_ms)
+        if before.links:
+            self._keep_if_steadiest(_PastLinks(before.links, lasted_ms=now_ms - before.since_ms))
+        self.broken_links = _CurrentLinks(links, since_ms=now_ms)
 
-    def _keep_if_longest(self, links: frozenset[Link], lasted_ms: int) -> None:
-        _, longest_ms = self.longest_links
-        if lasted_ms > longest_ms:
-            self.longest_links = (links, lasted_ms)
+    def _keep_if_steadiest(self, past: _PastLinks) -> None:
+        if past.lasted_ms > self.steadiest_links.lasted_ms:
+            self.steadiest_links = past
 
     def add_absence(self, absence: Absence) -> None:
         """Add an absence that belongs to no incident."""
@@ -327,7 +316,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         self.risk_shards |= other.risk_shards
         self.time_at_risk = self.time_at_risk.including(other.time_at_risk)
         self.outages = join_spans([*self.outages, *other.outages])
-        self._keep_if_longest(*other.longest_links)
+        self._keep_if_steadiest(other.steadiest_links)
         # Its next version is not delayed, because the other one ends now.
         self.shown_ms = 0
 
@@ -400,44 +389,3 @@ def group_by_rule(problems: Iterable[Problem]) -> list[tuple[type[Rule], list[Pr
 def worst(rules: Iterable[str]) -> str:
     """Return the worst severity of the rules with these names."""
     return min((RULES_BY_NAME[name].severity for name in rules), key=SEVERITIES.index)
-
-
-# Times and spans.
-
-
-def earliest(*times_ms: int | None) -> int | None:
-    """Return the earliest time that is not ``None``; ``None`` if there is none."""
-    return min((time_ms for time_ms in times_ms if time_ms is not None), default=None)
-
-
-def overlap(one: Span, other: Span) -> bool:
-    """Return whether two spans have an instant in common."""
-    one_from_ms, one_to_ms = one
-    other_from_ms, other_to_ms = other
-    if one_to_ms is not None and one_to_ms < other_from_ms:
-        return False
-    return other_to_ms is None or one_from_ms <= other_to_ms
-
-
-def join_spans(spans: Iterable[Span]) -> list[Span]:
-    """Return at most ``_MAX_SPANS`` spans that cover these and do not overlap, in order."""
-    joined: list[Span] = []
-    for span in sorted(spans, key=lambda span: span[0]):
-        if joined and overlap(joined[-1], span):
-            joined[-1] = _cover(joined[-1], span)
-        else:
-            joined.append(span)
-    excess = len(joined) - _MAX_SPANS
-    if excess > 0:
-        oldest_as_one = _cover(joined[0], joined[excess])
-        return [oldest_as_one, *joined[excess + 1 :]]
-    return joined
-
-
-def _cover(earlier: Span, later: Span) -> Span:
-    """Return the shortest span that covers both. ``later`` must not start before ``earlier``."""
-    from_ms, earlier_to_ms = earlier
-    _, later_to_ms = later
-    if earlier_to_ms is None or later_to_ms is None:
-        return from_ms, None
-    return from_ms, max(earlier_to_ms, later_to_ms)

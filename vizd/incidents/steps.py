@@ -10,8 +10,9 @@ from typing import Any, NamedTuple, TypeVar
 from vizd.eventlog.window import CLOSED, SILENT, Position
 from vizd.incidents.absences import BACK, EXPIRED, NEW_PROCESS, REFUSING, REMOVED, SUSPECTED, Absence, Milestone
 from vizd.incidents.incident import Step
-from vizd.incidents.record import Problem, Record, nodes_of, overlap, shards_of
+from vizd.incidents.record import Problem, Record, nodes_of, shards_of
 from vizd.incidents.sentences import problem_clause
+from vizd.incidents.spans import overlap
 from vizd.insight.cases import LAPSED, OVER
 from vizd.verdicts.phrases import Labels, shards_text
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE

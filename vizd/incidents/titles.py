@@ -272,9 +272,9 @@ def past_text(cluster: Cluster, record: Record, cause: Cause, *, impact: Sequenc
 def _past_links(record: Record, absences: Sequence[Absence]) -> Collection[Link]:
     """Return the broken links that describe a partition in retrospect."""
     partitioned = [absence for absence in absences if past_kind(absence) == PARTITIONED]
-    steadiest_links, lasted_ms = record.longest_links
-    if partitioned and lasted_ms >= _STEADY_LINKS_MS and sides_of(steadiest_links):
-        return steadiest_links
+    steadiest = record.steadiest_links
+    if partitioned and steadiest.lasted_ms >= _STEADY_LINKS_MS and sides_of(steadiest.links):
+        return steadiest.links
     # Nodes that sent no data have delivered their reports afterwards.
     links = {link for absence in partitioned for link in absence.links}
     # If no node missed others while it was missed itself, they were missed one after another, and had no sides.

@@ -15,7 +15,8 @@ from vizd.eventlog.window import Position
 from vizd.incidents.absences import Absences
 from vizd.incidents.incident import Headline, Impact, Incident
 from vizd.incidents.keyframe import IncidentsHeader, StoredIncidents
-from vizd.incidents.record import RULES_BY_NAME, Problem, Record, case_key_of, join_spans
+from vizd.incidents.record import RULES_BY_NAME, Problem, Record, case_key_of
+from vizd.incidents.spans import join_spans
 from vizd.incidents.versions import History
 from vizd.legacy.tables_v1 import incidents_codec, rows_of
 from vizd.verdicts.cluster import Cluster
@@ -97,7 +98,7 @@ def _new_record(incident: Incident, old_record: _OldRecord | None, now_ms: int) 
             record.add_problem(old_problem.converted())
 
     outages = [problem for problem in record.problems if problem.shard in record.stopped_shards]
-    record.outages = join_spans((problem.from_ms, problem.to_ms) for problem in outages)
+    record.outages = join_spans(problem.span for problem in outages)
     # The longest outage of a shard stands for the time without writes. While one lasts, the new record counts it.
     if outages and all(problem.to_ms for problem in outages):
         record.no_writes_ms = max((problem.to_ms or 0) - problem.from_ms for problem in outages)

@@ -1,0 +1,88 @@
+"""Spans of time that may still last: how to compare them, join them, and add them up."""
+
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+__all__ = ["Span", "Stopwatch", "earliest", "join_spans", "overlap"]
+
+Span = tuple[int, int | None]
+"""A start and an end, in milliseconds. The end is ``None`` while the span lasts."""
+
+_MAX_SPANS = 100
+"""So many joined spans are kept apart, because each version of an incident stores its outages as spans."""
+
+
+def earliest(*times_ms: int | None) -> int | None:
+    """Return the earliest time that is not ``None``; ``None`` if there is none."""
+    return min((time_ms for time_ms in times_ms if time_ms is not None), default=None)
+
+
+def overlap(one: Span, other: Span) -> bool:
+    """Return whether two spans have an instant in common."""
+    one_from_ms, one_to_ms = one
+    other_from_ms, other_to_ms = other
+    if one_to_ms is not None and one_to_ms < other_from_ms:
+        return False
+    return other_to_ms is None or one_from_ms <= other_to_ms
+
+
+def join_spans(spans: Iterable[Span]) -> list[Span]:
+    """Return at most ``_MAX_SPANS`` spans that cover these and do not overlap, in order.
+
+    If there would be more, the oldest ones become one.
+    """
+    joined: list[Span] = []
+    for span in sorted(spans, key=lambda span: span[0]):
+        if joined and overlap(joined[-1], span):
+            joined[-1] = _cover(joined[-1], span)
+        else:
+            joined.append(span)
+    excess = len(joined) - _MAX_SPANS
+    if excess > 0:
+        oldest_as_one = _cover(joined[0], joined[excess])
+        return [oldest_as_one, *joined[excess + 1 :]]
+    return joined
+
+
+def _cover(earlier: Span, later: Span) -> Span:
+    """Return the shortest span that covers both. ``later`` must not start before ``earlier``."""
+    from_ms, earlier_to_ms = earlier
+    _, later_to_ms = later
+    if earlier_to_ms is None or later_to_ms is None:
+        return from_ms, None
+    return from_ms, max(earlier_to_ms, later_to_ms)
+
+
+class Stopwatch(NamedTuple):
+    """Adds up the time in which at least one of several problems lasts.
+
+    :ivar total_ms: the time that was counted before ``running_since_ms``.
+    :ivar running_since_ms: ``None`` while it is paused.
+    :ivar paused_ms: when it was last paused.
+    """
+
+    total_ms: int
+    running_since_ms: int | None
+    paused_ms: int
+
+    def follow(self, starts_ms: Sequence[int], now_ms: int) -> "Stopwatch":
+        """Return the stopwatch running if a problem lasts, and paused if none does.
+
+        :param starts_ms: the start of each problem that lasts now.
+        """
+        if starts_ms and self.running_since_ms is None:
+            # A problem is found some time after its start, and counts from there. But if it started before the last
+            # pause, it has not lasted all the time, so it counts from now.
+            since_pause_ms = (start_ms for start_ms in starts_ms if start_ms >= self.paused_ms)
+            return self._replace(running_since_ms=min(since_pause_ms, default=now_ms))
+        if not starts_ms and self.running_since_ms is not None:
+            total_ms = self.total_ms + now_ms - self.running_since_ms
+            return Stopwatch(total_ms, running_since_ms=None, paused_ms=now_ms)
+        return self
+
+    def including(self, other: "Stopwatch") -> "Stopwatch":
+        """Return one stopwatch in place of two. Their times may overlap, so only the longer one counts."""
+        return self._replace(
+            total_ms=max(self.total_ms, other.total_ms),
+            running_since_ms=earliest(self.running_since_ms, other.running_since_ms),
+        )
