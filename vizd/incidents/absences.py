@@ -189,6 +189,10 @@ class Absences:
         self.count = 0
         self._cluster = cluster
 
+    def of_nodes(self, nodes: Iterable[int]) -> list[Absence]:
+        """Return the newest absence of each of these nodes that has one."""
+        return [self.newest[node] for node in nodes if node in self.newest]
+
     def restore(self, count: int, newest: Iterable[Absence], handovers: Iterable[Handover]) -> None:
         """Restore the attributes from a keyframe."""
         self.count = count

@@ -130,12 +130,11 @@ class Incidents:
 
     def _end_merged(self, now_ms: int) -> None:
         """End the incidents that have become a part of others. One that has no version yet just disappears."""
-        for record, whole_id in self._groups.merged:
-            before = self._store.newest.get(record.id)
+        for part_id, whole_id in self._groups.take_merges():
+            before = self._store.newest.get(part_id)
             if before is not None:
                 last = replace(before.as_of(now_ms), open=False, to_ms=now_ms, effects=(), advice=(), part_of=whole_id)
                 self._add_version(last, now_ms)
-        self._groups.merged.clear()
 
     def _is_update_due(self) -> bool:
         """Return whether a change must not wait: it follows a calm time, or an incident opens, merges or ends."""
