@@ -31,7 +31,7 @@ _MAX_EFFECTS = 10
 _MAX_FINDINGS = 100
 
 _HOLD_MS = 10_000
-"""The summary keeps the sentences about a lesser problem for this time: enough to read them and to look at a plot."""
+"""The summary keeps the sentences about a minor topic for this time: enough to read them and to look at a plot."""
 _PARTITION_HOLD_MS = 4_000
 """The same for a partition that stops no writes. It is shorter, because the end of a partition is known at once."""
 

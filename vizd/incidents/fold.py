@@ -2,9 +2,10 @@
 
 An open incident exists in three forms:
 
-- Its *record* has what has happened, without sentences. It follows each window.
-- Its *description* is made from the record and the current verdicts when somebody asks about the present.
-- A *version* is a description that was stored. Listeners, WebSocket clients and questions about the past get these.
+- Its *record*, in ``Groups``, has what has happened, without sentences. It follows each window.
+- Its *description*, in ``Descriptions``, is made from the record and the current verdicts when somebody asks.
+- A *version*, in ``IncidentStore``, is a description that was stored. Listeners, WebSocket clients and questions about
+  the past get versions.
 
 An *update* makes the versions of all incidents and of the summary together, so that their counts of nodes and shards
 agree. There is about one update a second.
@@ -13,13 +14,13 @@ agree. There is about one update a second.
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from vizd.eventlog.window import Window
 from vizd.incidents.absences import Absences, current_links
 from vizd.incidents.describe import describe
+from vizd.incidents.descriptions import Descriptions
 from vizd.incidents.grouping import Groups
-from vizd.incidents.headlines import HeldHeadlines, Lead, early_leads, left_over_lead
 from vizd.incidents.impact import count_outages
 from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.keyframe import IncidentsHeader, StoredIncidents, keyframe_pieces, read_keyframe
@@ -27,8 +28,8 @@ from vizd.incidents.measurements import Measurements, largest_changes
 from vizd.incidents.observation import Observer
 from vizd.incidents.record import Problem, Record
 from vizd.incidents.store import IncidentStore
-from vizd.incidents.summary import summarize, summarize_stored
-from vizd.incidents.versions import History
+from vizd.incidents.summary import summarize_stored
+from vizd.incidents.topics import HeldTopics
 from vizd.insight.finding import SEVERITIES, Finding
 from vizd.insight.fold import Insight
 from vizd.verdicts.cluster import Cluster
@@ -47,6 +48,13 @@ _MAX_MEASURE_PAUSE_MS = 60_000
 
 _Transition = Literal["opened", "updated", "closed"]
 Listener = Callable[[Incident, _Transition], None]
+
+
+class _Rewound(NamedTuple):
+    """The instant that ``Incidents.rewind`` has made the present, and the summary of that instant."""
+
+    at_ms: int
+    summary: Summary
 
 
 class Incidents:
@@ -68,8 +76,7 @@ class Incidents:
         self._time = cluster.time
         self._closes_after_ms = closes_after_ms
         self._listeners: list[Listener] = []
-        self._rewound_ms: int | None = None
-        """The instant that ``rewind`` has made the present."""
+        self._rewound: _Rewound | None = None
 
         # What has happened.
         self._absences = Absences(cluster)
@@ -77,17 +84,9 @@ class Incidents:
         self._measurements = Measurements(cluster)
         self._observer = Observer(cluster, insight)
 
-        # The versions.
+        # What was said about it, and what is said now.
         self._store = IncidentStore()
-        self._newest_summary: Summary | None = None
-        self._summaries = History()
-        self._held = HeldHeadlines()
-        self._changed_ms: int | None = None
-        """When a verdict or a problem last changed; ``None`` if ``_newest_summary`` has this change."""
-
-        # Cached descriptions of the present, which can be ahead of the versions.
-        self._current_incidents: dict[str, Incident] = {}
-        self._current_summary: Summary | None = None
+        self._descriptions = Descriptions(cluster, insight, self._absences, self._groups, self._store)
 
     # Folding.
 
@@ -105,7 +104,7 @@ class Incidents:
         # Most windows end here, after a few microseconds.
         if not (has_changed or time.is_new_second):
             return
-        self._current_summary = None
+        self._descriptions.drop_summary()
         self._absences.fold()
         if has_changed:
             self._measurements.count_elections()
@@ -117,20 +116,19 @@ class Incidents:
     def _refresh_records(self) -> None:
         """Bring the records of the open incidents up to date after a change of problems or verdicts."""
         now_ms = self._time.now_ms
-        self._changed_ms = now_ms
-        self._current_incidents.clear()
         self._groups.adopt_restarts()
         self._groups.adopt_further_failures()
         self._end_merged(now_ms)
         for record in self._groups.records.values():
-            record.changed_ms = now_ms
             record.update_state(now_ms)
             record.update_links(current_links(self._cluster.members, record.absences), now_ms)
             count_outages(record, self._cluster.statuses, now_ms)
+        self._descriptions.note_change(self._groups.records.values())
 
     def _end_merged(self, now_ms: int) -> None:
         """End the incidents that have become a part of others. One that has no version yet just disappears."""
         for part_id, whole_id in self._groups.take_merges():
+            self._descriptions.drop_incident(part_id)
             before = self._store.newest.get(part_id)
             if before is not None:
                 last = replace(before.as_of(now_ms), open=False, to_ms=now_ms, effects=(), advice=(), part_of=whole_id)
@@ -138,13 +136,10 @@ class Incidents:
 
     def _is_update_due(self) -> bool:
         """Return whether a change must not wait: it follows a calm time, or an incident opens, merges or ends."""
-        calm_since_ms = self._newest_summary_ms() or 0
+        calm_since_ms = self._store.newest_summary_ms or 0
         if self._time.now_ms - calm_since_ms >= _UPDATE_MS:
             return True
         return any(record.needs_version_now or self._is_over(record) for record in self._groups.records.values())
-
-    def _newest_summary_ms(self) -> int | None:
-        return self._newest_summary.at_ms if self._newest_summary else None
 
     def _is_over(self, record: Record) -> bool:
         return record.quiet_ms is not None and self._time.now_ms - record.quiet_ms >= self._closes_after_ms
@@ -159,24 +154,17 @@ class Incidents:
                 self._measure(record)
 
         # The versions hold since the last change, which may have waited for this update.
-        at_ms = self._changed_ms or now_ms
+        descriptions = self._descriptions
+        at_ms = descriptions.changed_ms or now_ms
         for record in records:
             if record.changed_ms is not None:
-                self._add_version(self._describe(record), at_ms)
+                self._add_version(descriptions.incident(record), at_ms)
                 record.shown_ms = now_ms
                 record.changed_ms = None
-        self._update_summary(at_ms)
+        descriptions.hold_topics()
+        self._store.add_summary(descriptions.summary(), at_ms)
+        descriptions.changed_ms = None
         self.update_count += 1
-
-    def _update_summary(self, at_ms: int) -> None:
-        """Make a version of the summary, unless it is the same as the last one."""
-        self._held.note_shown(self._leads(), self._time.now_ms)
-        self._current_summary = None
-        summary = self._summarize()
-        if summary != self._newest_summary:
-            self._summaries.append(at_ms, summary, self._newest_summary)
-        self._newest_summary = summary
-        self._changed_ms = None
 
     def _end_incidents_that_are_over(self, now_ms: int) -> None:
         """End the incidents that are over. Their lesser problems that last go on in other incidents."""
@@ -191,7 +179,7 @@ class Incidents:
     def _end(self, record: Record, now_ms: int) -> list[Problem]:
         """End an incident. Return its lesser problems that last."""
         left_over = self._groups.remove_record(record)
-        self._current_incidents.pop(record.id, None)
+        self._descriptions.drop_incident(record.id)
         incident = describe(record, self._cluster, is_open=False)
         # Without this sentence, its end would read as if all were well.
         if left_over:
@@ -217,9 +205,7 @@ class Incidents:
         record.peaks = largest_changes([*record.peaks, *record.measured])
         age_ms = now_ms - record.from_ms
         record.measure_ms = now_ms + min(max(age_ms, _MIN_MEASURE_PAUSE_MS), _MAX_MEASURE_PAUSE_MS)
-        record.changed_ms = now_ms
-        self._changed_ms = now_ms
-        self._current_incidents.pop(record.id, None)
+        self._descriptions.note_change([record])
 
     def _add_version(self, incident: Incident, at_ms: int) -> None:
         """Store a version that has held since ``at_ms``, and call the listeners; unless it is the same as the last."""
@@ -243,54 +229,11 @@ class Incidents:
         """Remove the incidents and versions that ended before the oldest window of the log, at ``before_ms``."""
         if self._store.remove_ended(before_ms):
             # The summary may have named one of them as the last incident.
-            self._current_summary = None
-        self._summaries.trim(before_ms)
+            self._descriptions.drop_summary()
+        self._store.summaries.trim(before_ms)
         for incident_id in self._groups.records:
             if incident_id in self._store.histories:
                 self._store.histories[incident_id].trim(before_ms)
-
-    # Describing the present.
-
-    def _describe(self, record: Record) -> Incident:
-        """Return an open incident as it is now."""
-        if record.changed_ms is None:
-            return self._store.newest[record.id]
-        if record.id not in self._current_incidents:
-            # A description is no version, so it keeps the number of the last one.
-            newest = self._store.newest.get(record.id)
-            change = newest.change if newest else 0
-            self._current_incidents[record.id] = describe(record, self._cluster, change=change)
-        return self._current_incidents[record.id]
-
-    def _summarize(self) -> Summary:
-        """Return the summary as it is now. ``Summary.as_of`` still has to fill in how long ago something happened."""
-        if self._current_summary is None:
-            leads = self._held.steadied(self._leads(), self._time.now_ms)
-            summary = summarize(self._cluster, leads, self._last_incident())
-            self._current_summary = replace(summary, at_ms=self._changed_ms or self._newest_summary_ms())
-        return self._current_summary
-
-    def _leads(self) -> list[Lead]:
-        """Return all that the summary can lead with: the problems that last, with or without an incident."""
-        leads = []
-        for record in self._groups.records.values():
-            incident = self._describe(record)
-            if incident.headline.ended_ms is None:
-                leads.append(Lead.of(incident))
-            elif record.lasting_rules:
-                leads.append(left_over_lead(self._cluster, record))
-        leads += early_leads(self._cluster, self._absences, self._insight.rules)
-        return leads
-
-    def _last_incident(self) -> Incident | None:
-        """Return the incident whose problems have ended last. It may still be open."""
-        candidates = [self._describe(record) for record in self._groups.records.values()]
-        for incident in reversed(self._store.ended.values()):
-            if not incident.part_of:
-                candidates.append(incident)
-                break
-        over = [incident for incident in candidates if incident.headline.ended_ms is not None]
-        return max(over, key=lambda incident: incident.headline.ended_ms or 0, default=None)
 
     # Keyframes: the saved state, from which a restart continues.
 
@@ -306,11 +249,11 @@ class Incidents:
             absences=list(self._absences.newest.values()),
             handovers=list(self._absences.handovers),
             elections=self._measurements.elections,
-            summary=self._newest_summary,
-            summaries=self._summaries,
-            changed_ms=self._changed_ms,
+            summary=self._store.newest_summary,
+            summaries=self._store.summaries,
+            changed_ms=self._descriptions.changed_ms,
             observed=self._observer.state,
-            held=self._held,
+            held=self._descriptions.held,
         )
         return keyframe_pieces(StoredIncidents(header, self._store.copy_between(from_ms, to_ms)))
 
@@ -355,10 +298,10 @@ class Incidents:
         header = stored.header
         self.change_count = header.changes
         self._store.restore(stored.incidents)
-        self._changed_ms = header.changed_ms
-        self._newest_summary = header.summary
-        self._summaries = header.summaries
-        self._held = header.held
+        self._store.newest_summary = header.summary
+        self._store.summaries = header.summaries
+        self._descriptions.changed_ms = header.changed_ms
+        self._descriptions.held = header.held
         self._measurements.elections = header.elections
         self._observer.state = header.observed
         self._absences.restore(header.absence_count, header.absences, header.handovers)
@@ -366,7 +309,7 @@ class Incidents:
 
     def _describe_anew(self) -> None:
         """Make new versions of the open incidents and of the summary, whatever these said before."""
-        self._held = HeldHeadlines()
+        self._descriptions.held = HeldTopics()
         self._refresh_records()
         self._update()
 
@@ -392,10 +335,9 @@ class Incidents:
 
         No window may be folded afterwards. Records have no history, so all answers then come from the versions.
         """
-        self._current_summary = self.summary(at_ms)
+        self._rewound = _Rewound(at_ms, self.summary(at_ms))
         self._store.rewind(at_ms)
         self._groups.records.clear()
-        self._rewound_ms = at_ms
 
     # The newest versions.
 
@@ -409,9 +351,10 @@ class Incidents:
 
     def newest_summary(self) -> Summary:
         """Return the newest version of the summary. It is of the same instant as those of the incidents."""
-        if self._newest_summary is None or self._rewound_ms is not None:
+        newest = self._store.newest_summary
+        if newest is None or self._rewound is not None:
             return self.summary()
-        return self._newest_summary.as_of(self._time.now_ms)
+        return newest.as_of(self._time.now_ms)
 
     def newest_open(self) -> list[Incident]:
         """Return the newest version of each open incident, in the order of ``open_incidents``."""
@@ -425,14 +368,14 @@ class Incidents:
         record = self._groups.records.get(incident_id)
         if record is None:
             return self._store.newest.get(incident_id)
-        return self._with_observation(self._describe(record).as_of(self._time.now_ms))
+        return self._with_observation(self._descriptions.incident(record).as_of(self._time.now_ms))
 
     def open_incidents(self) -> list[Incident]:
         """Return the open incidents: the worst first, and the newest first within a severity."""
-        if self._rewound_ms is not None:
+        if self._rewound is not None:
             return _ranked(incident for incident in self._store.newest.values() if incident.open)
         now_ms = self._time.now_ms
-        return _ranked(self._describe(record).as_of(now_ms) for record in self._groups.records.values())
+        return _ranked(self._descriptions.incident(record).as_of(now_ms) for record in self._groups.records.values())
 
     def between(self, from_ms: int | None, to_ms: int | None, *, only_open: bool = False) -> list[Incident]:
         """Return the incidents that overlap a time range.
@@ -451,7 +394,7 @@ class Incidents:
         known = []
         for incident_id, history in self._store.histories.items():
             # The newest version need not be decoded. After a rewind, its times are those of the new present.
-            is_newest = history.newest_ms <= at_ms and self._rewound_ms is None
+            is_newest = history.newest_ms <= at_ms and self._rewound is None
             version = self._store.newest[incident_id] if is_newest else history.at(at_ms, Incident)
             if version is not None and version.part_of is None:
                 known.append(version.as_of(at_ms))
@@ -460,18 +403,20 @@ class Incidents:
     def summary(self, at_ms: int | None = None) -> Summary:
         """Return the summary of the cluster as it was at an instant; ``None``: now, in the time of the log."""
         if at_ms is None:
-            return self._summarize().as_of(self._time.now_ms)
+            if self._rewound is not None:
+                return self._rewound.summary
+            return self._descriptions.summary().as_of(self._time.now_ms)
         if not self._has_data(at_ms):
             return summarize_stored(statuses=(), incidents=())
-        version = self._summaries.at(at_ms, Summary)
+        version = self._store.summaries.at(at_ms, Summary)
         if version is None:
             return summarize_stored(self._cluster.statuses.at(at_ms), self.at(at_ms))
         return version.as_of(at_ms)
 
     def reachability(self, at_ms: int | None = None) -> Reachability:
         """Return who can't reach whom at an instant; ``None``: now."""
-        if at_ms is None:
-            at_ms = self._rewound_ms
+        if at_ms is None and self._rewound is not None:
+            at_ms = self._rewound.at_ms
         if at_ms is not None and not self._has_data(at_ms):
             return Reachability()
         return self._cluster.members.reachability(at_ms)

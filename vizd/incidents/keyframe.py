@@ -12,10 +12,10 @@ from itertools import chain
 import msgspec
 
 from vizd.incidents.absences import Absence, Handover
-from vizd.incidents.headlines import HeldHeadlines
 from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.observation import Observed
 from vizd.incidents.record import RULES_BY_NAME, Record
+from vizd.incidents.topics import HeldTopics
 from vizd.incidents.versions import History
 from vizd.state.codec import KeyframeCodec, batched
 
@@ -51,7 +51,7 @@ class IncidentsHeader(msgspec.Struct, array_like=True, tag="place"):
     summaries: History = msgspec.field(default_factory=History)
     changed_ms: int | None = None
     observed: Observed = msgspec.field(default_factory=Observed)
-    held: HeldHeadlines = msgspec.field(default_factory=HeldHeadlines)
+    held: HeldTopics = msgspec.field(default_factory=HeldTopics)
 
 
 class _Incidents(msgspec.Struct, array_like=True, tag="incidents"):

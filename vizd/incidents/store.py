@@ -1,24 +1,26 @@
-"""Keeps the versions of all incidents: the newest one of each, and its history.
+"""Keeps the versions of all incidents and of the summary: the newest one of each, and its history.
 
-An open incident is described anew about once a second. Only a description that differs from the last one becomes a
-version. Each version has the next number in ``Incident.change``, so a reader can ask for all that it has missed.
+They are described anew about once a second. Only a description that differs from the last one becomes a version. Each
+version of an incident has the next number in ``Incident.change``, so a reader can ask for all that it has missed.
 """
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from vizd.incidents.incident import Incident
+from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.versions import History
 
 __all__ = ["IncidentStore"]
 
 
 class IncidentStore:
-    """The versions of the incidents of one log.
+    """The versions of the incidents and of the summary of one log.
 
     :ivar newest: the newest version of each incident, by id, in the order of ``change``.
     :ivar ended: those of them that have ended, in the same order.
     :ivar histories: all versions of each incident, by id.
+    :ivar newest_summary: the newest version of the summary; ``None`` before the first.
+    :ivar summaries: all versions of the summary.
     :cvar MAX_ENDED: at most this many ended incidents are kept, since each is in memory and in every keyframe.
     """
 
@@ -28,6 +30,19 @@ class IncidentStore:
         self.newest: dict[str, Incident] = {}
         self.ended: dict[str, Incident] = {}
         self.histories: dict[str, History] = {}
+        self.newest_summary: Summary | None = None
+        self.summaries = History()
+
+    @property
+    def newest_summary_ms(self) -> int | None:
+        """The time of the last change that ``newest_summary`` has; ``None`` if there was none."""
+        return self.newest_summary.at_ms if self.newest_summary else None
+
+    def add_summary(self, summary: Summary, at_ms: int) -> None:
+        """Store a version of the summary that holds since ``at_ms``, unless it says nothing new."""
+        if summary != self.newest_summary:
+            self.summaries.append(at_ms, summary, self.newest_summary)
+        self.newest_summary = summary
 
     def add(self, incident: Incident, at_ms: int, change: int) -> Incident | None:
         """Store a description as a version, and return that; ``None`` if it says nothing new.
@@ -67,6 +82,10 @@ class IncidentStore:
         del self.newest[incident_id]
         del self.histories[incident_id]
 
+    def last_ended(self) -> Incident | None:
+        """Return the incident that has ended last, without those that were merged; ``None`` if there is none."""
+        return next((incident for incident in reversed(self.ended.values()) if not incident.part_of), None)
+
     def changed_since(self, change: int) -> Iterator[Incident]:
         """Return the newest version of each incident that has changed after ``change``, in the order of the changes."""
         changed = []
@@ -84,7 +103,7 @@ class IncidentStore:
         return [(incident, self.histories[incident.id].copy()) for incident in kept]
 
     def restore(self, incidents: Iterable[tuple[Incident, History]]) -> None:
-        """Replace the content with a result of ``copy_between``."""
+        """Replace the incidents with a result of ``copy_between``."""
         self.newest = {}
         self.ended = {}
         self.histories = {}
@@ -95,7 +114,7 @@ class IncidentStore:
                 self.ended[incident.id] = incident
 
     def rewind(self, at_ms: int) -> None:
-        """Remove all versions after an instant. ``add`` must not be called any more."""
+        """Remove all versions of incidents after an instant. ``add`` must not be called any more."""
         versions = []
         for history in self.histories.values():
             history.rewind(at_ms)

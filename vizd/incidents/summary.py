@@ -1,10 +1,11 @@
 """The summary: the whole cluster in one or two sentences, as the page and ``vizctl`` show them first.
 
-While problems last, it repeats the title of the worst one. Otherwise it counts nodes and shards. In both cases it says
-at once if shards take no writes, even before a rule has found the reason.
+A ``Topic`` is something that is wrong now, with its sentences. If there are topics, the summary repeats the title of
+the worst one. Otherwise it is an overview, which counts nodes and shards. In both cases it says at once if shards take
+no writes, even before a rule has found the reason.
 
-A ``Lead`` is a problem that lasts, with its sentences. Its *stake* says whether shards take no writes, or probably
-none. In a template, ``[is|are]`` has the forms for one subject and for several.
+The *stake* of a topic, or of the cluster, says whether shards take no writes, or probably none. In a template,
+``[is|are]`` has the forms for one subject and for several.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -13,8 +14,8 @@ from functools import partial
 
 from vizd.eventlog.window import INTERRUPTED
 from vizd.incidents.effects import AT_RISK, STOPPED, risk_clause, stake_of
-from vizd.incidents.headlines import Lead
 from vizd.incidents.incident import AGE, Incident, Summary
+from vizd.incidents.topics import Topic
 from vizd.insight.finding import SEVERITIES
 from vizd.state.rounding import round_down
 from vizd.verdicts.cluster import Cluster
@@ -26,7 +27,7 @@ from vizd.verdicts.status import LEFT, TALKING, UNOPENED_REASONS, UP, NodeStatus
 __all__ = ["summarize", "summarize_stored"]
 
 _MAX_OTHERS = 2
-"""After the worst problem, at most so many others are named. The rest are counted."""
+"""After the worst topic, at most so many others are named. The rest are counted."""
 _LEFT_NAMED_MS = 3_600_000
 """After a node has left, the summary says so for this time."""
 _SEVERITY_BY_STAKE = {STOPPED: "critical", AT_RISK: "warning"}
@@ -35,22 +36,23 @@ _ROUGH_STEPS_MS = (3_600_000, 600_000, 60_000, 10_000, 5_000)
 """A duration is rounded down to the largest of these that it has reached."""
 
 
-def summarize(cluster: Cluster, leads: Sequence[Lead], last: Incident | None) -> Summary:
+def summarize(cluster: Cluster, topics: Sequence[Topic], last: Incident | None) -> Summary:
     """Return the summary of the cluster now.
 
-    :param leads: the problems that last.
     :param last: the last incident whose problems have ended.
     """
-    if not leads:
-        if not cluster.statuses.nodes and not cluster.members.former:
-            return _without_data("No node has sent data yet.", _count_nodes(cluster), _count_shards(cluster.statuses))
-        return _without_problems(cluster, last)
+    if topics:
+        topics = sorted(topics, key=_rank)
+        # Writes have stopped, and no rule has found the reason yet. A minor topic is not the news.
+        if _cluster_stake(cluster.statuses) and all(topic.is_minor for topic in topics):
+            return replace(_overview(cluster), also=_others_text(topics))
+        return _about_topics(cluster, topics)
 
-    leads = sorted(leads, key=_rank)
-    # Writes have stopped, and no rule has found the reason yet. A lesser problem is not the news.
-    if _cluster_stake(cluster.statuses) and all(lead.is_lesser for lead in leads):
-        return replace(_without_problems(cluster, last=None), also=_others_text(leads))
-    return _with_problems(cluster, leads)
+    if not cluster.statuses.nodes and not cluster.members.former:
+        return _without_data("No node has sent data yet.", _count_nodes(cluster), _count_shards(cluster.statuses))
+    if last is None:
+        return _overview(cluster)
+    return replace(_overview(cluster), also=_last_incident_text(last), since_ms=last.headline.ended_ms or 0)
 
 
 def summarize_stored(statuses: Sequence[SubjectStatus], incidents: Sequence[Incident]) -> Summary:
@@ -76,17 +78,18 @@ def _without_data(title: str, nodes: dict[str, int], shards: dict[str, int]) -> 
     return Summary(severity=None, title=title, rest="", also="", short="No data", nodes=nodes, shards=shards)
 
 
-# While problems last.
+# The summary of topics.
 
 
-def _rank(lead: Lead) -> tuple[int, int, int]:
-    """Return the sort key of a problem: the worst is first; of equal ones, that about writes, and then the newest."""
-    return SEVERITIES.index(lead.severity), -lead.stake, -lead.since_ms
+def _rank(topic: Topic) -> tuple[int, int, int]:
+    """Return the sort key of a topic: the worst is first; of equal ones, that about writes, and then the newest."""
+    return SEVERITIES.index(topic.severity), -topic.stake, -topic.since_ms
 
 
-def _with_problems(cluster: Cluster, leads: Sequence[Lead]) -> Summary:
+def _about_topics(cluster: Cluster, topics: Sequence[Topic]) -> Summary:
+    """Return a summary that describes the first topic, and names the others."""
     statuses = cluster.statuses
-    first, *others = leads
+    first, *others = topics
     severity = first.severity
     clauses: list[str] = []
     stake = _cluster_stake(statuses)
@@ -111,19 +114,20 @@ def _with_problems(cluster: Cluster, leads: Sequence[Lead]) -> Summary:
     )
 
 
-def _others_text(leads: Sequence[Lead]) -> str:
-    if not leads:
+def _others_text(topics: Sequence[Topic]) -> str:
+    if not topics:
         return ""
-    clauses = [lead.clause for lead in leads[:_MAX_OTHERS]]
-    if len(leads) > _MAX_OTHERS:
-        clauses.append(f"and {len(leads) - _MAX_OTHERS:,} more")
+    clauses = [topic.clause for topic in topics[:_MAX_OTHERS]]
+    if len(topics) > _MAX_OTHERS:
+        clauses.append(f"and {len(topics) - _MAX_OTHERS:,} more")
     return f"Also: {'; '.join(clauses)}."
 
 
-# Without problems.
+# The overview.
 
 
-def _without_problems(cluster: Cluster, last: Incident | None) -> Summary:
+def _overview(cluster: Cluster) -> Summary:
+    """Return a summary that says how many nodes are up, and how many shards take writes."""
     statuses = cluster.statuses
     labels = cluster.members.labels
     nodes = _count_nodes(cluster)
@@ -144,21 +148,14 @@ def _without_problems(cluster: Cluster, last: Incident | None) -> Summary:
     do_all_take_writes = shards["total"] > 0 and shards["with_writes"] == shards["total"]
     if nodes["up"] == nodes["total"] and do_all_take_writes:
         title += f", {_all_take_writes_clause(statuses)}"
-
-    also = ""
-    since_ms = 0
-    if last is not None:
-        also = _last_incident_text(last)
-        since_ms = last.headline.ended_ms or 0
     return Summary(
         severity=severity,
         title=labels.sentence(title),
         rest=" ".join(map(labels.sentence, rest)),
-        also=also,
+        also="",
         short=labels.sentence(short).removesuffix("."),
         nodes=nodes,
         shards=shards,
-        since_ms=since_ms,
     )
 
 
@@ -185,7 +182,7 @@ def _count_nodes(cluster: Cluster) -> dict[str, int]:
     counts = cluster.members.liveness_counts
     left = [status for status in cluster.statuses.nodes.values() if status.verdict == LEFT]
     talking = counts[SEEN] - sum(status.stream == TALKING for status in left)
-    # What Swim has reported about the others counts only while a node is there to withdraw it.
+    # Swim vouches for nodes that do not publish. That counts only while some node could report their failure.
     up = 0
     if talking:
         up = talking + counts[VOUCHED]

@@ -1,4 +1,4 @@
-"""The summary keeps lesser problems steady, and never delays a worse one."""
+"""The summary keeps minor topics steady, and never delays an urgent one."""
 
 from itertools import groupby
 from random import Random
