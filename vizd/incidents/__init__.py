@@ -6,7 +6,7 @@
    ``suspects`` and ``related``. ``absences``, ``impact``, ``measurements`` and ``observation`` add what the verdicts
    and the timeline show.
 2. What to say about it: ``describe`` makes an ``incident`` from a record and the current verdicts, with ``cause``,
-   ``titles``, ``sentences``, ``steps``, ``effects`` and ``advice``. ``report`` writes it as Markdown.
+   ``titles``, ``sentences``, ``steps``, ``effects``, ``changes`` and ``advice``. ``report`` writes it as Markdown.
 3. What to say about the cluster: ``summary`` chooses among the ``topics``, which are all that is wrong now.
 
 ``descriptions`` keeps what is said now, ``store`` and ``versions`` keep what was said earlier, and ``keyframe`` saves

@@ -11,10 +11,10 @@ from typing import NamedTuple
 from vizd.incidents.absences import EXPIRED, Absence
 from vizd.incidents.advice import past_advice, present_advice
 from vizd.incidents.cause import Cause, past_cause, present_cause
+from vizd.incidents.changes import current_changes, describe_change
 from vizd.incidents.effects import MAX_NUMBERS, AffectedShards, other_effects
 from vizd.incidents.impact import impact_clauses, impact_of
 from vizd.incidents.incident import Advice, Effect, Headline, Impact, Incident
-from vizd.incidents.measurements import current_changes, describe_change
 from vizd.incidents.record import CRITICAL, RULES_BY_NAME, Measured, Record, nodes_of, shards_of, worst
 from vizd.incidents.sentences import main_absences
 from vizd.incidents.steps import steps_of

@@ -24,7 +24,7 @@ from vizd.incidents.grouping import Groups
 from vizd.incidents.impact import count_outages
 from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.keyframe import IncidentsHeader, StoredIncidents, keyframe_pieces, read_keyframe
-from vizd.incidents.measurements import Measurements, largest_changes
+from vizd.incidents.measurements import Measurements
 from vizd.incidents.observation import Observer
 from vizd.incidents.record import Problem, Record
 from vizd.incidents.store import IncidentStore
@@ -41,10 +41,6 @@ CLOSES_AFTER_MS = 30_000
 """By default, an incident ends when its problems have been over for this time."""
 _UPDATE_MS = 1_000
 """A change waits for the update of the next second, unless the summary has been the same for this time."""
-_MIN_MEASURE_PAUSE_MS = 5_000
-"""The shortest time between two measurements of an incident."""
-_MAX_MEASURE_PAUSE_MS = 60_000
-"""The longest such time. Between the two, an incident is measured whenever its age has doubled."""
 
 _Transition = Literal["opened", "updated", "closed"]
 Listener = Callable[[Incident, _Transition], None]
@@ -148,15 +144,26 @@ class Incidents:
         """End the incidents that are over, and make versions of the others and of the summary, all of one instant."""
         now_ms = self._time.now_ms
         self._end_incidents_that_are_over(now_ms)
-        records = self._groups.records.values()
-        for record in records:
-            if record.quiet_ms is None and now_ms >= record.measure_ms:
-                self._measure(record)
+        self._measure_due(now_ms)
+        self._make_versions(now_ms)
+        self.update_count += 1
 
-        # The versions hold since the last change, which may have waited for this update.
+    def _measure_due(self, now_ms: int) -> None:
+        """Measure the incidents whose problems last, and whose time for this has come."""
+        for record in self._groups.records.values():
+            if record.quiet_ms is None and now_ms >= record.measure_ms:
+                self._measurements.read_baseline(record)
+                # Dropping visits all problems, so it is done only as often as measuring.
+                record.drop_old(now_ms)
+                self._measurements.compare(record)
+                self._descriptions.note_change([record])
+
+    def _make_versions(self, now_ms: int) -> None:
+        """Store the descriptions of the incidents that have changed, and of the summary."""
         descriptions = self._descriptions
+        # The versions hold since the last change, which may have waited for this update.
         at_ms = descriptions.changed_ms or now_ms
-        for record in records:
+        for record in self._groups.records.values():
             if record.changed_ms is not None:
                 self._add_version(descriptions.incident(record), at_ms)
                 record.shown_ms = now_ms
@@ -164,7 +171,6 @@ class Incidents:
         descriptions.hold_topics()
         self._store.add_summary(descriptions.summary(), at_ms)
         descriptions.changed_ms = None
-        self.update_count += 1
 
     def _end_incidents_that_are_over(self, now_ms: int) -> None:
         """End the incidents that are over. Their lesser problems that last go on in other incidents."""
@@ -190,22 +196,6 @@ class Incidents:
 
     def _with_observation(self, incident: Incident) -> Incident:
         return replace(incident, observation=self._observer.observation(incident.from_ms, incident.to_ms))
-
-    def _measure(self, record: Record) -> None:
-        """Read the measurements of an incident whose problems last, and decide when to read them again.
-
-        This is also when its record drops what is too old.
-        """
-        now_ms = self._time.now_ms
-        if not record.baseline:
-            nodes = [problem.node for problem in record.problems if problem.node is not None]
-            record.baseline = self._measurements.baseline(nodes, record.from_ms)
-        record.drop_old(now_ms)
-        record.measured = self._measurements.changes(record, now_ms)
-        record.peaks = largest_changes([*record.peaks, *record.measured])
-        age_ms = now_ms - record.from_ms
-        record.measure_ms = now_ms + min(max(age_ms, _MIN_MEASURE_PAUSE_MS), _MAX_MEASURE_PAUSE_MS)
-        self._descriptions.note_change([record])
 
     def _add_version(self, incident: Incident, at_ms: int) -> None:
         """Store a version that has held since ``at_ms``, and call the listeners; unless it is the same as the last."""

@@ -1,55 +1,43 @@
-"""Finds the measurements that differ most from the minute before an incident, such as "fsync p99: 5 → 190 ms".
+"""Reads the measurements of an incident, such as the fsync p99 of each node, and compares them with earlier ones.
 
-The values of that minute are the baseline of the incident. They are read once and kept in its record, and are compared
-with the newest values from time to time.
+The values of the minute before the incident are its *baseline*. They are read once and kept in its record. From time to
+time they are compared with the newest values, and the record keeps the largest ``changes``.
+
+A key of the baseline is such as ``fsync_p99_ms/4`` for a value of node 4, and only the measure for a value of the whole
+cluster.
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import groupby
-from math import log2
 from statistics import median
 
-from msgspec.structs import replace
-
 from vizd.incidents.absences import NOTICED_MS
-from vizd.incidents.incident import Change
+from vizd.incidents.changes import (
+    ELECTIONS,
+    FAILURES,
+    FSYNC,
+    LATENCY,
+    PRESSURE,
+    REQUESTS,
+    SHARDS_LED,
+    has_changed_by,
+    largest_changes,
+)
 from vizd.incidents.record import Measured, Record, nodes_of
 from vizd.state.rounding import round_down
 from vizd.state.timeline.readings import StorageReading
 from vizd.verdicts.cluster import Cluster
-from vizd.verdicts.phrases import Labels
 from vizd.verdicts.status import ShardStatus, is_new_election
 
-__all__ = ["MAX_CHANGES", "Measurements", "current_changes", "describe_change", "largest_changes"]
+__all__ = ["Measurements"]
 
-MAX_CHANGES = 3
-"""An incident shows at most so many changes."""
-
-# The measures, with the names that clients receive.
-FSYNC = "fsync_p99_ms"
-PRESSURE = "write_pressure_percent"
-REQUESTS = "successful_requests_per_s"
-FAILURES = "failed_requests_percent"
-LATENCY = "request_mean_ms"
-SHARDS_LED = "shards_led"
-ELECTIONS = "elections_per_minute"
-
-_TEMPLATES = {
-    FSYNC: "fsync p99 of {node}: {before:,.0f} → {now:,.0f} ms",
-    PRESSURE: "write pressure of {node}: {before:,.0f} → {now:,.0f} %",
-    REQUESTS: "successful requests of {node}: {before:,.0f} → {now:,.0f} a second",
-    FAILURES: "failed requests of {node}: {before:,.0f} → {now:,.0f} %",
-    LATENCY: "mean request time of {node}: {before:,.0f} → {now:,.0f} ms",
-    SHARDS_LED: "shards led by {node}: {before:,.0f} → {now:,.0f}",
-    ELECTIONS: "elections: {before:,.0f} → {now:,.0f} a minute",
-}
-_NOISE = {FSYNC: 100, PRESSURE: 30, REQUESTS: 10, FAILURES: 10, LATENCY: 100, SHARDS_LED: 4, ELECTIONS: 4}
-"""Is added to both values before they are compared, so that small differences of small values do not count."""
-_LEAST_RATIO = 1.4
-"""A value must have changed by this factor to be shown."""
-_LEAST_RATIO_OF_OTHERS = 3
-"""The same for the storage of nodes that the incident is not about, whose write pressure always changes."""
+_MIN_PAUSE_MS = 5_000
+"""The shortest time between two comparisons for an incident."""
+_MAX_PAUSE_MS = 60_000
+"""The longest such time. Between the two, an incident is measured whenever its age has doubled."""
+_LEAST_FACTOR_OF_OTHERS = 3
+"""The storage of a node that the incident is not about must change by this factor. Its pressure always varies."""
 _MAX_NODES = 50
 """At most so many nodes are measured for an incident, so that this takes only a few milliseconds."""
 _MAX_MEDIANS = 1_000
@@ -67,9 +55,7 @@ _PackedReading = tuple[int, bytes]
 
 
 class Measurements:
-    """Reads measurements from the timeline and the statuses.
-
-    The second in which the newest window starts is not read, because the timeline may not have all its values yet.
+    """Measures the storage of the nodes and the leadership of the shards, and writes the results into records.
 
     :ivar elections: the number of recent elections by their second, in order. The first one of a shard does not count.
     """
@@ -77,13 +63,7 @@ class Measurements:
     def __init__(self, cluster: Cluster) -> None:
         self.elections: dict[int, int] = {}
         self._cluster = cluster
-        self._timeline = cluster.timeline
-        # Two caches. Several incidents often open in the same window, and are measured again at the same time.
-        self._medians: dict[tuple[int, int], dict[str, float]] = {}
-        """By the node and the second at which their minute ends."""
-        self._newest_readings: dict[int, StorageReading] = {}
-        """By node, as of ``_newest_s``."""
-        self._newest_s = 0
+        self._storage = _StorageReader(cluster)
 
     # Elections.
 
@@ -109,48 +89,27 @@ class Measurements:
 
     # Before the incident.
 
-    def baseline(self, nodes: Iterable[int], from_ms: int) -> dict[str, float]:
-        """Return the values of the minute before ``from_ms``.
-
-        The key is such as ``fsync_p99_ms/4`` for a value of node 4, and only the measure for one of the whole cluster.
-
-        :param nodes: the nodes that are measured first. Others follow in the order of their numbers.
-        """
-        to_s = round_down(from_ms // 1_000, _STEP_S)
-        all_nodes = list(dict.fromkeys([*nodes, *sorted(self._timeline.nodes)]))
-        values: dict[str, float] = {ELECTIONS: self._elections_before(from_ms)}
-        for node in all_nodes[:_MAX_NODES]:
-            for measure, value in self._cached_medians(node, to_s).items():
-                values[f"{measure}/{node}"] = value
-        return values
-
-    def _cached_medians(self, node: int, to_s: int) -> dict[str, float]:
-        if (node, to_s) not in self._medians:
-            if len(self._medians) >= _MAX_MEDIANS:
-                self._medians.clear()
-            self._medians[node, to_s] = self._medians_before(node, to_s)
-        return self._medians[node, to_s]
-
-    def _medians_before(self, node: int, to_s: int) -> dict[str, float]:
-        """Return the median of each measure that a node has reported in the minute before ``to_s``."""
-        packed_readings = self._read(node, to_s - _MINUTE_S, to_s, _STEP_S)
-        readings = [_merge(step) for _, step in groupby(packed_readings, key=_step_of)]
-        medians = {}
-        for measure, value_of in _VALUES.items():
-            values = [value for value in map(value_of, readings) if value is not None]
-            if values:
-                medians[measure] = median(values)
-        return medians
+    def read_baseline(self, record: Record) -> None:
+        """Give a record its baseline, unless it has one."""
+        if record.baseline:
+            return
+        record.baseline[ELECTIONS] = self._elections_before(record.from_ms)
+        # The nodes of the incident come first, so that the limit does not leave them out.
+        involved_nodes = [problem.node for problem in record.problems if problem.node is not None]
+        nodes = list(dict.fromkeys([*involved_nodes, *sorted(self._cluster.timeline.nodes)]))
+        to_s = round_down(record.from_ms // 1_000, _STEP_S)
+        for node in nodes[:_MAX_NODES]:
+            for measure, value in self._storage.medians_before(node, to_s).items():
+                record.baseline[f"{measure}/{node}"] = value
 
     def _shards_led_before(self, from_ms: int, away_nodes: set[int]) -> dict[str, int]:
-        """Return how many shards each node led before the incident, and their total, with the keys of ``baseline``.
+        """Return how many shards each node led before the incident, and their total, with the keys of a baseline.
 
         If this is not known, there is only the total, which is 0.
         """
         statuses = self._cluster.statuses
-        trimmed_statuses, _ = statuses.stored_statuses()
-        # The log of statuses does not reach back to the start of the incident.
-        if any(status.changed_ms >= from_ms for status in trimmed_statuses):
+        # The history of the statuses must reach back to the start of the incident.
+        if statuses.last_dropped_ms() >= from_ms:
             return {SHARDS_LED: 0}
 
         count_by_leader = Counter[int]()
@@ -169,29 +128,31 @@ class Measurements:
 
     # Now.
 
-    def changes(self, record: Record, now_ms: int) -> list[Measured]:
-        """Return the largest differences from the minute before the incident. This may complete ``record.baseline``."""
-        self._complete_baseline(record)
-        return largest_changes([*self._storage_changes(record), *self._leadership_changes(record, now_ms)])
-
-    def _complete_baseline(self, record: Record) -> None:
-        """Add the shards that each node has led. This needs the absences, which can join the incident later."""
+    def compare(self, record: Record) -> None:
+        """Store in a record how the newest values differ from its baseline, and when to compare them again."""
+        now_ms = self._cluster.time.now_ms
+        # This part of the baseline needs the absences, which can join the incident later.
         if record.absences and SHARDS_LED not in record.baseline:
             away_nodes = {absence.node for absence in record.absences}
             record.baseline.update(self._shards_led_before(record.from_ms, away_nodes))
 
+        record.measured = largest_changes([*self._storage_changes(record), *self._leadership_changes(record, now_ms)])
+        record.peaks = largest_changes([*record.peaks, *record.measured])
+        age_ms = now_ms - record.from_ms
+        record.measure_ms = now_ms + min(max(age_ms, _MIN_PAUSE_MS), _MAX_PAUSE_MS)
+
     def _storage_changes(self, record: Record) -> Iterator[Measured]:
         involved_nodes = nodes_of(record.problems)
-        for name, before in record.baseline.items():
-            measure, _, node_text = name.partition("/")
-            if measure not in _VALUES:
+        for key, before in record.baseline.items():
+            measure, _, node_text = key.partition("/")
+            if measure not in _STORAGE_MEASURES:
                 continue
             node = int(node_text)
-            now = _VALUES[measure](self._newest_reading(node))
+            now = self._storage.newest(node, measure)
             if now is None:
                 continue
             change = Measured(measure, node, before, now)
-            if node in involved_nodes or _size(change) >= log2(_LEAST_RATIO_OF_OTHERS):
+            if node in involved_nodes or has_changed_by(change, _LEAST_FACTOR_OF_OTHERS):
                 yield change
 
     def _leadership_changes(self, record: Record, now_ms: int) -> Iterator[Measured]:
@@ -205,57 +166,58 @@ class Measurements:
                 before = baseline.get(f"{SHARDS_LED}/{node}", 0)
                 yield Measured(SHARDS_LED, node, before, now=self._cluster.statuses.shards_by_leader[node])
 
-    def _newest_reading(self, node: int) -> StorageReading:
-        """Return what a node has reported in the last ``_STEP_S`` seconds."""
-        now_s = self._cluster.time.second
+
+class _StorageReader:
+    """Reads the measures of the storage from the timeline.
+
+    It caches them, because several incidents often open in the same window, and are measured again at the same time.
+    """
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._time = cluster.time
+        self._timeline = cluster.timeline
+        self._medians: dict[tuple[int, int], dict[str, float]] = {}
+        """By the node and the second at which their minute ends."""
+        self._newest_readings: dict[int, StorageReading] = {}
+        """By node, as of ``_newest_s``."""
+        self._newest_s = 0
+
+    def medians_before(self, node: int, to_s: int) -> dict[str, float]:
+        """Return the median of each measure that a node has reported in the minute before ``to_s``."""
+        if (node, to_s) not in self._medians:
+            if len(self._medians) >= _MAX_MEDIANS:
+                self._medians.clear()
+            self._medians[node, to_s] = self._read_medians(node, to_s)
+        return self._medians[node, to_s]
+
+    def _read_medians(self, node: int, to_s: int) -> dict[str, float]:
+        packed_readings = self._read(node, to_s - _MINUTE_S, to_s, _STEP_S)
+        readings = [_merge(step) for _, step in groupby(packed_readings, key=_step_of)]
+        medians = {}
+        for measure, value_of in _STORAGE_MEASURES.items():
+            values = [value for value in map(value_of, readings) if value is not None]
+            if values:
+                medians[measure] = median(values)
+        return medians
+
+    def newest(self, node: int, measure: str) -> int | None:
+        """Return a measure of a node in the last ``_STEP_S`` seconds; ``None`` if the node has not reported it.
+
+        The second in which the current window starts is not read, because the timeline may not have all its values yet.
+        """
+        now_s = self._time.second
         if now_s != self._newest_s:
             self._newest_s = now_s
             self._newest_readings.clear()
         if node not in self._newest_readings:
             self._newest_readings[node] = _merge(self._read(node, now_s - _STEP_S, now_s, step_s=1))
-        return self._newest_readings[node]
+        return _STORAGE_MEASURES[measure](self._newest_readings[node])
 
     def _read(self, node: int, from_s: int, to_s: int, step_s: int) -> Iterable[_PackedReading]:
         node_timeline = self._timeline.nodes.get(node)
         if node_timeline is None:
             return ()
         return node_timeline.readings.read(from_s, to_s, step_s)
-
-
-def largest_changes(changes: Sequence[Measured]) -> list[Measured]:
-    """Return the largest changes, at most one for each measure and node. Small ones are left out."""
-    largest: dict[tuple[str, int | None], Measured] = {}
-    for change in sorted(changes, key=_size, reverse=True):
-        if _size(change) >= log2(_LEAST_RATIO):
-            largest.setdefault((change.measure, change.node), change)
-    return list(largest.values())[:MAX_CHANGES]
-
-
-def current_changes(changes: Iterable[Measured], cluster: Cluster) -> list[Measured]:
-    """Return the changes with the present numbers of led shards, which clients show beside other counts."""
-    current = []
-    for change in changes:
-        if change.measure == SHARDS_LED:
-            current.append(replace(change, now=cluster.statuses.shards_by_leader[change.node]))
-        else:
-            current.append(change)
-    return largest_changes(current)
-
-
-def describe_change(measured: Measured, labels: Labels) -> Change:
-    """Return a change as clients receive it."""
-    label = "" if measured.node is None else labels[measured.node]
-    text = _TEMPLATES[measured.measure].format(node=label, before=measured.before, now=measured.now)
-    return Change(measured.measure, measured.node, measured.before, measured.now, text)
-
-
-def _size(change: Measured) -> float:
-    """Return how often the value has doubled or halved."""
-    noise = _NOISE[change.measure]
-    return abs(log2((change.now + noise) / (change.before + noise)))
-
-
-# Readings of the timeline.
 
 
 def _step_of(packed: _PackedReading) -> int:
@@ -305,7 +267,7 @@ def _request_mean_ms(reading: StorageReading) -> int | None:
     return round(requests.mean_ms)
 
 
-_VALUES: Mapping[str, Callable[[StorageReading], int | None]] = {
+_STORAGE_MEASURES: Mapping[str, Callable[[StorageReading], int | None]] = {
     FSYNC: _fsync_p99_ms,
     PRESSURE: _pressure_percent,
     REQUESTS: _successes_per_s,

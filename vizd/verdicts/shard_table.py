@@ -131,9 +131,7 @@ class ShardTable:
         :param at_ms: the time of the table.
         """
         # ``Statuses`` keeps a limited number of changes. Elections can be counted only after the last dropped one.
-        dropped, _ = statuses.stored_statuses()
-        last_dropped_ms = max((status.changed_ms for status in dropped), default=oldest_ms)
-        from_ms = max(at_ms - ELECTIONS_MS, oldest_ms, last_dropped_ms)
+        from_ms = max(at_ms - ELECTIONS_MS, oldest_ms, statuses.last_dropped_ms())
         self.elections_from_ms = min(from_ms, at_ms)
         self._nodes: dict[int, NodeStatus] = {}
         self._shards: dict[int, ShardStatus] = {}

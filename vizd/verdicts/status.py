@@ -292,6 +292,10 @@ class Statuses:
         changes.reverse()
         return changes
 
+    def last_dropped_ms(self) -> int:
+        """Return the time of the last change that the history lacks; 0 if there is none. Later ones are all kept."""
+        return max((status.changed_ms for status in self._statuses_before.values()), default=0)
+
     def at(self, at_ms: int) -> list[SubjectStatus]:
         """Return the status that each subject had at a time."""
         statuses, _ = self.between(at_ms, at_ms)
