@@ -1,7 +1,12 @@
 """The times in which a node was not up: how its verdict changed, which shards it lost, and how the time ended.
 
-An absence is recorded from its first moment, before any rule has found it. An incident can therefore take it over with
-all its steps.
+``Absences`` follows the verdicts, and records an ``Absence`` from its first moment, before any rule has found it. An
+incident can therefore take it over with its whole history. That history has three parts:
+
+- The ``Milestone`` of each change, such as the end of the stream, or the confirmation of Swim that the node is dead.
+  Swim is the protocol with which the nodes probe each other.
+- The elections that have replaced the node as a leader. Each is a ``Handover``.
+- The links to other nodes that Swim has reported as broken.
 """
 
 from collections import deque
@@ -50,7 +55,9 @@ REFUSING = "refusing"
 
 # The ways in which an absence ends.
 BACK = "back"
+"""The same process is up again."""
 NEW_PROCESS = "new-process"
+"""Another process of the node has connected."""
 REMOVED = "forgotten"
 """An operator has removed the node from the members."""
 EXPIRED = "expired"
@@ -59,7 +66,7 @@ _UNKNOWN = "unknown"
 """Only the reports about the node have ended."""
 
 NOTICED_MS = 6_000
-"""Shards can elect new leaders this long before Swim, the failure detector of the nodes, reports their node."""
+"""Shards can elect new leaders this long before Swim reports their node."""
 _HANDOVER_KEPT_MS = 2 * NOTICED_MS
 """How long an election waits for an absence that explains it. An absence can be noticed after its start, too."""
 _CLOSED_NOTICED_MS = 1_000
@@ -246,20 +253,25 @@ class Absences:
 
     def _process_node(self, status: NodeStatus) -> None:
         """Start, change or end the absence of a node."""
-        absence = self._lasting_absence(status.node)
         kind = _kind_of(status)
-        if kind is None:
-            # That the daemon has ended the stream does not show that the node is back.
-            is_undecided = status.stream == INTERRUPTED and status.state != FORGOTTEN
-            if absence is not None and not is_undecided:
-                absence.end = self._milestone(self._end_of(absence, status))
+        if kind is not None:
+            self._process_away(status, kind)
             return
+        absence = self._lasting_absence(status.node)
+        # That the daemon has ended the stream does not show that the node is back.
+        is_undecided = status.stream == INTERRUPTED and status.state != FORGOTTEN
+        if absence is not None and not is_undecided:
+            absence.end = self._milestone(self._end_of(absence, status))
 
+    def _process_away(self, status: NodeStatus, kind: str) -> None:
+        """Start or continue the absence of a node whose status shows this kind."""
         member = self._cluster.members[status.node]
         away_ms = member.away_ms
+        # A partitioned node still sends data, and an interrupted stream does not show when its node went away.
         if away_ms is None or status.stream == INTERRUPTED:
             away_ms = status.changed_ms
 
+        absence = self._lasting_absence(status.node)
         if absence is None:
             absence = self._start(status.node, kind, away_ms)
             absence.links.update(self._earlier_links(status.node))
@@ -269,7 +281,13 @@ class Absences:
             absence = self._start(status.node, kind, away_ms)
         absence.kind = kind
         absence.since_ms = min(absence.since_ms, away_ms)
-        self._add_milestones(absence, status, away_ms)
+
+        if status.stream in (CLOSED, SILENT) and kind != LEFT:
+            absence.milestone_by_kind.setdefault(status.stream, self._milestone(status.stream, away_ms))
+        # The milestone of a partition already says that Swim suspects the node.
+        has_milestone = absence.has_been(kind) or (kind == SUSPECTED and absence.has_been(PARTITIONED))
+        if not has_milestone:
+            absence.milestone_by_kind[kind] = self._milestone_of_new_kind(absence, status, away_ms)
 
     def _lasting_absence(self, node: int) -> Absence | None:
         absence = self.newest.get(node)
@@ -283,19 +301,12 @@ class Absences:
         self.newest[node] = absence
         return absence
 
-    def _add_milestones(self, absence: Absence, status: NodeStatus, away_ms: int) -> None:
-        """Note the end of the stream and the current kind, unless the absence has them already."""
-        kind = absence.kind
-        if status.stream in (CLOSED, SILENT) and kind != LEFT:
-            absence.milestone_by_kind.setdefault(status.stream, self._milestone(status.stream, away_ms))
-        # The milestone of a partition already says that Swim suspects the node.
-        if absence.has_been(kind) or (kind == SUSPECTED and absence.has_been(PARTITIONED)):
-            return
-
+    def _milestone_of_new_kind(self, absence: Absence, status: NodeStatus, away_ms: int) -> Milestone:
+        """Return the milestone for the kind that an absence has just got."""
         members = self._cluster.members
         confirmations_ms = []
-        if kind in (DEAD, UNREACHABLE):
-            reports = members.reports.about(status.node).values()
+        if absence.kind in (DEAD, UNREACHABLE):
+            reports = members.reports.about(absence.node).values()
             confirmations_ms = [report.since_ms for report in reports if report.state == CONFIRMED]
         # The first milestone is at the start of the absence. A later one is when Swim or the daemon noticed the change.
         if absence.milestone_by_kind:
@@ -303,9 +314,8 @@ class Absences:
             at_ms = max(noticed_ms, absence.since_ms)
         else:
             at_ms = away_ms
-        is_refusing = kind == DEAD and not confirmations_ms and members[status.node].is_seen_from_outside
-        milestone_kind = REFUSING if is_refusing else kind
-        absence.milestone_by_kind[kind] = self._milestone(milestone_kind, at_ms)
+        is_refusing = absence.kind == DEAD and not confirmations_ms and members[absence.node].is_seen_from_outside
+        return self._milestone(REFUSING if is_refusing else absence.kind, at_ms)
 
     def _end_of(self, absence: Absence, status: NodeStatus) -> str:
         """Return the way in which an absence ends with this status."""

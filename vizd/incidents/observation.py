@@ -20,6 +20,7 @@ from vizd.verdicts.status import ENDED, NEVER_OPENED, TALKING, NodeStatus
 __all__ = ["Observed", "Observer"]
 
 _LOST = "lost"
+"""The kind of a blind spot in which a node has dropped events, although its stream was open."""
 _TEMPLATES = {
     CLOSED: "{node} had closed [its stream|their streams]",
     SILENT: "{node} sent no data",
@@ -80,6 +81,7 @@ class _VersionRun(NamedTuple):
 
 
 _NOT_REPORTED = [_VersionRun(0, "")]
+"""The runs of a node that has never reported a version."""
 
 
 class Observed(msgspec.Struct, array_like=True):
@@ -140,20 +142,18 @@ class Observer:
         state = self.state
         node = status.node
         # Nothing is missing of a node that is no member any more.
-        kind = TALKING if status.state == FORGOTTEN else status.stream
+        is_missing = status.stream != TALKING and status.state != FORGOTTEN
         previous = state.lasting.get(node)
-        if previous is not None:
-            if previous.kind == kind:
-                return
+        if previous is None:
+            if is_missing:
+                # A silence is noticed some seconds after the last data.
+                from_ms = self._cluster.members[node].away_ms or status.changed_ms
+                state.lasting[node] = _BlindSpot(status.stream, node, from_ms)
+        elif not is_missing or status.stream != previous.kind:
             previous.to_ms = status.changed_ms
             state.ended.append(state.lasting.pop(node))
-        if kind == TALKING:
-            return
-        from_ms = status.changed_ms
-        if previous is None:
-            # A silence is noticed some seconds after the last data.
-            from_ms = self._cluster.members[node].away_ms or from_ms
-        state.lasting[node] = _BlindSpot(kind, node, from_ms)
+            if is_missing:
+                state.lasting[node] = _BlindSpot(status.stream, node, status.changed_ms)
 
     def drop_old(self, needed_ms: int) -> None:
         """End the losses that have paused, and drop what no incident needs. Call it once a second.
@@ -165,16 +165,23 @@ class Observer:
         for loss in list(state.losses.values()):
             if loss.end_ms < now_ms - _LOSS_PAUSE_MS:
                 state.ended.append(state.losses.pop(loss.node))
+        self._drop_ended(before_ms=min(needed_ms, now_ms - _KEPT_MS))
+        self._drop_versions()
 
+    def _drop_ended(self, before_ms: int) -> None:
+        """Drop the blind spots beyond ``_MAX_ENDED``, and those that ended before a time."""
+        state = self.state
         excess = len(state.ended) - _MAX_ENDED
         if excess > 0:
             last_dropped_ms = max(spot.end_ms for spot in state.ended[:excess])
             state.dropped_ms = max(state.dropped_ms, last_dropped_ms)
             del state.ended[:excess]
-        oldest_ms = min(needed_ms, now_ms - _KEPT_MS)
-        while state.ended and state.ended[0].end_ms < oldest_ms:
+        while state.ended and state.ended[0].end_ms < before_ms:
             del state.ended[0]
 
+    def _drop_versions(self) -> None:
+        """Drop the versions of nodes that are neither members nor former ones, when the counts show that some exist."""
+        state = self.state
         members = self._cluster.members
         if len(state.versions) > len(members) + len(members.former):
             state.versions = {

@@ -293,7 +293,7 @@ class Statuses:
         return changes
 
     def last_dropped_ms(self) -> int:
-        """Return the time of the last change that the history lacks; 0 if there is none. Later ones are all kept."""
+        """Return when a current subject last had a change that is too old for the history; 0 if none had."""
         return max((status.changed_ms for status in self._statuses_before.values()), default=0)
 
     def at(self, at_ms: int) -> list[SubjectStatus]:
