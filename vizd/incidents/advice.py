@@ -6,10 +6,10 @@ a template, ``[it|them]`` has the forms for one subject and for several.
 
 import shlex
 from collections.abc import Collection, Iterator, Sequence
-from typing import NamedTuple
 
 from vizd.eventlog.window import CLOSED, SILENT
 from vizd.incidents.absences import Absence
+from vizd.incidents.effects import LostMajorities
 from vizd.incidents.incident import Advice
 from vizd.incidents.record import CAUSES, RULES_BY_NAME, Problem, group_by_rule, nodes_of, shards_of, start_of
 from vizd.incidents.report import iso_time
@@ -21,7 +21,7 @@ from vizd.verdicts.phrases import MAX_LISTED, Labels, all_of, inflected, joined,
 from vizd.verdicts.reports import Sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
-__all__ = ["MAX_ADVICE", "LostMajorities", "past_advice", "present_advice"]
+__all__ = ["MAX_ADVICE", "past_advice", "present_advice"]
 
 MAX_ADVICE = 3
 """An incident has at most so many items of advice. The runbook has more for each cause."""
@@ -39,19 +39,6 @@ _TERMS_GUIDANCE = Guidance(
 """Replaces the advice to look at Raft events if all nodes are only watched. A watcher sees nothing but the terms."""
 
 
-class LostMajorities(NamedTuple):
-    """The shards of an incident that have lost their majority.
-
-    :ivar shard_count: their number; 0 if there are none.
-    :ivar sufficient: each node whose process has ended, and whose start alone would give all of them a majority.
-    :ivar were_led: each is known to have had a leader. Otherwise a majority may not be all that it lacks.
-    """
-
-    shard_count: int
-    sufficient: set[int]
-    were_led: bool = True
-
-
 def present_advice(
     cluster: Cluster, lasting: Sequence[Problem], absences: Sequence[Absence], sides: Sides, lost: LostMajorities
 ) -> tuple[Advice, ...]:
@@ -66,27 +53,23 @@ def present_advice(
     looping_nodes = {problem.node for problem in lasting if problem.traits.explains_absence}
     absences = [absence for absence in absences if absence.node not in looping_nodes]
 
-    urgent_actions: list[Advice] = []
     actions = [*_node_actions(cluster, absences, sides, lost), *_shard_actions(cluster, lasting)]
     checks = list(_node_checks(cluster, absences))
 
     has_cause = bool(actions or looping_nodes) or any(problem.harms_writes_of_node for problem in lasting)
     uncovered = _uncovered_problems(cluster, lasting, has_cause=has_cause)
-    has_raft_events = not all(cluster.members[node].is_seen_from_outside for node in cluster.statuses.nodes)
+    against_data_loss: list[Advice] = []
     for rule, problems in group_by_rule(uncovered)[:MAX_ADVICE]:
         current = [problem for problem in problems if _is_current(cluster, problem)]
         if current:
             action = Advice(_fill_in(rule.advice.action, current, labels))
             if rule.may_lose_data:
-                urgent_actions.append(action)
+                against_data_loss.append(action)
             else:
                 actions.append(action)
-        guidance = rule.advice
-        if guidance.event_types == "raft" and not has_raft_events:
-            guidance = _TERMS_GUIDANCE
-        checks.append(_rule_check(guidance, problems, labels))
+        checks.append(_rule_check(_usable_guidance(cluster, rule.advice), problems, labels))
 
-    without_repeats = dict.fromkeys([*urgent_actions, *actions, *checks])
+    without_repeats = dict.fromkeys([*against_data_loss, *actions, *checks])
     return tuple(without_repeats)[:MAX_ADVICE]
 
 
@@ -135,6 +118,14 @@ def _is_current(cluster: Cluster, problem: Problem) -> bool:
     if status is not None and problem.traits.is_outage:
         return status.at_risk
     return not problem.has_ceased
+
+
+def _usable_guidance(cluster: Cluster, guidance: Guidance) -> Guidance:
+    """Return the guidance of a rule, or a substitute if it refers to events that no node of this cluster sends."""
+    if guidance.event_types != "raft":
+        return guidance
+    are_all_watched = all(cluster.members[node].is_seen_from_outside for node in cluster.statuses.nodes)
+    return _TERMS_GUIDANCE if are_all_watched else guidance
 
 
 def _fill_in(template: str, problems: Sequence[Problem], labels: Labels) -> str:
@@ -216,15 +207,13 @@ def _node_actions(
     members = cluster.members
     labels = members.labels
     ended = {absence.node for absence in absences if members.liveness(absence.node) == GONE}
-    knows_replicas = bool(cluster.shards.evidence) and not cluster.shards.incomplete
-    unneeded = set()
-    if knows_replicas and not lost.shard_count:
-        unneeded = {node for node in ended if not cluster.shards.of_node(node)}
-    needed = ended - unneeded
+    needed = ended if lost.shard_count else {node for node in ended if _may_have_replicas(cluster, node)}
+    unneeded = ended - needed
     unwatched = members.unwatched & {absence.node for absence in absences if absence.kind == SILENT}
 
     if needed:
         yield Advice(_start_text(cluster, needed, lost))
+    # The other nodes may be running. Several kinds of absence share a rule, which gives its advice once.
     for rule in dict.fromkeys(_RULES_BY_KIND.values()):
         nodes = {absence.node for absence in absences if absence.kind in rule.absence_kinds} - ended - unwatched
         if not nodes:
@@ -238,6 +227,12 @@ def _node_actions(
     if unneeded:
         template = "No shard has a replica on {node}. Start [it|them] only if you still need [it|them]."
         yield Advice(labels.clause(template, unneeded))
+
+
+def _may_have_replicas(cluster: Cluster, node: int) -> bool:
+    shards = cluster.shards
+    are_all_replicas_known = bool(shards.evidence) and not shards.incomplete
+    return bool(shards.of_node(node)) or not are_all_replicas_known
 
 
 def _network_text(sides: Sides, labels: Labels) -> str:

@@ -1,8 +1,10 @@
 """Decides which problems give an incident its name.
 
-An incident is about its worst problem, and is named after the cause of that. A lesser problem that only accompanies or
-follows it must not rename it. Problems are what the rules have found, and absences are the times in which nodes were
-not up.
+Problems are what the rules have found, and absences are the times in which nodes were not up. Of the problems of an
+incident, those of the rule with the first precedence are its cause: a dead node explains a shard without a leader.
+
+In a critical incident, not every problem may be the cause. A *lesser* one, which is not critical itself, may only
+accompany or follow the outage, and must not rename the incident then. So this module also compares their times.
 """
 
 from collections.abc import Sequence
@@ -12,8 +14,10 @@ from vizd.incidents.absences import Absence
 from vizd.incidents.record import CRITICAL, Problem, Record, cause_of
 from vizd.incidents.spans import Span, join_spans, overlap
 
-__all__ = ["Cause", "past_cause", "present_cause"]
+__all__ = ["Cause", "main_absences", "past_cause", "present_cause"]
 
+_SHORT_FACTOR = 3
+"""A mere suspicion is left out if the longest absence has lasted more than this many times as long."""
 _NOTICED_LATE_MS = 5_000
 """A failure that ended this long before an outage was found can still have caused it."""
 _RECOVERY_MS = 10_000
@@ -28,6 +32,21 @@ class Cause(NamedTuple):
     absences: Sequence[Absence]
 
 
+def main_absences(absences: Sequence[Absence], now_ms: int) -> list[Absence]:
+    """Return the absences without the suspicions that ended soon, compared with the longest absence.
+
+    In a partition, gossip makes nodes suspect others that are well.
+    """
+    lengths_ms = [absence.end_ms(now_ms) - absence.since_ms for absence in absences]
+    least_ms = max(lengths_ms, default=0) // _SHORT_FACTOR
+    main = []
+    for absence, length_ms in zip(absences, lengths_ms, strict=True):
+        is_short_suspicion = absence.end is not None and length_ms < least_ms and absence.was_only_partitioned
+        if not is_short_suspicion:
+            main.append(absence)
+    return main
+
+
 def past_cause(record: Record, absences: Sequence[Absence], now_ms: int) -> Cause:
     """Return the cause of an incident in retrospect.
 
@@ -39,7 +58,7 @@ def past_cause(record: Record, absences: Sequence[Absence], now_ms: int) -> Caus
     outages = _Outages(record, now_ms)
     problems = [problem for problem in record.problems if outages.may_follow_from_problem(problem)]
     if not problems:
-        # The critical ones may be too old to be kept.
+        # A long incident may have dropped its critical problems.
         problems = record.problems
     if record.outages:
         absences = [absence for absence in absences if outages.may_follow_from_absence(absence)]
@@ -66,14 +85,16 @@ class _Outages:
             self._before_recovery.append((from_ms - _NOTICED_LATE_MS, end_ms - recovery_ms))
 
     def may_follow_from_problem(self, problem: Problem) -> bool:
+        """Return whether a problem can have caused one of the outages."""
         rule = problem.traits
-        # These two count whatever their times. A loss of data is worse than any outage, and a restart loop is found
-        # only after its first crashes.
+        # The time of these problems does not matter. A loss of data is worse than any outage. And a problem that
+        # explains absences, such as a restart loop, is found only after the first of them.
         if rule.may_lose_data or rule.explains_absence:
             return True
         return self._overlaps(problem.span, is_severe=rule.severity == CRITICAL)
 
     def may_follow_from_absence(self, absence: Absence) -> bool:
+        """Return whether an absence can have caused one of the outages."""
         return self._overlaps(absence.span, is_severe=not absence.was_only_partitioned)
 
     def _overlaps(self, span: Span, *, is_severe: bool) -> bool:
@@ -82,7 +103,7 @@ class _Outages:
 
 
 def present_cause(record: Record, absences: Sequence[Absence], now_ms: int) -> Cause | None:
-    """Return the cause of what lasts of an incident; ``None`` if all that it is about has ended.
+    """Return the cause among the problems that last; ``None`` if none of them may name the incident.
 
     :param absences: its absences without the short suspicions, from ``main_absences``.
     """
@@ -91,17 +112,21 @@ def present_cause(record: Record, absences: Sequence[Absence], now_ms: int) -> C
         problem.traits.severity != CRITICAL for problem in problems
     )
     if has_lesser_problem:
-        # A lesser problem may name a critical incident only if it is a failure of a node, or has caused the incident.
-        original = past_cause(record, absences, now_ms)
-        problems = [problem for problem in problems if _is_failure(problem) or problem.rule == original.rule]
-        # After the critical problems, what is left counts only if it has been a cause.
-        if not record.has_worst_problem:
-            causes = set(original.problems)
-            problems = [problem for problem in problems if problem in causes]
+        problems = _possible_causes(record, original=past_cause(record, absences, now_ms))
     if not problems:
         return None
     lasting_absences = [absence for absence in absences if absence.end is None]
     return Cause(cause_of(problems), problems, lasting_absences)
+
+
+def _possible_causes(record: Record, original: Cause) -> list[Problem]:
+    """Return the lasting problems that may name a critical incident whose cause in retrospect is ``original``."""
+    problems = [problem for problem in record.lasting if _is_failure(problem) or problem.rule == original.rule]
+    if record.has_worst_problem:
+        return problems
+    # The critical problems have ended. What is left counts only if it can have caused them.
+    original_problems = set(original.problems)
+    return [problem for problem in problems if problem in original_problems]
 
 
 def _is_failure(problem: Problem) -> bool:

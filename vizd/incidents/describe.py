@@ -1,4 +1,4 @@
-"""Makes the version of an incident that clients receive, from its record and the current verdicts.
+"""Makes the description of an incident that clients receive, from its record and the current verdicts.
 
 While its problems last, an incident is described in the present tense. From their end on, it is described in the past
 tense, although it stays open for some time.
@@ -10,13 +10,12 @@ from typing import NamedTuple
 
 from vizd.incidents.absences import EXPIRED, Absence
 from vizd.incidents.advice import past_advice, present_advice
-from vizd.incidents.cause import Cause, past_cause, present_cause
+from vizd.incidents.cause import Cause, main_absences, past_cause, present_cause
 from vizd.incidents.changes import current_changes, describe_change
 from vizd.incidents.effects import MAX_NUMBERS, AffectedShards, other_effects
 from vizd.incidents.impact import impact_clauses, impact_of
 from vizd.incidents.incident import Advice, Effect, Headline, Impact, Incident
-from vizd.incidents.record import CRITICAL, RULES_BY_NAME, Measured, Record, nodes_of, shards_of, worst
-from vizd.incidents.sentences import main_absences
+from vizd.incidents.record import CRITICAL, RULES_BY_NAME, Measured, Record, cause_of, nodes_of, shards_of, worst
 from vizd.incidents.steps import steps_of
 from vizd.incidents.titles import Text, past_text, present_text, recovery_text
 from vizd.verdicts.cluster import Cluster
@@ -36,7 +35,7 @@ _PARTITION_HOLD_MS = 4_000
 """The same for a partition that stops no writes. It is shorter, because the end of a partition is known at once."""
 
 
-class _Description(NamedTuple):
+class _Parts(NamedTuple):
     """The parts of an incident that depend on whether its problems last."""
 
     cause: str
@@ -60,9 +59,9 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
     absences = main_absences(record.absences, at_ms)
     cause = present_cause(record, absences, at_ms)
     if cause is None:
-        description = _describe_past(cluster, record, past_cause(record, absences, at_ms))
+        parts = _past_parts(cluster, record, past_cause(record, absences, at_ms))
     else:
-        description = _describe_present(cluster, record, cause, absences)
+        parts = _present_parts(cluster, record, cause, absences)
 
     steps, omitted_steps = steps_of(record, absences, labels)
     findings = [problem.finding for problem in record.problems if problem.finding]
@@ -71,11 +70,11 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
     omitted = {
         "findings": len(findings) - _MAX_FINDINGS,
         "steps": record.dropped + omitted_steps,
-        "effects": len(description.effects) - _MAX_EFFECTS,
+        "effects": len(parts.effects) - _MAX_EFFECTS,
         "nodes": len(nodes) - MAX_NUMBERS,
         "shards": len(shards) - MAX_NUMBERS,
     }
-    headline = description.headline
+    headline = parts.headline
     # A shard that takes no writes makes the incident critical before its rule has a finding.
     severity = CRITICAL if headline.severity == CRITICAL else worst(record.rules)
     from_ms = record.from_ms
@@ -85,31 +84,31 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
     return Incident(
         id=record.id,
         severity=severity,
-        title=labels.sentence(description.text.title + description.text.suffix),
-        rest=_further_sentences(description, labels),
-        cause=description.cause,
+        title=labels.sentence(parts.text.title + parts.text.suffix),
+        rest=_further_sentences(parts, labels),
+        cause=parts.cause,
         open=is_open,
         from_ms=from_ms,
         to_ms=to_ms,
         steps=tuple(steps),
-        effects=tuple(description.effects[:_MAX_EFFECTS]),
-        changes=tuple(describe_change(measured, labels) for measured in description.measured),
+        effects=tuple(parts.effects[:_MAX_EFFECTS]),
+        changes=tuple(describe_change(measured, labels) for measured in parts.measured),
         findings=tuple(findings[:_MAX_FINDINGS]),
         nodes=tuple(nodes[:MAX_NUMBERS]),
         shards=tuple(shards[:MAX_NUMBERS]),
-        sides=description.text.sides,
+        sides=parts.text.sides,
         omitted={name: count for name, count in omitted.items() if count > 0},
         change=change,
-        impact=description.impact,
+        impact=parts.impact,
         headline=headline,
-        advice=description.advice,
+        advice=parts.advice,
     )
 
 
-def _further_sentences(description: _Description, labels: Labels) -> str:
+def _further_sentences(parts: _Parts, labels: Labels) -> str:
     """Return the sentences after the title."""
-    clauses = [clause for clause in description.text.rest if clause]
-    if description.impact.may_have_lost_data:
+    clauses = [clause for clause in parts.text.rest if clause]
+    if parts.impact.may_have_lost_data:
         clauses.append("writes may be lost")
     return " ".join(map(labels.sentence, clauses))
 
@@ -132,17 +131,17 @@ def _involved_shards(record: Record, absences: Sequence[Absence]) -> list[int]:
 # While a problem lasts.
 
 
-def _describe_present(cluster: Cluster, record: Record, cause: Cause, absences: Sequence[Absence]) -> _Description:
+def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Sequence[Absence]) -> _Parts:
     lasting = record.lasting
-    affected = AffectedShards.by(cluster, lasting, cause.absences)
+    affected = AffectedShards.of_problems(cluster, lasting, cause.absences)
     rule, text = _present_rule_and_text(cluster, record, cause, absences, affected)
 
     severity = CRITICAL if affected.stopped else worst(record.lasting_rules)
-    is_urgent = severity == CRITICAL or bool(affected.clause())
+    is_urgent = severity == CRITICAL or affected.is_any_in_doubt
     hold_ms = 0 if is_urgent else _hold_ms(cause.absences)
     impact = impact_of(record, cluster.statuses)
     at_risk_now = max(impact.at_risk_now, affected.count_long_at_risk())
-    return _Description(
+    return _Parts(
         cause=rule,
         text=text,
         headline=Headline(text.title, text.since_ms, severity=severity, stake=affected.stake, hold_ms=hold_ms),
@@ -163,7 +162,7 @@ def _present_rule_and_text(
     rule = _current_outage_rule(cluster, cause, affected)
     text = present_text(cluster, cause._replace(rule=rule), affected)
     # The shards recover some seconds after their nodes. The incident must not get another name for that time.
-    may_be_recovering = not text.absences and not affected.stopped and bool(affected.clause())
+    may_be_recovering = not text.absences and not affected.stopped and affected.is_any_in_doubt
     if may_be_recovering:
         now_ms = cluster.time.now_ms
         original = past_cause(record, absences, now_ms)
@@ -178,15 +177,14 @@ def _current_outage_rule(cluster: Cluster, cause: Cause, affected: AffectedShard
 
     It can differ from the cause, because the problem of a shard lasts until the shard is known to take writes.
     """
-    reasons: set[str | None] = {cluster.statuses.shards[shard].writes_reason for shard in affected.stopped}
-    if not reasons:
+    outages = [problem for problem in cause.problems if problem.traits.is_outage]
+    if affected.stopped:
+        reasons = {cluster.statuses.shards[shard].writes_reason for shard in affected.stopped}
+        fitting = [problem for problem in outages if problem.traits.writes_reason in reasons]
+    else:
         # The rule about shards at risk has no reason of its own.
-        reasons = {None}
-    rules = {problem.traits for problem in cause.problems if problem.traits.is_outage}
-    for rule in sorted(rules, key=lambda rule: rule.precedence):
-        if rule.writes_reason in reasons:
-            return rule.name
-    return cause.rule
+        fitting = [problem for problem in outages if problem.traits.writes_reason is None]
+    return cause_of(fitting) if fitting else cause.rule
 
 
 def _has_just_ended(cause: Cause, now_ms: int) -> bool:
@@ -211,7 +209,7 @@ def _hold_ms(absences: Sequence[Absence]) -> int:
 # After the problems have ended.
 
 
-def _describe_past(cluster: Cluster, record: Record, cause: Cause) -> _Description:
+def _past_parts(cluster: Cluster, record: Record, cause: Cause) -> _Parts:
     # A lesser problem that has ended later does not make the incident longer.
     worst_problems = [problem for problem in record.problems if problem.traits.severity == record.severity]
     ended_ms = max(problem.to_ms or 0 for problem in (*cause.problems, *worst_problems))
@@ -226,6 +224,6 @@ def _describe_past(cluster: Cluster, record: Record, cause: Cause) -> _Descripti
         has_timed_out=any(absence.has_ended_as(EXPIRED) for absence in record.absences),
     )
     advice = past_advice(cluster.members.labels, cause.rule, cause.problems, text.absences)
-    return _Description(
+    return _Parts(
         cause=cause.rule, text=text, headline=headline, impact=impact, advice=(advice,), measured=record.peaks
     )

@@ -166,4 +166,4 @@ def _are_worth_naming(cluster: Cluster, absences: Sequence[Absence]) -> bool:
         return True
     if not absences or not cluster.statuses.shards_by_reason["no-majority"]:
         return False
-    return bool(AffectedShards.by(cluster, lasting=(), absences=absences).stopped)
+    return bool(AffectedShards.of_problems(cluster, lasting=(), absences=absences).stopped)

@@ -4,12 +4,11 @@ Nothing of this is stored. It is read from the current verdicts, so it agrees wi
 In a template, ``[takes|take]`` has the forms for one shard and for several.
 """
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from vizd.incidents.absences import Absence
-from vizd.incidents.advice import LostMajorities
 from vizd.incidents.incident import Effect
 from vizd.incidents.record import Problem, nodes_of, shards_of
 from vizd.verdicts.cluster import Cluster
@@ -18,7 +17,16 @@ from vizd.verdicts.phrases import MAX_LISTED, shard_count, shards_text
 from vizd.verdicts.reports import Sides
 from vizd.verdicts.status import STOPPED_REASONS, UNREACHABLE, Statuses
 
-__all__ = ["AT_RISK", "MAX_NUMBERS", "STOPPED", "AffectedShards", "other_effects", "risk_clause", "stake_of"]
+__all__ = [
+    "AT_RISK",
+    "MAX_NUMBERS",
+    "STOPPED",
+    "AffectedShards",
+    "LostMajorities",
+    "other_effects",
+    "risk_clause",
+    "stake_of",
+]
 
 MAX_NUMBERS = 1_000
 """A list in an incident has at most so many nodes or shards. Its sentences count all."""
@@ -30,6 +38,7 @@ STOPPED = 2
 
 _UNSEEN_REASONS = ("leader-unseen", "majority-unseen")
 _SIDE_NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+"""The names of the sides of a partition. Further sides get no effect."""
 
 
 def stake_of(stopped_count: int, at_risk_count: int) -> int:
@@ -55,6 +64,19 @@ def risk_clause(statuses: Statuses, at_risk: Collection[int], fill_in: Callable[
     if failing_count:
         clause += f", and writes to {failing_count:,} more may fail"
     return clause
+
+
+class LostMajorities(NamedTuple):
+    """The shards of an incident that have lost their majority.
+
+    :ivar shard_count: their number; 0 if there are none.
+    :ivar sufficient: each node whose process has ended, and whose start alone would give all of them a majority.
+    :ivar were_led: each is known to have had a leader. Otherwise a majority may not be all that it lacks.
+    """
+
+    shard_count: int
+    sufficient: set[int]
+    were_led: bool = True
 
 
 class _ReplicaCount(NamedTuple):
@@ -111,7 +133,7 @@ class AffectedShards:
         self.unseen = self._with_reason(*_UNSEEN_REASONS)
 
     @classmethod
-    def by(cls, cluster: Cluster, lasting: Sequence[Problem], absences: Sequence[Absence]) -> "AffectedShards":
+    def of_problems(cls, cluster: Cluster, lasting: Sequence[Problem], absences: Sequence[Absence]) -> "AffectedShards":
         """Return the shards whose writes some problems and absences can stop."""
         nodes = nodes_of(problem for problem in lasting if problem.harms_writes_of_node)
         nodes.update(absence.node for absence in absences)
@@ -125,6 +147,11 @@ class AffectedShards:
         """How bad it is for their writes: ``STOPPED``, ``AT_RISK``, or 0 for neither."""
         return stake_of(len(self.stopped), len(self.at_risk))
 
+    @property
+    def is_any_in_doubt(self) -> bool:
+        """Whether one of them takes no writes, or may take none."""
+        return bool(self.stopped or self.at_risk or self.unseen or self.electing)
+
     def count_long_at_risk(self) -> int:
         """Return how many have been at risk for ``SILENCE_MS``, even if their rule has no finding yet.
 
@@ -135,7 +162,7 @@ class AffectedShards:
         return sum((evidence[shard].trouble_ms or 0) <= latest_ms for shard in self.at_risk)
 
     def clause(self) -> str:
-        """Return the worst that can be said about their writes; an empty string if nothing is wrong or in doubt."""
+        """Return the worst that can be said about their writes; an empty string unless ``is_any_in_doubt``."""
         if self.stopped:
             clause = shard_count("{shards} [takes|take] no writes", len(self.stopped))
             if self.at_risk:
@@ -153,10 +180,11 @@ class AffectedShards:
     def effects(self) -> Iterator[Effect]:
         """Yield the effects on their writes and replicas, the worst first."""
         groups = self._group_by_replica_count()
-        for (reason, remaining, size), group in groups.items():
-            if reason == "no-majority":
-                yield group.effect(f"{{shards}} [has|have] {remaining} of {size} replicas and [takes|take] no writes.")
+        yield from _lost_majority_effects(groups)
+        yield from self._leader_and_risk_effects()
+        yield from _lost_replica_effects(groups)
 
+    def _leader_and_risk_effects(self) -> Iterator[Effect]:
         leaderless = self._with_reason("no-leader")
         if leaderless:
             yield _counting_effect("{shards} [has|have] no leader and [takes|take] no writes.", leaderless)
@@ -166,14 +194,6 @@ class AffectedShards:
         unknown = self.unseen + self.electing
         if unknown:
             yield _counting_effect("It is not known whether {shards} [takes|take] writes.", unknown)
-
-        for (reason, remaining, size), group in groups.items():
-            majority = size // 2 + 1
-            if reason == "majority" and majority <= remaining < size:
-                template = f"{{shards}} [has|have] {remaining} of {size} replicas."
-                if remaining == majority:
-                    template += " If one more fails, [it stops|they stop] taking writes."
-                yield group.effect(template)
 
     def _group_by_replica_count(self) -> dict[_ReplicaCount, _ShardGroup]:
         """Return the shards that are not at risk in groups, sorted by their reason and then by what remains."""
@@ -207,7 +227,7 @@ class AffectedShards:
     def _sufficient_nodes(self, shards: Sequence[int]) -> set[int]:
         """Return each node whose process has ended, and whose start alone would give these shards a majority.
 
-        The shards must have the same replicas. Of those, only the ones count that are up and store writes.
+        The shards must have the same replicas. A replica counts for the majority only if it is up and stores writes.
         """
         cluster = self._cluster
         evidence = cluster.shards.evidence
@@ -218,6 +238,23 @@ class AffectedShards:
             stalled.update(evidence[shard].stalled)
         working = {node for node in quorum.voters if cluster.members.is_up(node)} - stalled
         return {node for node in quorum.gone if quorum.is_majority(working | {node})}
+
+
+def _lost_majority_effects(groups: Mapping[_ReplicaCount, _ShardGroup]) -> Iterator[Effect]:
+    for (reason, remaining, size), group in groups.items():
+        if reason == "no-majority":
+            yield group.effect(f"{{shards}} [has|have] {remaining} of {size} replicas and [takes|take] no writes.")
+
+
+def _lost_replica_effects(groups: Mapping[_ReplicaCount, _ShardGroup]) -> Iterator[Effect]:
+    """Yield the effects on the shards that have lost replicas, and still take writes."""
+    for (reason, remaining, size), group in groups.items():
+        majority = size // 2 + 1
+        if reason == "majority" and majority <= remaining < size:
+            template = f"{{shards}} [has|have] {remaining} of {size} replicas."
+            if remaining == majority:
+                template += " If one more fails, [it stops|they stop] taking writes."
+            yield group.effect(template)
 
 
 def other_effects(cluster: Cluster, lasting: Sequence[Problem], sides: Sides) -> Iterator[Effect]:

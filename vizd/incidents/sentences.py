@@ -5,9 +5,8 @@ forms for one subject and for several; ``vizd.insight.rule.Wording`` explains th
 """
 
 import re
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from itertools import pairwise
-from typing import NamedTuple
 
 from vizd.eventlog.window import CLOSED, SILENT
 from vizd.incidents.absences import BACK, NEW_PROCESS, SUSPECTED, Absence
@@ -16,36 +15,32 @@ from vizd.verdicts.phrases import Labels, inflected, shards_text
 from vizd.verdicts.reports import Link, Sides, find_sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
-__all__ = ["absence_clause", "main_absences", "past_kind", "problem_clause", "sides_of"]
-
-
-class _Templates(NamedTuple):
-    """The clause about a kind of absence. It is empty for a tense in which the kind does not occur."""
-
-    present: str
-    past: str
-
+__all__ = ["absence_clause", "past_kind", "problem_clause", "sides_of"]
 
 _RESTARTED = "restarted"
 """A kind that an absence has only in retrospect."""
-_TEMPLATES: Mapping[str, _Templates | None] = {
-    DEAD: _Templates("{node} died", "{node} died"),
-    UNREACHABLE: _Templates("{node} [does|do] not answer", "{node} did not answer"),
-    PARTITIONED: None,
-    CLOSED: _Templates("{node} disconnected", ""),
-    SILENT: _Templates("{node} [sends|send] no data", "{node} sent no data"),
-    _RESTARTED: _Templates("", "{node} restarted"),
-    LEFT: _Templates("{node} [has|have] left", "{node} left"),
+_KINDS = (DEAD, UNREACHABLE, PARTITIONED, CLOSED, SILENT, _RESTARTED, LEFT)
+"""The kinds of absences that have a clause, the worst first. That of a partition depends on its links."""
+_PRESENT_TEMPLATES = {
+    DEAD: "{node} died",
+    UNREACHABLE: "{node} [does|do] not answer",
+    CLOSED: "{node} disconnected",
+    SILENT: "{node} [sends|send] no data",
+    LEFT: "{node} [has|have] left",
 }
-"""By the kind of absence, the worst first. A partition has no template, because its clause depends on its links."""
+_PAST_TEMPLATES = {
+    DEAD: "{node} died",
+    UNREACHABLE: "{node} did not answer",
+    SILENT: "{node} sent no data",
+    _RESTARTED: "{node} restarted",
+    LEFT: "{node} left",
+}
 _FORMS = r"\[[^\]]*\]"
 """Matches ``[is|are]`` as a whole, so that its bar does not count as that of ``_OPTIONAL``."""
 _OPTIONAL = re.compile(rf"<(?P<with_values>(?:[^<>|\[]|{_FORMS})*)\|(?P<without_values>(?:[^<>\[]|{_FORMS})*)>")
 """Matches ``<in {time}|>``: a text for problems that all have the same values, and one for those that differ."""
 _MAX_CLAUSES = 3
 """A title lists at most so many sides, or groups of broken links."""
-_SHORT_FACTOR = 3
-"""A mere suspicion is left out if the longest absence has lasted more than this many times as long."""
 
 
 def problem_clause(template: str, problems: Sequence[Problem], labels: Labels) -> str:
@@ -55,6 +50,7 @@ def problem_clause(template: str, problems: Sequence[Problem], labels: Labels) -
     subjects = {"node": labels.text(nodes), "shard": shards_text(shards), "engine": labels.text(nodes)}
     if shards and nodes:
         subjects["engine"] = f"{subjects['shard']} on {subjects['node']}"
+    # The forms in brackets agree with the nodes if the template names them, and else with the shards.
     is_about_nodes = "{node}" in template or not shards
     count = len(nodes) if is_about_nodes else len(shards)
 
@@ -86,21 +82,6 @@ def past_kind(absence: Absence) -> str:
     return SILENT
 
 
-def main_absences(absences: Sequence[Absence], now_ms: int) -> list[Absence]:
-    """Return the absences without the suspicions that ended soon, compared with the longest absence.
-
-    In a partition, gossip makes nodes suspect others that are well.
-    """
-    lengths_ms = [absence.end_ms(now_ms) - absence.since_ms for absence in absences]
-    least_ms = max(lengths_ms, default=0) // _SHORT_FACTOR
-    main = []
-    for absence, length_ms in zip(absences, lengths_ms, strict=True):
-        is_short_suspicion = absence.end is not None and length_ms < least_ms and absence.was_only_partitioned
-        if not is_short_suspicion:
-            main.append(absence)
-    return main
-
-
 def sides_of(links: Collection[Link]) -> Sides:
     """Return the sides that these links divide their nodes into; empty unless each side reports another one."""
     nodes = {node for link in links for node in link}
@@ -116,20 +97,19 @@ def absence_clause(absences: Sequence[Absence], links: Collection[Link], labels:
     if is_past and len(unnamed_nodes) > 1 and _is_rolling_restart(absences):
         return labels.clause("{node} restarted in turn", unnamed_nodes)
 
+    templates = _PAST_TEMPLATES if is_past else _PRESENT_TEMPLATES
     nodes_by_kind = _nodes_by_kind(absences, is_past=is_past)
     clauses = []
-    for kind, templates in _TEMPLATES.items():
+    for kind in _KINDS:
         # A node with several absences is named only for the worst.
         nodes = nodes_by_kind.get(kind, set()) & unnamed_nodes
         if not nodes:
             continue
         unnamed_nodes -= nodes
-        if templates is None:
+        if kind == PARTITIONED:
             clauses.append(_partition_clause(nodes, links, labels, is_past=is_past))
-        elif is_past:
-            clauses.append(labels.clause(templates.past, nodes))
         else:
-            clauses.append(labels.clause(templates.present, nodes))
+            clauses.append(labels.clause(templates[kind], nodes))
     return "; ".join(clauses)
 
 
@@ -143,7 +123,7 @@ def _is_rolling_restart(absences: Sequence[Absence]) -> bool:
 
 
 def _nodes_by_kind(absences: Iterable[Absence], *, is_past: bool) -> dict[str, set[int]]:
-    """Return the nodes by the keys of ``_TEMPLATES``."""
+    """Return the nodes of some absences by the values of ``_KINDS``."""
     nodes_by_kind: dict[str, set[int]] = {}
     for absence in absences:
         kind = past_kind(absence) if is_past else absence.kind

@@ -216,20 +216,19 @@ def _explains(cause: Problem, effect: Problem) -> bool:
 
 def _other_problems(record: Record) -> list[Problem]:
     """Return the problems that are no outages, except those that the steps of an absence describe."""
-    absent_nodes: set[int | None] = {absence.node for absence in record.absences}
-    if absent_nodes:
-        # The problem that all nodes are away has no node.
-        absent_nodes.add(None)
+    absent_nodes = {absence.node for absence in record.absences}
     others = []
     for problem in record.problems:
-        is_described = problem.traits.is_absence and problem.node in absent_nodes
+        # The problem that all nodes are away has no node, and any absence describes it.
+        has_absence = bool(absent_nodes) if problem.node is None else problem.node in absent_nodes
+        is_described = problem.traits.is_absence and has_absence
         if not problem.traits.is_outage and not is_described:
             others.append(problem)
     return others
 
 
 def _problem_steps(problems: Sequence[Problem], labels: Labels) -> Iterator[Step]:
-    """Yield a step for each series of problems that start, and for each that ends in a way with a wording."""
+    """Yield a step for each series of problems that start, and for each that ends if its rule has words for that."""
     starts_by_template: dict[str, list[Problem]] = {}
     ends_by_template: dict[str, list[Problem]] = {}
     for problem in problems:

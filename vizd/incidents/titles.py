@@ -118,7 +118,7 @@ def _new_leaders_clause(cluster: Cluster, absences: Sequence[Absence], *, is_pas
 def present_text(cluster: Cluster, cause: Cause, affected: AffectedShards) -> Text:
     """Return the sentences about the problems that last."""
     # A node that has left in order is worth a word only if shards miss it.
-    absences = [absence for absence in cause.absences if absence.kind != LEFT or affected.clause()]
+    absences = [absence for absence in cause.absences if absence.kind != LEFT or affected.is_any_in_doubt]
     links = current_links(cluster.members, absences)
     if _is_about_absences(cause, absences, sides_of(links)):
         return _present_absences(cluster, cause, _unexplained(absences, cause.problems), links, affected)
@@ -137,42 +137,51 @@ def _present_absences(
     # The title is true since the last of its nodes failed. Confirmed failures count first.
     confirmed = [absence for absence in absences if absence.kind in (DEAD, UNREACHABLE)]
     since_ms = max(absence.failed_ms for absence in confirmed or absences)
-    rest = _absence_details(cluster, absences, links, affected)
-    if _has_several_clauses(title):
-        # It would not be clear which nodes a sentence with "they" is about, so only that about the shards stays.
-        rest = rest[-1:]
+    rest = [_shards_clause(cluster, absences, links, affected)]
+    # After several clauses, it would not be clear which nodes a sentence with "they" is about.
+    if not _has_several_clauses(title):
+        rest.insert(0, _nodes_clause(cluster, absences, affected))
     return Text(title, rest, since_ms, absences=absences, sides=sides_of(links))
 
 
-def _absence_details(
-    cluster: Cluster, absences: Sequence[Absence], links: Collection[Link], affected: AffectedShards
-) -> list[str]:
-    """Return what is known about nodes that are away. The last clause is about their shards."""
+def _nodes_clause(cluster: Cluster, absences: Sequence[Absence], affected: AffectedShards) -> str:
+    """Return what else is known about nodes that are away; an empty string if there is nothing useful."""
     if affected.stopped:
-        return [affected.clause()]
+        return ""
     if affected.at_risk:
         # "They may still work" would take back what the clause about the shards says.
-        if any(absence.kind == SILENT for absence in absences):
-            return [affected.clause()]
-        return [_doubt_clause(absences), affected.clause()]
+        is_any_silent = any(absence.kind == SILENT for absence in absences)
+        return "" if is_any_silent else _doubt_clause(absences)
+    if _are_unwatched(cluster, absences):
+        return inflected("check that --watch has [its address|their addresses]", len(absences))
+    if _are_still_reached(cluster, absences):
+        return inflected("the other nodes still reach [it|them]", len(absences))
+    return _doubt_clause(absences)
 
-    members = cluster.members
-    about_shards = affected.clause() or _new_leaders_clause(cluster, absences)
+
+def _shards_clause(
+    cluster: Cluster, absences: Sequence[Absence], links: Collection[Link], affected: AffectedShards
+) -> str:
+    """Return what it means for the shards that nodes are away; an empty string if nothing can be said yet."""
+    if affected.stopped or affected.at_risk:
+        return affected.clause()
+    if affected.unseen and _are_still_reached(cluster, absences) and not _are_unwatched(cluster, absences):
+        return shard_count("{shards} that the daemon can't see probably [takes|take] writes", len(affected.unseen))
+    clause = affected.clause() or _new_leaders_clause(cluster, absences)
     # Nodes that only seem partitioned may be frozen, and their shards about to notice it.
-    if not about_shards and not links and _do_all_shards_take_writes(cluster):
-        about_shards = "all shards take writes"
+    if not clause and not links and _do_all_shards_take_writes(cluster):
+        return "all shards take writes"
+    return clause
 
-    nodes = {absence.node for absence in absences}
-    if nodes <= members.unwatched and all(absence.kind == SILENT for absence in absences):
-        about_nodes = inflected("check that --watch has [its address|their addresses]", len(absences))
-    elif all(members.is_still_reached(node) for node in nodes):
-        about_nodes = inflected("the other nodes still reach [it|them]", len(absences))
-        if affected.unseen:
-            template = "{shards} that the daemon can't see probably [takes|take] writes"
-            about_shards = shard_count(template, len(affected.unseen))
-    else:
-        about_nodes = _doubt_clause(absences)
-    return [about_nodes, about_shards]
+
+def _are_unwatched(cluster: Cluster, absences: Sequence[Absence]) -> bool:
+    """Return whether the nodes may send no data only because no watcher has their addresses."""
+    unwatched = cluster.members.unwatched
+    return all(absence.kind == SILENT and absence.node in unwatched for absence in absences)
+
+
+def _are_still_reached(cluster: Cluster, absences: Sequence[Absence]) -> bool:
+    return all(cluster.members.is_still_reached(absence.node) for absence in absences)
 
 
 def _do_all_shards_take_writes(cluster: Cluster) -> bool:
