@@ -6,12 +6,12 @@ what the passing of time shows, and makes new verdicts about the nodes whose evi
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
-from statistics import median_low
 
 from msgspec.structs import replace
 
 from vizd.eventlog.window import CLOSED, INTERRUPTED, SILENT, PublisherId
 from vizd.verdicts.absent_nodes import AbsentNodes
+from vizd.verdicts.daemon_load import update_load
 from vizd.verdicts.event import NEVER_MS, Event, LogTime
 from vizd.verdicts.node_evidence import FormerMember, Member
 from vizd.verdicts.node_verdict import NodeJudge
@@ -40,17 +40,9 @@ _HEALING_MS = 6_000
 _CATCHING_UP_MS = 20_000
 """A watched node that has restarted counts for majorities after this time. In a recording, its shards took writes again
 after up to 15 s."""
-_LATE_MS = 1_000
-"""The daemon is late if the messages of most nodes lag by more than this. From here on, the rule ``clock-skew`` would
-by default mistake the lag for wrong clocks."""
 _CURRENT_AFTER_MS = 2_000
 """After a loss or a wait, the events of a node count as complete again after this time. A node reports further losses
 within a second."""
-_OVERLOAD_DECAY = 2
-"""``LogTime.overload`` rises by 1 in each second in which a node waits, and falls by this much in each other second.
-It falls faster than it rises, so that single bursts do not add up."""
-_MAX_OVERLOAD = 5
-"""The limit of ``LogTime.overload``. From here, an overload outlasts a pause of 2 s."""
 _MAX_EVENT_AGE_MS = 10_000
 """If the skew of a node is not known, an event that seems older than this is taken to come from a wrong clock."""
 
@@ -311,21 +303,8 @@ class Members:
                 self.forget(node, by_operator=False)
             elif self.absent.is_outdated(node):
                 self._to_judge.add(node)
-        self._measure_delays()
+        update_load(self._time, self.evidence.values())
         self._expire_former()
-
-    def _measure_delays(self) -> None:
-        """Note in ``LogTime`` whether the daemon is late or overloaded. Call it once a second."""
-        time = self._time
-        members = self.evidence.values()
-        lags_ms = [member.lag_ms for member in members if member.stream == TALKING]
-        # The lag of a single node can't be told from a clock that was set back.
-        lag_ms = median_low(lags_ms) if len(lags_ms) > 1 else 0
-        time.late_ms = lag_ms if lag_ms > _LATE_MS else 0
-        if any(member.is_waiting for member in members):
-            time.overload = min(time.overload + 1, _MAX_OVERLOAD)
-        else:
-            time.overload = max(time.overload - _OVERLOAD_DECAY, 0)
 
     def _end_waits(self, node: int, member: Member) -> None:
         """End the waits of a member whose time is up: for Swim to agree, for catching up, and for a closed port."""
