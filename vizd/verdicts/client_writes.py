@@ -325,22 +325,32 @@ def _continue_series(failures: Failures | None, report: _Report) -> Failures | N
         if not report.unsuccessful:
             return None
         failures = Failures(since_ms=report.at_ms, last_ms=report.at_ms)
-    was_lasting = failures.is_lasting
+    continued = _with_report(failures, report)
+    return None if _has_ended(continued, was_lasting=failures.is_lasting) else continued
 
+
+def _with_report(failures: Failures, report: _Report) -> Failures:
+    """Return a series with one more report, and without those that are too old."""
     kept = [earlier for earlier in failures.reports[-_MAX_REPORTS:] if report.at_ms - earlier.at_ms < _KEPT_MS]
-    failures = replace(failures, reports=(*kept, report))
+    reports = (*kept, report)
     if report.unsuccessful:
-        failures = replace(failures, last_ms=report.at_ms, count=failures.count + 1, succeeding_ms=None)
-    elif failures.succeeding_ms is None:
-        failures = replace(failures, succeeding_ms=report.at_ms)
-    elif report.at_ms - failures.succeeding_ms >= failures.recovery_ms:
-        return None
+        return replace(failures, reports=reports, last_ms=report.at_ms, count=failures.count + 1, succeeding_ms=None)
+    if failures.succeeding_ms is None:
+        return replace(failures, reports=reports, succeeding_ms=report.at_ms)
+    return replace(failures, reports=reports)
 
+
+def _has_ended(failures: Failures, *, was_lasting: bool) -> bool:
+    """Return whether the newest report of a series ends it.
+
+    :param was_lasting: ``Failures.is_lasting`` before that report.
+    """
+    report = failures.reports[-1]
+    if failures.succeeding_ms is not None and report.at_ms - failures.succeeding_ms >= failures.recovery_ms:
+        return True
     if report.unsuccessful and not was_lasting:
         # Stray failures must not prolong a series that a short burst has started.
         are_stray = _STRAY_FAILURE_RATIO * report.unsuccessful < report.succeeded
-        has_ended = are_stray or failures.percent < _FAILING_PERCENT
-    else:
-        # Half the limit, so that a series does not end and start again and again at a share near it.
-        has_ended = failures.percent < _FAILING_PERCENT // 2
-    return None if has_ended else failures
+        return are_stray or failures.percent < _FAILING_PERCENT
+    # Half the limit, so that a series does not end and start again and again at a share near it.
+    return failures.percent < _FAILING_PERCENT // 2

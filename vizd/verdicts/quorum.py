@@ -234,14 +234,7 @@ def _count(members: Members, replicas: _Replicas) -> Quorum:
     unseen = by_liveness[VOUCHED] + by_liveness[UNSEEN]
     unknown = _count_unknown(members, replicas, by_liveness)
 
-    # The most replicas that could work with each voter as their leader, itself included: all that may run, except
-    # where a talking node has confirmed through Swim that it can't reach an unseen one.
-    running_count = len(seen) + len(unseen) + unknown.possibly_alive
-    follower_counts = {}
-    for node in seen:
-        follower_counts[node] = running_count - sum(1 for other in unseen if _has_confirmed(members, node, other))
-    for node in unseen:
-        follower_counts[node] = running_count - sum(1 for other in seen if _has_confirmed(members, other, node))
+    follower_counts = _count_followers(members, seen, unseen, unknown_count=unknown.possibly_alive)
     may_lead = tuple(node for node in unseen if follower_counts[node] > replicas.size // 2)
 
     storing = [node for node in seen if node not in replicas.stalled and node not in replicas.unopened]
@@ -262,6 +255,22 @@ def _count(members: Members, replicas: _Replicas) -> Quorum:
         may_lead=may_lead,
         may_have_unseen_leader=bool(may_lead) or unknown.may_be_unseen,
     )
+
+
+def _count_followers(members: Members, seen: list[int], unseen: list[int], unknown_count: int) -> dict[int, int]:
+    """Return for each voter that may run the most replicas that could work with it as their leader, itself included.
+
+    These are all that may run, except where a talking node has confirmed that it can't reach an unseen one.
+
+    :param unknown_count: the number of replicas that may run, and whose nodes are not known.
+    """
+    running_count = len(seen) + len(unseen) + unknown_count
+    counts = {}
+    for node in seen:
+        counts[node] = running_count - sum(1 for other in unseen if _has_confirmed(members, node, other))
+    for node in unseen:
+        counts[node] = running_count - sum(1 for other in seen if _has_confirmed(members, other, node))
+    return counts
 
 
 def _count_unknown(members: Members, replicas: _Replicas, by_liveness: Mapping[str, list[int]]) -> _UnknownReplicas:
