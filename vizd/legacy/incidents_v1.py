@@ -15,7 +15,7 @@ from vizd.eventlog.window import Position
 from vizd.incidents.absences import Absences
 from vizd.incidents.incident import Headline, Impact, Incident
 from vizd.incidents.keyframe import IncidentsHeader, StoredIncidents
-from vizd.incidents.record import RULES_BY_NAME, Problem, Record, case_key_of
+from vizd.incidents.record import RULES_BY_NAME, Problem, Record, case_key_of, nodes_of
 from vizd.incidents.spans import join_spans
 from vizd.incidents.versions import History
 from vizd.legacy.tables_v1 import incidents_codec, rows_of
@@ -144,8 +144,7 @@ def _add_absences(header: IncidentsHeader, cluster: Cluster) -> None:
     header.absence_count = absences.count
     header.absences = list(absences.newest.values())
     for record in header.records:
-        absent_nodes = {problem.node for problem in record.lasting if problem.traits.is_absence}
-        for node in absent_nodes:
-            absence = None if node is None else absences.newest.get(node)
-            if absence is not None and absence.incident is None:
+        absent_nodes = nodes_of(problem for problem in record.lasting if problem.traits.is_absence)
+        for absence in absences.of_nodes(absent_nodes):
+            if absence.incident is None:
                 record.add_absence(absence)

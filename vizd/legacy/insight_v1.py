@@ -25,7 +25,6 @@ from vizd.verdicts.event import LogTime
 from vizd.verdicts.leaders import ENDED_PROCESS, Election, RaftEvidence
 from vizd.verdicts.node_evidence import Member
 from vizd.verdicts.phrases import short_name
-from vizd.verdicts.replicas import ReplicaEvidence
 from vizd.verdicts.reports import EndedReport, Report
 from vizd.verdicts.shard_evidence import Shard
 from vizd.verdicts.status import (
@@ -68,6 +67,17 @@ class OldHeader(Struct, array_like=True, tag="place"):
     trimmed_ms: int
     changes: int
     seen: set[str]
+
+    def converted(self, status_changes: int) -> InsightHeader:
+        """Return the header in the current format, which also has the number of changes of statuses."""
+        time = LogTime(
+            now_ms=self.now_ms,
+            window_start_ms=self.start_ms,
+            position=self.position,
+            second=self.second,
+            previous_second=self.second_before,
+        )
+        return InsightHeader(time, findings=self.changes, statuses=status_changes, seen=self.seen)
 
 
 class _Statuses(Struct, array_like=True, tag="statuses"):
@@ -139,23 +149,19 @@ def read_insight(pieces: Sequence[bytes], incident_pieces: Callable[[], Iterable
     :raises ValueError: ``pieces`` can't be read.
     """
     old_header, contents = codec.decode_with_header(OldHeader, pieces)
-    evidence = Evidence()
-
-    status_changes = 0
-    for content in contents:
-        if isinstance(content, _Statuses):
-            status_changes += content.changes
-            evidence.statuses_before += map(_converted_status, content.before)
-            evidence.statuses += map(_converted_status, content.log)
-
     members = _read_members(contents, old_header.now_ms)
-    evidence.members = list(members.items())
+    evidence = Evidence(members=list(members.items()))
+    old_statuses = [content for content in contents if isinstance(content, _Statuses)]
+    for statuses in old_statuses:
+        evidence.statuses_before += map(_converted_status, statuses.before)
+        evidence.statuses += map(_converted_status, statuses.log)
     shards = {
         leader.status.shard: Shard(old_header.second, leadership=_leadership(leader, members))
         for leader in _read_leaders(contents, old_header.now_ms)
     }
 
     replica_rows: list[_ReplicaRow] = []
+    # Damage in the part ``incidents`` must not cost the findings. Later events replace what is missing then.
     with suppress(ValueError):
         tables = list(incidents_codec.decode_pieces(incident_pieces()))
         reports: Iterable[Report] = rows_of(tables, "reports", Report)
@@ -164,15 +170,8 @@ def read_insight(pieces: Sequence[bytes], incident_pieces: Callable[[], Iterable
         replica_rows = list(rows_of(tables, "copies", _ReplicaRow))
     _add_replicas(shards, replica_rows, old_header.second)
 
-    time = LogTime(
-        now_ms=old_header.now_ms,
-        window_start_ms=old_header.start_ms,
-        position=old_header.position,
-        second=old_header.second,
-        previous_second=old_header.second_before,
-    )
     return StoredInsight(
-        header=InsightHeader(time, findings=old_header.changes, statuses=status_changes, seen=old_header.seen),
+        header=old_header.converted(status_changes=sum(statuses.changes for statuses in old_statuses)),
         evidence=evidence,
         shards=list(shards.items()),
         rule_contents=[content for content in contents if _is_still_of_a_rule(content)],
@@ -210,16 +209,18 @@ def _read_members(contents: Sequence[Any], now_ms: int) -> dict[int, Member]:
     processes: Iterable[tuple[int, Node]] = rows_of(contents, "processes", tuple[int, Node])
     for number, node in processes:
         if node.connected:
-            members[number] = Member(now_ms, node.name, node.incarnation, TALKING)
+            members[number] = Member(stream_ms=now_ms, name=node.name, incarnation=node.incarnation, stream=TALKING)
         else:
             away_ms = node.away_ms or now_ms
-            members[number] = Member(away_ms, node.name, node.incarnation, ENDED, away_ms=away_ms)
+            members[number] = Member(
+                stream_ms=away_ms, name=node.name, incarnation=node.incarnation, stream=ENDED, away_ms=away_ms
+            )
 
     times_ms: dict[int, int] = dict(rows_of(contents, "swim_ms", tuple[int, int]))
     swim_kinds: Iterable[tuple[int, str]] = rows_of(contents, "swim", tuple[int, str])
     for number, kind in swim_kinds:
         reported_ms = times_ms.get(number, now_ms)
-        member = members.setdefault(number, Member(now_ms))
+        member = members.setdefault(number, Member(stream_ms=now_ms))
         member.is_alive = kind == "Alive"
         member.is_dead = kind == "Confirm" and member.stream != TALKING
         member.left_ms = reported_ms if kind == "Leave" else None
@@ -266,9 +267,8 @@ def _add_replicas(shards: dict[int, Shard], rows: Iterable[_ReplicaRow], now_s: 
     """Add the stored replicas to ``shards``, and the shards that are known only from them."""
     for node, numbers, slots in rows:
         for number, slot in zip(numbers, slots, strict=False):
-            group = shards.setdefault(number, Shard(now_s)).group
-            group.add_replica(node, now_s)
+            group = shards.setdefault(number, Shard(seen_s=now_s)).group
+            replica = group.add_replica(node, now_s)
             # A group that is full does not take the replica.
-            if node in group.replicas:
-                seen_s = slot * _SLOT_S
-                group.replicas[node] = ReplicaEvidence(seen_s, seen_s)
+            if replica is not None:
+                replica.first_s = replica.seen_s = slot * _SLOT_S
