@@ -112,6 +112,7 @@ class Incidents:
     def _refresh_records(self) -> None:
         """Bring the records of the open incidents up to date after a change of problems or verdicts."""
         now_ms = self._time.now_ms
+        self._descriptions.note_change(self._groups.records.values())
         self._groups.adopt_restarts()
         self._groups.adopt_further_failures()
         self._end_merged(now_ms)
@@ -119,7 +120,6 @@ class Incidents:
             record.update_state(now_ms)
             record.update_links(current_links(self._cluster.members, record.absences), now_ms)
             count_outages(record, self._cluster.statuses, now_ms)
-        self._descriptions.note_change(self._groups.records.values())
 
     def _end_merged(self, now_ms: int) -> None:
         """End the incidents that have become a part of others. One that has no version yet just disappears."""
@@ -183,7 +183,7 @@ class Incidents:
             self._refresh_records()
 
     def _end(self, record: Record, now_ms: int) -> list[Problem]:
-        """End an incident. Return its lesser problems that last."""
+        """End an incident. Return its problems that last: a critical incident does not wait for lesser ones."""
         left_over = self._groups.remove_record(record)
         self._descriptions.drop_incident(record.id)
         incident = describe(record, self._cluster, is_open=False)

@@ -7,7 +7,8 @@ For a new problem, ``suspects`` finds the nodes that can explain it, and ``relat
 The problem joins the oldest of these, and the others are merged into that one. If there is none, it opens an incident.
 """
 
-from collections.abc import Iterable
+from collections import deque
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -52,7 +53,7 @@ class Groups:
         self._closes_after_ms = closes_after_ms
         self._lasting: dict[_CaseId, tuple[Record, Problem]] = {}
         """The problems that last, each with its incident."""
-        self._merges: list[Merge] = []
+        self._merges: deque[Merge] = deque()
 
     def restore(self, records: Iterable[Record]) -> None:
         """Restore the incidents of a keyframe, after the absences."""
@@ -171,11 +172,10 @@ class Groups:
         self._note_lasting(record, other.problems)
         self._merges.append(Merge(part_id=other.id, whole_id=record.id))
 
-    def take_merges(self) -> list[Merge]:
-        """Return the merges since the last call, in order."""
-        merges = self._merges
-        self._merges = []
-        return merges
+    def take_merges(self) -> Iterator[Merge]:
+        """Yield the merges that were not taken yet, in order."""
+        while self._merges:
+            yield self._merges.popleft()
 
     def remove_record(self, record: Record) -> list[Problem]:
         """Remove an incident that has ended. Return copies of its problems that last, for another incident.
