@@ -9,7 +9,6 @@ stopped. This module tells the two apart by two comparisons (``docs/reference/ve
 
 from bisect import bisect_left
 from collections.abc import Callable, Collection, Iterable, Sequence
-from typing import NamedTuple
 
 import msgspec
 
@@ -17,8 +16,9 @@ from vizd.state.timeline.fold import Timeline
 from vizd.state.timeline.readings import StorageReading
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.members import Members
+from vizd.verdicts.status import LEFT, PARTITIONED, Statuses
 
-__all__ = ["IDLE", "QUIET", "Disks", "NodeFsyncs", "PauseQueries"]
+__all__ = ["IDLE", "QUIET", "Disks", "NodeFsyncs"]
 
 # The states of a node whose steady fsyncs have ended.
 QUIET = "quiet"
@@ -52,6 +52,9 @@ cluster without clients does not stay in doubt. The price is the same verdict if
 _TOGETHER_MS = 15_000
 """A failure that starts within this time of the last fsync may explain a pause. Some are noticed only after 10 s."""
 
+_FindPeers = Callable[[int, int], set[int]]
+"""Takes a node and a time in milliseconds. Returns the replicas of the shards for which it has had fsyncs since."""
+
 
 class NodeFsyncs(msgspec.Struct, array_like=True):
     """The fsyncs of one node.
@@ -72,24 +75,13 @@ class NodeFsyncs(msgspec.Struct, array_like=True):
     pause: str = ""
 
 
-class PauseQueries(NamedTuple):
-    """The functions of ``Shards`` that help to explain a pause. They are costly, and are called only if there is one.
-
-    :ivar failures_ms: returns a new list of the times at which the ongoing failures of nodes and shards started.
-    :ivar peers: takes a node and a time in milliseconds, and returns the replicas of the shards for which the node has
-        had fsyncs since then.
-    """
-
-    failures_ms: Callable[[], list[int]]
-    peers: Callable[[int, int], set[int]]
-
-
 class Disks(dict[int, NodeFsyncs]):
     """The fsyncs of each node that has reported some, by the number of the node, and what they say about its disk."""
 
-    def __init__(self, time: LogTime, members: Members, timeline: Timeline) -> None:
+    def __init__(self, time: LogTime, statuses: Statuses, members: Members, timeline: Timeline) -> None:
         super().__init__()
         self._time = time
+        self._statuses = statuses
         self._members = members
         self._timeline = timeline
 
@@ -184,7 +176,7 @@ class Disks(dict[int, NodeFsyncs]):
 
     # Verdicts.
 
-    def judge_pauses(self, queries: PauseQueries) -> list[int]:
+    def judge_pauses(self, find_peers: _FindPeers) -> list[int]:
         """Judge the nodes without recent fsyncs. Call it once a second. Return those whose state has changed."""
         paused = {node for node, disk in self.items() if disk.pause or self._has_paused(node, disk)}
         # Usually there is nothing to judge: no node has paused, or only idle ones, which stay idle until an fsync.
@@ -192,14 +184,12 @@ class Disks(dict[int, NodeFsyncs]):
             return []
         before = {node: self._state(node) for node in paused}
 
-        failures_ms = queries.failures_ms()
-        failures_ms += [disk.fsync_ms for node, disk in self.items() if self.has_missed_writes(node)]
-        failures_ms.sort()
+        failures_ms = self._failures_ms()
         for node in paused:
             self[node].pause = self._judge_pause(self[node], failures_ms)
 
         quiet = [node for node in paused if self[node].pause == QUIET]
-        if quiet and self._have_stopped_alone(quiet, queries):
+        if quiet and self._have_stopped_alone(quiet, find_peers):
             # From now on they count as stopped, just as if they had missed the writes of their leaders.
             for node in quiet:
                 self[node].missed = _NODE_MISSED_SECONDS
@@ -244,6 +234,21 @@ class Disks(dict[int, NodeFsyncs]):
         fsync_count = sum(reading.bins.values())
         return fsync_count / (to_s - from_s)
 
+    def _failures_ms(self) -> list[int]:
+        """Return when each ongoing failure of a node, a disk or a shard started, in order."""
+        failures_ms = [disk.fsync_ms for node, disk in self.items() if self.has_missed_writes(node)]
+        for node, node_status in self._statuses.nodes.items():
+            # This counts even a node that Swim does not suspect. If writes ended with its stream, it has failed.
+            if self._members.is_away(node) and node_status.verdict != LEFT:
+                failures_ms.append(self._members.last_away_ms([node]))
+            if node_status.verdict == PARTITIONED:
+                failures_ms.append(node_status.since_ms)
+        if self._statuses.shards_by_reason["no-leader"]:
+            statuses = self._statuses.shards.values()
+            # A set, because many shards lose their leader at the same time.
+            failures_ms += {status.since_ms for status in statuses if status.writes_reason == "no-leader"}
+        return sorted(failures_ms)
+
     def _judge_pause(self, disk: NodeFsyncs, failures_ms: Sequence[int]) -> str:
         """Return the state of a node whose steady fsyncs have ended.
 
@@ -262,7 +267,7 @@ class Disks(dict[int, NodeFsyncs]):
             return IDLE
         return QUIET
 
-    def _have_stopped_alone(self, quiet: Collection[int], queries: PauseQueries) -> bool:
+    def _have_stopped_alone(self, quiet: Collection[int], find_peers: _FindPeers) -> bool:
         """Return whether the quiet nodes are a part of the cluster that has stopped while another part continues.
 
         The two parts must share no shard. Then no leader can show that the disks of the quiet nodes hang. If a node
@@ -273,7 +278,7 @@ class Disks(dict[int, NodeFsyncs]):
         if not any(self._members.has_current_fsyncs(node) for node in writing):
             return False
         for node in quiet:
-            peers = queries.peers(node, self[node].run_ms or 0)
+            peers = find_peers(node, self[node].run_ms or 0)
             if not writing.isdisjoint(peers):
                 return False
         return True

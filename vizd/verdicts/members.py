@@ -122,6 +122,11 @@ class Members:
         member = self.evidence.get(node)
         return member is not None and member.stream == TALKING
 
+    def is_away(self, node: int) -> bool:
+        """Return whether a node is a member, and is missing. See ``Member.is_away``."""
+        member = self.evidence.get(node)
+        return member is not None and member.is_away
+
     def is_watched(self, node: int) -> bool:
         """Return whether a watcher publishes for a node."""
         member = self.evidence.get(node)

@@ -18,7 +18,7 @@ from vizd.state.snapshots import CopiedDict
 from vizd.state.timeline.fold import Timeline
 from vizd.verdicts.client_writes import ClientWrites
 from vizd.verdicts.departures import Departures, last_reports_s
-from vizd.verdicts.disks import Disks, NodeFsyncs, PauseQueries
+from vizd.verdicts.disks import Disks, NodeFsyncs
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.leaders import read_claim, read_election
 from vizd.verdicts.members import GONE, Members
@@ -27,7 +27,7 @@ from vizd.verdicts.replicas import Group
 from vizd.verdicts.shard_evidence import Shard
 from vizd.verdicts.shard_index import ShardIndex
 from vizd.verdicts.shard_verdict import ShardJudge
-from vizd.verdicts.status import FORGOTTEN, LEFT, PARTITIONED, ShardStatus, Statuses
+from vizd.verdicts.status import FORGOTTEN, ShardStatus, Statuses
 
 __all__ = ["Shards"]
 
@@ -70,7 +70,7 @@ class Shards:
         :param election_ms: a shard that has had no leader for this time takes no writes.
         """
         self.evidence: CopiedDict[int, Shard] = CopiedDict(tuple[int, Shard])
-        self.disks = Disks(time, members, timeline)
+        self.disks = Disks(time, statuses, members, timeline)
         self.quorums = Quorums(members, self.disks, replication_factor)
         # The two objects depend on each other. ``Members`` is created first, so it gets this function only now.
         members.has_replicas = lambda node: bool(self.of_node(node))
@@ -364,41 +364,6 @@ class Shards:
         quorum = self.quorums.of(self.evidence[number])
         return quorum.is_majority(quorum.working)
 
-    def _is_away(self, node: int) -> bool:
-        member = self._members.get(node)
-        return member is not None and member.is_away
-
-    # Nodes without fsyncs.
-
-    def _judge_disks(self) -> None:
-        queries = PauseQueries(failures_ms=self._failures_ms, peers=self._peers)
-        for node in self.disks.judge_pauses(queries):
-            self._to_judge |= self.of_node(node)
-
-    def _failures_ms(self) -> list[int]:
-        """Return when each ongoing failure of a node or a shard started. A node that has left has not failed."""
-        failures_ms = []
-        for node, node_status in self._statuses.nodes.items():
-            # This counts even a node that Swim does not suspect. If writes ended with its stream, it has failed.
-            if self._is_away(node) and node_status.verdict != LEFT:
-                failures_ms.append(self._members.last_away_ms([node]))
-            if node_status.verdict == PARTITIONED:
-                failures_ms.append(node_status.since_ms)
-        if self._statuses.shards_by_reason["no-leader"]:
-            statuses = self._statuses.shards.values()
-            # A set, because many shards lose their leader at the same time.
-            failures_ms += {status.since_ms for status in statuses if status.writes_reason == "no-leader"}
-        return failures_ms
-
-    def _peers(self, node: int, from_ms: int) -> set[int]:
-        """Return the replicas of the shards for which a node has had fsyncs since an instant."""
-        peers: set[int] = set()
-        for number in self.of_node(node):
-            replicas = self.evidence[number].group.replicas
-            if node in replicas and replicas[node].fsync_s >= from_ms // 1_000:
-                peers.update(replicas)
-        return peers
-
     # Replicas that have moved, and shards that were deleted. No event reports either.
 
     def _remove_replaced(self, group: Group) -> None:
@@ -406,7 +371,7 @@ class Shards:
         size = self.quorums.size_of(group)
         if len(group.replicas) <= size:
             return
-        away = [node for node in group.replicas if self._is_away(node)]
+        away = [node for node in group.replicas if self._members.is_away(node)]
         gone = [node for node in away if self._members.liveness(node) == GONE]
         removed = group.remove_replaced(size, self._time.second, away=away, gone=gone)
         if removed:
@@ -466,11 +431,21 @@ class Shards:
     def _process_second(self) -> None:
         # In an oversized group, time alone can show which replica was replaced.
         self._to_judge |= self._index.oversized
-        self._judge_disks()
+        for node in self.disks.judge_pauses(self._peers):
+            self.reconsider_node(node)
         if self._is_new_interval(_REFRESH_S):
             self._refresh_watched()
         if self._is_new_interval(_SWEEP_S):
             self._remove_departed()
+
+    def _peers(self, node: int, from_ms: int) -> set[int]:
+        """Return the replicas of the shards for which a node has had fsyncs since an instant."""
+        peers: set[int] = set()
+        for number in self.of_node(node):
+            replicas = self.evidence[number].group.replicas
+            if node in replicas and replicas[node].fsync_s >= from_ms // 1_000:
+                peers.update(replicas)
+        return peers
 
     def _is_new_interval(self, interval_s: int) -> bool:
         """Return whether the time has crossed a multiple of ``interval_s`` since the previous window."""
