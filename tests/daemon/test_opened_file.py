@@ -144,6 +144,20 @@ class ExactFileTests(SynchronousTestCase):
         self.assertIn(b'norikv_vizd_nodes{verdict="dead"} 2.0', served.get("/metrics").body)
         self.assertEqual([served.get(each).status for each in ("/health", "/ready", "/")], [200] * 3)
 
+    def test_the_websocket_has_a_change_in_the_last_window_of_the_file(self) -> None:
+        cluster = LoggedCluster()
+        cluster.connect(1, 2, 3)
+        cluster.happen(fsyncs(1), length_ms=2_000)
+        cluster.kill(3)
+        cluster.happen(fsyncs(1), length_ms=5_000)
+        cluster.kill(2)
+        cluster.restart(2)
+        file = serve_log(cluster.log, cluster.folds).get("/api/export").body
+        for content in (file, without_folds(file)):
+            incidents = serve_file(content).parts.incidents
+            self.assertEqual(incidents.newest_summary().nodes["up"], 2)
+            self.assertEqual(incidents.newest_summary(), incidents.summary())
+
     def test_incidents_of_other_times_are_not_in_the_file(self) -> None:
         cluster = LoggedCluster()
         cluster.connect(1, 2)

@@ -151,6 +151,8 @@ def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFil
         folds.cluster.rewind(log.head, log.latest_ms)
         folds.insight.rewind(log.head, log.latest_ms)
         folds.incidents.rewind(log.latest_ms)
+    else:
+        folds.incidents.flush()
     return LoadedFile(log, folds, header.settings, _file_info(log, content, exact=header.exact), stored_folds)
 
 
@@ -253,6 +255,7 @@ def _load_without_folds(content: FileContent) -> Steps[LoadedFile]:
             folds.fold(window, oldest_ms=None)
         yield
     builder.seal_block()
+    folds.incidents.flush()
     _trim_to_log(folds, log)
     return LoadedFile(log, folds, settings, _file_info(log, content, exact=False), stored_folds=None)
 

@@ -109,6 +109,11 @@ class Incidents:
         if time.is_new_second or self._is_update_due():
             self._update()
 
+    def flush(self) -> None:
+        """Make the versions of a change that waits for the next update. Call it if no further window follows."""
+        if self._descriptions.changed_ms is not None:
+            self._make_versions(self._time.now_ms)
+
     def _refresh_records(self) -> None:
         """Bring the records of the open incidents up to date after a change of problems or verdicts."""
         now_ms = self._time.now_ms
