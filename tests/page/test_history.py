@@ -17,6 +17,9 @@ from tests.support.processes.daemon import Daemon
 SECOND_MS = 1_000
 MANY_EVENTS = 6_000
 """More than an answer of ``/api/history`` that the page requests."""
+MOVE_PAGES = 8
+EVENTS_PER_MOVE_PAGE = 5_000
+"""The limits in ``net/history-fetch.js``."""
 _STOP_HISTORY = """
 const plainFetch = fetch;
 window.fetch = (url, options) => String(url).includes("api/history") ? new Promise(() => {}) : plainFetch(url, options);
@@ -59,6 +62,26 @@ class ManyEventsTests(PageTestCase):
 
     def test_the_newest_events_before_an_earlier_time_are_listed(self) -> None:
         self.assert_newest_event_is_first(f"/?events=true&at={self.newest_ms + 1}")
+
+    def test_a_shard_with_many_events_lists_its_newest_one(self) -> None:
+        votes = (event_json("Raft.VoteReq", shard=7, term=100) | {"from": 1} for _ in range(MANY_EVENTS))
+        self.tell(self.node, *votes)
+        self.tell(self.node, event_json("Shard.Plan", shard=7))
+        page = self.open("/?shard=7")
+        page.wait_for("the move is listed", lambda: "move planned" in page.part("shard"))
+
+
+class ManyMovesTests(PageTestCase):
+    def test_the_newest_move_is_listed_after_more_events_than_the_page_requests(self) -> None:
+        node = self.connect()
+        self.tell(node, alive(1), elected(1, 1), elected(7, 1))
+        for _ in range(MOVE_PAGES + 1):
+            self.tell(node, *[event_json("Shard.Plan", shard=1)] * EVENTS_PER_MOVE_PAGE)
+        self.tell(node, event_json("Shard.Plan", shard=7))
+        for kind in ("SnapshotStart", "SnapshotDone", "Cutover"):
+            self.tell(node, event_json(f"Shard.{kind}", shard=7))
+        page = self.open()
+        page.wait_for("the move is listed", lambda: "Shard 7 was moved." in page.part("calm"))
 
 
 class RecordedTests(PageTestCase):

@@ -1,5 +1,6 @@
 /** Keyboard shortcuts. They work unless the focus is in an input field. The wall has none, so that it stays live. */
 import { clamp } from "./data/lists.js";
+import { showHelp } from "./frame/help.js";
 import { WINDOWS_S } from "./time.js";
 
 /** Let the keys in `ACTIONS` control `page`. */
@@ -57,13 +58,13 @@ const ACTIONS = {
   Escape: closeMenuOrPanel,
   p: (page) => page.toIncident(-1),
   n: (page) => page.toIncident(1),
-  i: (page) => page.openIncidents(),
-  e: (page) => page.openEvents(),
+  i: (page) => page.toggleIncidents(),
+  e: (page) => page.toggleEvents(),
   r: (page) => page.scene.share.copyReport(),
   c: (page) => page.scene.share.copyLink(),
   s: (page) => page.scene.share.saveFile(),
   "/": (page) => page.events.focusFilter(),
-  "?": (page) => page.scene.controls.help(),
+  "?": showHelp,
   "[": (page) => changeWindow(page, -1),
   "]": (page) => changeWindow(page, 1),
 };

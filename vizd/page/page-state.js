@@ -48,8 +48,8 @@ export class PageState {
   isRefused = false;
   /** Whether the page is shown on a wall (`?wall`). */
   isWall = false;
-  /** The answer of `/api/incidents` about the time `past.at`, and the reachability then. */
-  past;
+  /** The last answer of `/api/incidents` about an earlier time, with this time as `at`, and the `reachability` then. */
+  pastAnswer;
   /** @type {WritePressure} the stalls of an earlier window */
   pastWritePressure;
   /** The node and the step of an incident that the pointer is at. */
@@ -132,14 +132,15 @@ export class PageState {
   }
 
   /** What the daemon has answered about the shown time in the past; undefined: nothing yet. */
-  get pastThen() {
-    const isValid = this.past && Math.abs(this.past.at - this.time.instant) < PAST_HOLDS_MS;
-    return isValid ? this.past : undefined;
+  get #answerForShownTime() {
+    const { pastAnswer, time } = this;
+    const isNear = pastAnswer && Math.abs(pastAnswer.at - time.instant) < PAST_HOLDS_MS;
+    return isNear ? pastAnswer : undefined;
   }
 
   /** The daemon's summary at the shown time; undefined: it has not arrived yet. */
   get summary() {
-    return this.time.isLive ? this.store.incidents.summary : this.pastThen?.summary;
+    return this.time.isLive ? this.store.incidents.summary : this.#answerForShownTime?.summary;
   }
 
   /** Whether answers about the shown time have not arrived yet, so that what is drawn is incomplete. */
@@ -150,12 +151,12 @@ export class PageState {
   /** The incidents at the shown time, as they were then. */
   get incidentsThen() {
     if (this.time.isLive) return [...this.store.incidents.byId.values()];
-    return this.pastThen?.incidents ?? [];
+    return this.#answerForShownTime?.incidents ?? [];
   }
 
   /** The reachability between nodes at the shown time. */
   get reachability() {
-    return this.time.isLive ? this.store.reachability : this.pastThen?.reachability;
+    return this.time.isLive ? this.store.reachability : this.#answerForShownTime?.reachability;
   }
 
   /** The incident that the page shows: the selected one, or the worst one at the shown time. In its newest version. */

@@ -19,17 +19,18 @@ import { readUrl, writeUrl } from "./url.js";
 /** Requests to the daemon wait until the user has not moved in time for this long. */
 const SETTLES_MS = 120;
 /** Browsers limit the rate of URL changes, so the URL is written only after this time without a change. */
-const REMEMBERS_MS = 200;
+const URL_WAIT_MS = 200;
 
 export class Page extends PageState {
   /** The query that was last written to the URL, or waits to be written. */
   #url;
-  #rememberTimer;
-  #settleTimer;
+  #urlTimer;
+  #fetchTimer;
   /** The id of the incident in the URL, until it has been shown. */
   #linkedIncident;
   /** Whether the URL has selected a window or a time. */
   #hasWindow;
+  /** Whether the stream was last told to run. */
   #wasLive = true;
 
   constructor() {
@@ -43,13 +44,14 @@ export class Page extends PageState {
   }
 
   /** Reconnect without waiting for the next retry. */
-  tryNow() {
+  reconnect() {
     this.connection?.open();
     this.invalidate();
   }
 
   /** Draw with the next frame, because the user waits. */
   invalidate() {
+    // Parts can call this while the constructor has not made the scene yet.
     this.scene?.invalidate();
   }
 
@@ -78,7 +80,7 @@ export class Page extends PageState {
    * Open a node in the story, or close it.
    * @param {boolean} isSecond show it beside the node that is open, and not in its place
    */
-  openNode(node, isSecond = false) {
+  toggleNode(node, isSecond = false) {
     const { node: first, secondNode: second } = this.selection;
     const isBeside = isSecond && first !== undefined && first !== node;
     if (isBeside && second === node) this.#open({ node: first });
@@ -88,24 +90,30 @@ export class Page extends PageState {
   }
 
   /** Open a shard in the story, or close it. */
-  openShard(shard) {
+  toggleShard(shard) {
     if (this.selection.shard === shard) this.#open({});
     else this.#open({ shard });
   }
 
   /** Open the list of events, or close it. */
-  openEvents(isOpen = !this.selection.hasEvents) {
-    if (isOpen) this.#open({ hasEvents: true });
-    else this.#open({});
+  toggleEvents() {
+    if (this.selection.hasEvents) this.#open({});
+    else this.openEvents();
   }
 
-  /**
-   * Open the list of all incidents, or close it.
-   * @param {Selected["day"]} [day] open those of this day
-   */
+  openEvents() {
+    this.#open({ hasEvents: true });
+  }
+
+  /** Open the list of all incidents, or close it. */
+  toggleIncidents() {
+    if (this.selection.hasIncidents) this.#open({});
+    else this.openIncidents();
+  }
+
+  /** @param {Selected["day"]} [day] list only the incidents of this day */
   openIncidents(day) {
-    if (this.selection.hasIncidents && !day) this.#open({});
-    else this.#open({ hasIncidents: true, day });
+    this.#open({ hasIncidents: true, day });
   }
 
   /** Compare [from, to] with the time before it, or with an hour earlier. */
@@ -120,7 +128,7 @@ export class Page extends PageState {
   #open(panel) {
     this.selection = { incident: this.selection.incident, ...panel };
     this.fetches.storages.fetch();
-    this.remember();
+    this.updateUrlSoon();
     this.invalidate();
   }
 
@@ -132,7 +140,7 @@ export class Page extends PageState {
     }
     this.selection = { incident: incident.id };
     const end = endOf(incident);
-    this.time.frame(incident.from_ms, end ?? this.time.now);
+    this.time.fitWindow(incident.from_ms, end ?? this.time.now);
     if (lasts(incident)) {
       this.time.goLive();
     } else {
@@ -141,7 +149,7 @@ export class Page extends PageState {
       const visibleEnd = Math.min(end, incident.from_ms + this.time.widthMs);
       this.time.goTo((incident.from_ms + visibleEnd) / 2);
     }
-    this.#moved();
+    this.#timeChanged();
   }
 
   /** Show the incident that the URL names. Called whenever the incidents have arrived; only the first call acts. */
@@ -154,12 +162,12 @@ export class Page extends PageState {
     const isWhole = linked !== undefined && !hasLostItsStart;
     const showsLog = !this.time.file && !LIVE_PAGE;
     // The archive may have what the log has deleted.
-    if (showsLog && !isWhole && !linked?.open) followLink(id, linked !== undefined);
+    if (showsLog && !isWhole && !linked?.open) followLink(id, { isPartlyInLog: linked !== undefined });
     if (!linked) return;
     if (!this.time.isLive) {
       // The link has a time, too. Keep it, and put the window where `openIncident` put it for the link's author.
       this.time.showStart(linked.from_ms);
-      this.settle();
+      this.fetchShownTime();
     } else if (isWhole && !lasts(linked)) {
       this.openIncident(linked);
     }
@@ -167,10 +175,9 @@ export class Page extends PageState {
 
   /** Go to the next incident if `sign` is 1, to the previous one if it is -1. After the newest one, go live. */
   toIncident(sign) {
-    const { time } = this;
     const found = this.incidentBeside(sign);
     if (found) this.openIncident(found);
-    else if (sign > 0 && !time.isLive) this.goLive();
+    else if (sign > 0 && !this.time.isLive) this.goLive();
   }
 
   /** The next incident if `sign` is 1, the previous one if it is -1; undefined: there is none. */
@@ -223,7 +230,7 @@ export class Page extends PageState {
       // The selected incident stays while the time is near it.
       if (distanceMs > this.time.widthMs) this.selection.incident = undefined;
     }
-    this.#moved();
+    this.#timeChanged();
   }
 
   goLive() {
@@ -233,7 +240,7 @@ export class Page extends PageState {
       return;
     }
     this.time.goLive();
-    this.#moved();
+    this.#timeChanged();
   }
 
   togglePlay() {
@@ -244,7 +251,7 @@ export class Page extends PageState {
       time.play();
     } else if (time.isLive || time.isPlaying) {
       time.hold();
-      this.#moved();
+      this.#timeChanged();
     } else {
       time.play();
       this.invalidate();
@@ -254,19 +261,19 @@ export class Page extends PageState {
   setWindow(seconds) {
     this.time.setWindow(seconds);
     this.fetches.plots.fetchWindow();
-    this.remember();
+    this.updateUrlSoon();
     this.invalidate();
   }
 
   setMeasure(field) {
     this.measure = field;
-    this.remember();
+    this.updateUrlSoon();
     this.invalidate();
   }
 
   setUtc(isUtc) {
     zone.isUtc = isUtc;
-    this.remember();
+    this.updateUrlSoon();
     this.invalidate();
   }
 
@@ -274,14 +281,28 @@ export class Page extends PageState {
   close() {
     if (this.hasPanel) this.#open({});
     else this.goLive();
-    this.remember();
+    this.updateUrlSoon();
   }
 
   // The URL.
 
-  /** Save the current view in the URL: after `REMEMBERS_MS`, or at once if `isNow`. */
-  remember(isNow = false) {
-    const search = writeUrl({
+  /** Save the current view in the URL, after `URL_WAIT_MS`. */
+  updateUrlSoon() {
+    const search = this.#currentSearch();
+    if (search === this.#url) return;
+    this.#url = search;
+    clearTimeout(this.#urlTimer);
+    this.#urlTimer = setTimeout(() => replaceSearch(search), URL_WAIT_MS);
+  }
+
+  updateUrlNow() {
+    this.#url = this.#currentSearch();
+    clearTimeout(this.#urlTimer);
+    replaceSearch(this.#url);
+  }
+
+  #currentSearch() {
+    return writeUrl({
       ...this.selection,
       at: this.time.instant,
       seconds: this.time.seconds,
@@ -291,12 +312,6 @@ export class Page extends PageState {
       isUtc: zone.isUtc,
       isWall: this.isWall,
     });
-    if (search === this.#url && !isNow) return;
-    this.#url = search;
-    clearTimeout(this.#rememberTimer);
-    const write = () => history.replaceState(null, "", search || location.pathname);
-    if (isNow) write();
-    else this.#rememberTimer = setTimeout(write, REMEMBERS_MS);
   }
 
   /** Show the view of the URL. A wall ignores its time and selection, so that it stays live. */
@@ -317,24 +332,24 @@ export class Page extends PageState {
   // The shown time.
 
   /** Tell the stream, the list of events and the URL that the shown time has changed, and request its data soon. */
-  #moved() {
+  #timeChanged() {
     const { isLive } = this.time;
     if (this.#wasLive !== isLive) {
       this.#wasLive = isLive;
       this.connection?.setPaused(!isLive);
     }
     this.pastWritePressure = undefined;
-    if (isLive) this.past = undefined;
+    if (isLive) this.pastAnswer = undefined;
     const waitMs = isLive ? 0 : SETTLES_MS;
-    clearTimeout(this.#settleTimer);
-    this.#settleTimer = setTimeout(() => this.settle(), waitMs);
-    this.events.moved();
-    this.remember();
+    clearTimeout(this.#fetchTimer);
+    this.#fetchTimer = setTimeout(() => this.fetchShownTime(), waitMs);
+    this.events.feed.followShownTime();
+    this.updateUrlSoon();
     this.invalidate();
   }
 
   /** Request the data for the shown time. */
-  settle() {
+  fetchShownTime() {
     this.fetches.plots.fetchWindow();
     this.fetches.fetchPast();
     this.fetches.storages.fetch();
@@ -345,6 +360,11 @@ export class Page extends PageState {
   advance(ms) {
     const hasAdvanced = this.time.advance(ms);
     const hasReachedPresent = hasAdvanced && this.time.isLive;
-    if (hasReachedPresent) this.#moved();
+    if (hasReachedPresent) this.#timeChanged();
   }
+}
+
+/** Change the query of the URL without a new entry in the browser's history. */
+function replaceSearch(search) {
+  history.replaceState(null, "", search || location.pathname);
 }

@@ -1,5 +1,6 @@
 /**
- * When the page is drawn, and in which order its parts are: at most once a frame, and only if something has changed.
+ * Decides when the page is drawn, and draws its parts in order. A user action is drawn with the next frame, and new
+ * data a few times a second. Between them, the passing time redraws only the plots of the nodes.
  */
 import { modelAt, nodesAt } from "./data/model.js";
 import { Controls } from "./frame/controls.js";
@@ -31,8 +32,8 @@ export class Scene {
   /** Where the plots and the clock were at the last tick. */
   #pixel;
   #second;
-  /** Whether nothing has changed since the last frame, except that the plots of the nodes have moved. */
-  #isCurrent = false;
+  /** Whether more has changed since the last frame than that the plots of the nodes have moved. */
+  #needsFullFrame = true;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -54,7 +55,7 @@ export class Scene {
 
   /** Draw with the next frame: the user waits for it. */
   invalidate() {
-    this.#isCurrent = false;
+    this.#needsFullFrame = true;
     this.#requestFrame();
   }
 
@@ -71,7 +72,7 @@ export class Scene {
 
   /** Draw everything, but no sooner than `ms` after the last frame. */
   invalidateIn(ms) {
-    this.#isCurrent = false;
+    this.#needsFullFrame = true;
     this.#drawIn(ms);
   }
 
@@ -99,33 +100,33 @@ export class Scene {
 
   #draw(now) {
     const { page } = this;
-    const hasOnlyMoved = this.#isCurrent;
+    const isFullFrame = this.#needsFullFrame;
     this.#frame = undefined;
-    this.#isCurrent = true;
+    this.#needsFullFrame = false;
     if (page.time.isPlaying) {
       page.advance(Math.min(MAX_STEP_MS, now - this.#drawnAt));
       this.invalidate();
     }
     this.#drawnAt = now;
     const model = this.#updateModel();
-    if (!hasOnlyMoved) this.#drawAll(model);
+    if (isFullFrame) this.#drawAll(model);
     else if (!page.isWall && !page.isEmpty) this.nodes.draw(model);
   }
 
   /** Return the cluster at the shown time. Also update the labels of the nodes, and their values at the pointer. */
   #updateModel() {
     const { page } = this;
-    const { time, store, nodeLabels, writePressure, oldestAt } = page;
+    const { time, store, nodeLabels, oldestAt } = page;
     time.oldest = oldestAt;
     const areRenamed = nodeLabels.update(store.clusterHistory.names);
     if (areRenamed) page.events.nodesChanged();
     const at = time.isLive ? page.knownUntil() : time.at;
-    const model = modelAt(store, nodeLabels, writePressure, at, oldestAt, {
+    const model = modelAt(page, at, {
       incidents: page.incidentsThen,
       judgedAt: page.summary?.at_ms ?? undefined,
       isLive: time.isLive,
     });
-    page.readouts = time.hover === undefined ? [] : nodesAt(store, nodeLabels, writePressure, time.hover, oldestAt);
+    page.readouts = time.hover === undefined ? [] : nodesAt(page, time.hover);
     return model;
   }
 

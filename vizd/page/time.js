@@ -102,7 +102,7 @@ export class Time {
   }
 
   /** Show [from, to] in the smallest window that holds it, with `BEFORE_SHARE` of the window before it. */
-  frame(from, to) {
+  fitWindow(from, to) {
     const fits = (seconds) => seconds * 1_000 * (1 - BEFORE_SHARE) >= to - from;
     this.seconds = WINDOWS_S.find(fits) ?? WINDOWS_S.at(-1);
     this.showStart(from);

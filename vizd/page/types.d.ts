@@ -4,9 +4,25 @@ type Store = import("./data/store.js").Store;
 type NodeLabels = import("./data/node-labels.js").NodeLabels;
 type WritePressure = import("./data/write-pressure.js").WritePressure;
 type Model = ReturnType<typeof import("./data/model.js").modelAt>;
+type LeaderChanges = ReturnType<typeof import("./data/leader-changes.js").leaderChangesOf>;
 type Sizes = ReturnType<typeof import("./ui/layout.js").measure>;
 /** A part of the plots. It shows the times from `from` to `to`, and there is data up to `until`. */
 type Plot = Sizes & { y: number; from: number; to: number; until: number; scale: (at: number) => number };
+/** What the plots of the nodes show; `MEASURES` describes the fields of its scale. */
+type Measure = { field: string; shareOf: (value: number) => number; ticks: any[] };
+/** How the canvas of the nodes is divided, in pixels. */
+type RowLayout = {
+  /** The nodes that have a row. */
+  rows: Model["nodes"];
+  rowHeight: number;
+  rowsHeight: number;
+  /** The bands of the raster, if there is one. */
+  bands?: ReturnType<typeof import("./nodes/raster.js").bandsOf>;
+  /** The line between the sides of a partition, if there is one. */
+  partitionY?: number;
+  bottom: number;
+};
+type TimelineLayout = ReturnType<typeof import("./frame/timeline.js").layoutOf>;
 /** What the user has opened in the story. */
 type Selected = {
   incident?: string;

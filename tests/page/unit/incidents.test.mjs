@@ -2,19 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { ClusterHistory } from "../../../vizd/page/data/cluster-history.js";
-import {
-  Incidents,
-  partitionLine,
-  endOf,
-  filtered,
-  isFine,
-  lasts,
-  neighbour,
-  sidesOf,
-  worstOf,
-} from "../../../vizd/page/data/incidents.js";
-import { blocksOf, targetText, targetsOf } from "../../../vizd/page/frame/timeline.js";
-import { changeText, groupChanges } from "../../../vizd/page/story/calm.js";
+import { Incidents, endOf, filtered, isFine, lasts, neighbour, worstOf } from "../../../vizd/page/data/incidents.js";
+import { partitionLine, sidesOf } from "../../../vizd/page/data/partition.js";
+import { blocksOf, targetText, targetsOf } from "../../../vizd/page/frame/incident-blocks.js";
+import { changeText, groupChanges } from "../../../vizd/page/story/other-changes.js";
 
 const step = (at_ms, over = true) => ({ at_ms, text: "It happened.", subject: {}, over });
 const incident = (id, from_ms, more = {}) => ({

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { Series } from "../../../vizd/page/data/series.js";
-import { timeline } from "./said.mjs";
+import { timeline } from "./daemon-data.mjs";
 
 const BASE = 1_765_000_000_000;
 

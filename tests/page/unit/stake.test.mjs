@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { ClusterHistory } from "../../../vizd/page/data/cluster-history.js";
 import { barsOf, tableRows } from "../../../vizd/page/data/shard-table.js";
 import { colourOf, stopsWrites } from "../../../vizd/page/data/stake.js";
-import { shardState, writesKeys, writesText } from "../../../vizd/page/shards/label.js";
+import { shardLabel, shardState, writesKeys, writesText } from "../../../vizd/page/shards/label.js";
 import { nodesText, shortWritesPieces, writesText as countsText } from "../../../vizd/page/text/counts.js";
 
 const summary = (severity, shards) => ({
@@ -50,6 +50,16 @@ test("the history has the time at risk apart from the time that is not known", (
   const status = { shard: 1, state: "unknown", writes: "unknown", writes_reason: "leader-unseen", replicas: [] };
   history.addStatus({ ...status, changed_ms: 0 });
   history.addStatus({ ...status, at_risk: true, changed_ms: 1_500 });
-  assert.deepEqual(history.gapColumns("unknown", 0, 3_000, 3), [1, 1, 0]);
-  assert.deepEqual(history.gapColumns("risk", 0, 3_000, 3), [0, 1, 1]);
+  assert.deepEqual(history.stakeSpans.countByColumn("unknown", 0, 3_000, 3), [1, 1, 0]);
+  assert.deepEqual(history.stakeSpans.countByColumn("risk", 0, 3_000, 3), [0, 1, 1]);
+});
+
+test("each sentence in the label of a shard has one full stop", () => {
+  const byNode = new Map([[3, { verdict: "dead" }]]);
+  const shard = { id: 7, leader: 1, writes: "yes", replicas: [1, 2, 3], detail: "", problem: "Shard 7 flaps." };
+  assert.equal(shardLabel(shard, { byNode }), "Shard 7, led by node 1. It has no spare replica. Shard 7 flaps.");
+  assert.equal(
+    shardLabel({ ...shard, writes: "no" }, { byNode }),
+    "Shard 7, led by node 1. It takes no writes. Shard 7 flaps.",
+  );
 });

@@ -6,7 +6,19 @@ import { NodeLabels } from "../../../vizd/page/data/node-labels.js";
 import { Storage } from "../../../vizd/page/data/storage.js";
 import { Store, placed } from "../../../vizd/page/data/store.js";
 import { shardLabel, shardState } from "../../../vizd/page/shards/label.js";
-import { away, cache, compaction, heat, leaderless, led, moved, node, pressure, stall, timeline } from "./said.mjs";
+import {
+  away,
+  cache,
+  compaction,
+  heat,
+  leaderless,
+  led,
+  moved,
+  node,
+  pressure,
+  stall,
+  timeline,
+} from "./daemon-data.mjs";
 
 const BASE = 1_765_000_000_000;
 
@@ -33,7 +45,7 @@ const batch = (at, ...events) => ({
 function model(of, at) {
   const nodeLabels = new NodeLabels();
   nodeLabels.update(of.clusterHistory.names);
-  return modelAt(of, nodeLabels, of.writePressure, at);
+  return modelAt({ store: of, nodeLabels, writePressure: of.writePressure }, at);
 }
 
 test("an event is shown at its own time, unless its clock is wrong", () => {
@@ -49,7 +61,7 @@ test("the number of the newest change is kept, to ask for later ones", () => {
 
 test("the history is rebuilt from the start of the log, and newer moves are kept", () => {
   const of = store();
-  of.batch(batch(BASE + 5_000, moved(7, "SnapshotStart")));
+  of.applyBatch(batch(BASE + 5_000, moved(7, "SnapshotStart")));
   of.replaceHistory(
     { change: 9, statuses: [led(7, 1, BASE - 5_000), led(7, 2, BASE + 1_000, 1)] },
     [{ ...moved(7, "Plan"), ts: BASE - 5_000 }],
@@ -128,16 +140,16 @@ test("each node has the number of its shards, and each shard the style of its ve
 test("high write pressure is a problem only while writes stall", () => {
   const of = store();
   of.applyStatuses({ change: 1, statuses: [node(3, "up", BASE)] });
-  of.batch(batch(BASE, pressure(3, 0.9, 0.7)));
+  of.applyBatch(batch(BASE, pressure(3, 0.9, 0.7)));
   of.series.take(timeline(BASE - 2_000, 1_000, Array(3).fill(1), { 3: { pressure: Array(3).fill(0.9) } }));
   assert.equal(severityOf(model(of, BASE).byNode.get(3)), 0);
-  of.batch(batch(BASE, stall(3)));
+  of.applyBatch(batch(BASE, stall(3)));
   assert.equal(severityOf(model(of, BASE).byNode.get(3)), 2);
 });
 
 test("a stall ends after five seconds without a stall event", () => {
   const of = store();
-  for (let by = 0; by <= 3_000; by += 500) of.batch(batch(BASE + by, stall(2, 15)));
+  for (let by = 0; by <= 3_000; by += 500) of.applyBatch(batch(BASE + by, stall(2, 15)));
   assert.deepEqual(of.writePressure.stall(2, BASE + 4_000)?.from, BASE);
   assert.equal(of.writePressure.stall(2, BASE + 4_000).files, 15);
   assert.equal(of.writePressure.stall(2, BASE + 9_000), undefined);
@@ -146,9 +158,9 @@ test("a stall ends after five seconds without a stall event", () => {
 test("a late answer does not remove the stalls that the stream has sent meanwhile", () => {
   const of = store();
   const answer = [batch(BASE - 60_000, stall(1)), batch(BASE, stall(1), stall(2), stall(3))];
-  of.batch(answer[1]);
-  of.batch(batch(BASE + 1_000, stall(2, 20), stall(4)));
-  of.batch(batch(BASE + 8_000, stall(3)));
+  of.applyBatch(answer[1]);
+  of.applyBatch(batch(BASE + 1_000, stall(2, 20), stall(4)));
+  of.applyBatch(batch(BASE + 8_000, stall(3)));
   of.replaceWritePressure(answer.map((each) => each.data));
   const spans = (node) =>
     of.writePressure.runs.filter((each) => each.node === node).map((each) => [each.from - BASE, each.to - BASE]);
@@ -170,7 +182,7 @@ test("a late answer does not remove the stalls that the stream has sent meanwhil
 test("the storage details are those of an open node", () => {
   const of = store();
   const storage = opened(of, 2);
-  of.batch(
+  of.applyBatch(
     batch(
       BASE,
       heat(2, 1, 0, 0.2, 1),
@@ -188,7 +200,7 @@ test("the storage details are those of an open node", () => {
 test("a compaction is queued, then running since its start, and removed when it has finished", () => {
   const of = store();
   const storage = opened(of, 2);
-  const say = (by, kind) => of.batch(batch(BASE + by, compaction(2, 1, kind)));
+  const say = (by, kind) => of.applyBatch(batch(BASE + by, compaction(2, 1, kind)));
   say(0, { kind: "Scheduled" });
   assert.equal(storage.compactionsOf(1, BASE)[0].phase, "queued");
   say(1_000, { kind: "Start" });
@@ -204,6 +216,6 @@ test("a compaction is queued, then running since its start, and removed when it 
 test("the rate is computed from the newest complete seconds", () => {
   const of = store();
   of.series.take(timeline(BASE, 1_000, [100, 200, 300, 400, 7]));
-  assert.equal(of.rate(BASE + 4_500), 300);
-  assert.ok(Number.isNaN(new Store().rate(BASE)));
+  assert.equal(of.eventRate(BASE + 4_500), 300);
+  assert.ok(Number.isNaN(new Store().eventRate(BASE)));
 });

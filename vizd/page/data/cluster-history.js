@@ -4,10 +4,11 @@
  * The daemon decides all but the moves: `addStatus` takes the statuses of `/api/cluster`, in their order. `fold`
  * derives the moves from Shard events. This module reads no clock; `at` is the daemon's time in ms.
  */
-import { Changes } from "./changes.js";
+import { StakeSpans } from "./stake-spans.js";
 import { stakeOf } from "./stake.js";
+import { ValueHistory } from "./value-history.js";
 
-/** The limit for `changes`, and about that for the `gaps` that have ended. Beyond it, the oldest are dropped. */
+/** The limit for `changes`. Beyond it, the oldest tenth is dropped. */
 const MAX_CHANGES = 10_000;
 /** The state of a node that is no longer a member, or of a shard that the log no longer has. */
 export const FORGOTTEN = "forgotten";
@@ -19,16 +20,15 @@ const RESTATED_MS = 10_000;
 const PHASES = ["Plan", "SnapshotStart", "SnapshotDone", "Cutover"];
 
 export class ClusterHistory {
-  /** The `Changes` of the verdict, by node. */
+  /** By node, the `ValueHistory` of its verdict. */
   nodes = new Map();
   /** `{name, label, watched}` by node. */
   names = new Map();
-  /** By shard, the `Changes` of its `leaders`, its `writes` and its `moves`. */
+  /** By shard, a `ValueHistory` each of its `leaders`, its `writes` and its `moves`. */
   shards = new Map();
   /** New leaders, moves and returning nodes of the whole cluster, for the list "Other changes". */
   changes = [];
-  /** `{from, to, stake}`: the times in which a shard took no writes, was at risk, or was not known. */
-  gaps = [];
+  stakeSpans = new StakeSpans();
   /** Increases with each change. */
   version = 0;
   /** The cache of `shardIds`. */
@@ -55,7 +55,7 @@ export class ClusterHistory {
     if (ts < shard.movedTs - RESTATED_MS) return;
     shard.movedTs = Math.max(ts, shard.movedTs);
     if (isSnapshot && shard.moves.times.at(-1) > at) return;
-    this.#move(data, shard.moves, at);
+    this.#addPhase(data, shard.moves, at);
   }
 
   /** `{at, value}`: the verdict about a node or `FORGOTTEN`, and since when; undefined where nothing is known. */
@@ -96,42 +96,24 @@ export class ClusterHistory {
     return phase && phase.value < PHASES.length ? phase.value : undefined;
   }
 
-  /** The number of gaps with this stake in each of `columns` equal parts of [from, to). */
-  gapColumns(stake, from, to, columns) {
-    // Each gap adds 1 at its first column, and takes it back after its last one.
-    const differences = new Float64Array(columns + 1);
-    const width = (to - from) / columns;
-    for (const gap of this.gaps) {
-      const end = gap.to ?? Infinity;
-      if (end <= from || gap.from >= to || gap.stake !== stake) continue;
-      const first = Math.max(0, Math.floor((gap.from - from) / width));
-      const last = Math.min(columns - 1, Math.floor((Math.min(end, to) - from) / width));
-      differences[first] += 1;
-      differences[last + 1] -= 1;
-    }
-    const counts = [];
-    let count = 0;
-    for (let column = 0; column < columns; column++) {
-      count += differences[column];
-      counts.push(count);
-    }
-    return counts;
-  }
-
-  #note(change) {
+  #addChange(change) {
     this.changes.push(change);
     if (this.changes.length > MAX_CHANGES) this.changes.splice(0, MAX_CHANGES / 10);
   }
 
   #addNodeStatus({ node, name, label, state, verdict, stream, watched, changed_ms: at }) {
-    if (!this.nodes.has(node)) this.nodes.set(node, new Changes());
+    if (!this.nodes.has(node)) this.nodes.set(node, new ValueHistory());
     const verdicts = this.nodes.get(node);
-    const now = state === FORGOTTEN ? FORGOTTEN : verdict;
-    if (verdicts.last !== now) verdicts.push(at, now);
+    const value = state === FORGOTTEN ? FORGOTTEN : verdict;
+    if (verdicts.last !== value) verdicts.push(at, value);
     this.names.set(node, { name, label, watched });
     this.#noteReturn(node, stream, at);
-    if (now === FORGOTTEN) this.#former.add(node);
+    if (value === FORGOTTEN) this.#addFormer(node);
     else this.#former.delete(node);
+  }
+
+  #addFormer(node) {
+    this.#former.add(node);
     if (this.#former.size <= MAX_FORMER) return;
     const [oldest] = this.#former;
     for (const byNode of [this.#former, this.nodes, this.names, this.#closedAt]) byNode.delete(oldest);
@@ -144,73 +126,64 @@ export class ClusterHistory {
       this.#closedAt.set(node, closedAt ?? at);
     } else if (stream === "talking" && closedAt !== undefined) {
       this.#closedAt.delete(node);
-      this.#note({ at, type: "Node", node, awayMs: at - closedAt });
+      this.#addChange({ at, type: "Node", node, awayMs: at - closedAt });
     }
   }
 
   #addShardStatus(status) {
     const shard = this.#shard(status.shard);
     if (status.state === FORGOTTEN) {
-      this.#setGap(shard, undefined, status.changed_ms);
+      this.stakeSpans.set(status.shard, undefined, status.changed_ms);
       this.shards.delete(status.shard);
       this.#ids = undefined;
       return;
     }
     this.#addLeader(shard, status);
     const { writes, writes_reason: reason, writes_detail: detail, replicas } = status;
-    const now = { writes, isAtRisk: Boolean(status.at_risk), reason, detail, replicas };
-    if (JSON.stringify(shard.writes.last) === JSON.stringify(now)) return;
-    const at = shard.writes.push(status.changed_ms, now);
-    const stake = writes === "yes" ? undefined : stakeOf(now);
-    this.#setGap(shard, stake, at);
+    const verdict = { writes, isAtRisk: Boolean(status.at_risk), reason, detail, replicas };
+    if (JSON.stringify(shard.writes.last) === JSON.stringify(verdict)) return;
+    const at = shard.writes.push(status.changed_ms, verdict);
+    const stake = writes === "yes" ? undefined : stakeOf(verdict);
+    this.stakeSpans.set(status.shard, stake, at);
   }
 
   #addLeader({ leaders }, status) {
     const { shard, state, reason, since_ms: since, changed_ms: changedAt, term, candidates } = status;
     const newest = leaders.last;
     const leader = leaderOf(status);
-    const now = { leader, term, why: reason, before: status.last_leader ?? undefined, candidates, since };
+    const before = status.last_leader ?? undefined;
+    const leadership = { leader, term, why: reason, before, candidates, since };
     // Only details have changed, such as the number of candidates. They need no entry of their own.
     if (newest && newest.leader === leader && newest.why === reason) {
-      Object.assign(newest, now);
+      Object.assign(newest, leadership);
       return;
     }
-    const at = leaders.push(changedAt, now);
+    const at = leaders.push(changedAt, leadership);
     if (newest === undefined || newest.leader === leader) return;
     // From no leader to an unknown one is no news.
     if (state === "unknown" && newest.leader === null) return;
-    this.#note({ at, type: "Raft", shard, leader, before: now.before, lost: newest.leader, why: reason });
+    this.#addChange({ at, type: "Raft", shard, leader, before, lost: newest.leader, why: reason });
   }
 
-  /** End the gap of a shard, and start another one unless `stake` is undefined. */
-  #setGap(shard, stake, at) {
-    if (shard.gap?.stake === stake) return;
-    if (shard.gap) shard.gap.to = at;
-    shard.gap = undefined;
-    if (stake) {
-      shard.gap = { from: at, to: undefined, stake };
-      this.gaps.push(shard.gap);
-    }
-    if (this.gaps.length <= MAX_CHANGES + 2 * this.shards.size) return;
-    // Gaps that last are kept: each shard has at most one.
-    const firstKept = this.gaps.length - MAX_CHANGES / 2;
-    this.gaps = this.gaps.filter((gap, index) => gap.to === undefined || index >= firstKept);
-  }
-
-  #move({ shard: id, kind }, moves, at) {
+  #addPhase({ shard: id, kind }, moves, at) {
     const phase = PHASES.indexOf(kind) + 1;
     if (!phase || moves.last === phase) return;
     const wasSeenMoving = moves.last !== undefined;
     const movedAt = moves.push(at, phase);
     // A first event that is a cutover can be the state of a move of long ago.
-    if (wasSeenMoving || kind !== "Cutover") this.#note({ at: movedAt, type: "Shard", shard: id, kind });
+    if (wasSeenMoving || kind !== "Cutover") this.#addChange({ at: movedAt, type: "Shard", shard: id, kind });
   }
 
   /** The history of a shard; a new one if it has none. `movedTs` is the newest timestamp of its Shard events. */
   #shard(id) {
     if (!this.shards.has(id)) {
       this.#ids = undefined;
-      this.shards.set(id, { leaders: new Changes(), writes: new Changes(), moves: new Changes(), movedTs: -Infinity });
+      this.shards.set(id, {
+        leaders: new ValueHistory(),
+        writes: new ValueHistory(),
+        moves: new ValueHistory(),
+        movedTs: -Infinity,
+      });
     }
     return this.shards.get(id);
   }

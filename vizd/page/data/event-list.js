@@ -18,7 +18,8 @@ export class EventList {
   /** The rows, the newest first. Each is the result of `describe` with `at` and `count`, or has `isGap`. */
   rows;
   /** By the key of `describe`, the newest row. */
-  byKey;
+  #byKey;
+  /** The last messages of the stream. They are added again when an answer replaces the rows. */
   #recent;
   /** The batches of the last answer, and the end of its newest batch or gap. */
   #answered;
@@ -32,7 +33,7 @@ export class EventList {
 
   clear() {
     this.rows = [];
-    this.byKey = new Map();
+    this.#byKey = new Map();
     this.#recent = [];
     this.#answered = [];
     this.#answeredTo = 0;
@@ -54,45 +55,49 @@ export class EventList {
 
   /** Add a batch or a gap of the stream, except what the last answer had. */
   receive(message) {
-    // Under a budget, a batch says how many events it has `sent`, `of` how many.
-    const { data, of, sent } = message;
-    const end = data?.window_end ?? message.to_ms;
-    if (end && end <= this.#answeredTo) return;
-    if (end) this.#recent.push(message);
-    if (this.#recent.length > MAX_RECENT) this.#recent.shift();
-    if (!data) {
-      this.#addGap(message);
-      return;
+    const { data: batch } = message;
+    const end = batch ? batch.window_end : message.to_ms;
+    // A gap without an end can't be compared with an answer.
+    if (end) {
+      if (end <= this.#answeredTo) return;
+      this.#recent.push(message);
+      if (this.#recent.length > MAX_RECENT) this.#recent.shift();
     }
+    if (batch) this.#addBatch(message);
+    else this.#addGap(message);
+  }
+
+  /** Under a budget, the message says how many events were `sent`, `of` how many. */
+  #addBatch({ data: batch, sent, of }) {
     // A batch can have several windows, of which the answer had the first ones.
-    const overlap = this.#answered.filter((batch) => batch.window_end > data.window_start);
+    const overlap = this.#answered.filter((answered) => answered.window_end > batch.window_start);
     const known = new Set(placedEvents(overlap).map(({ event }) => JSON.stringify(event)));
-    for (const { event, at } of placedEvents([data])) {
+    for (const { event, at } of placedEvents([batch])) {
       if (!known.has(JSON.stringify(event))) this.add(event, at);
     }
-    if (of > sent) this.addOmitted(of - sent, data.window_end);
+    if (of > sent) this.#addOmitted(of - sent, batch.window_end);
   }
 
   #addGap({ from_ms: from, to_ms: to, events }) {
-    this.addOmitted(events, to ?? from, from);
+    this.#addOmitted(events, to ?? from);
   }
 
   /** Add an event that arrived at `at`, as a new row or as a repeat of an existing one. */
   add(event, at) {
     const described = { ...describe(event, this.nameOf), event };
-    const before = this.byKey.get(described.key);
+    const before = this.#byKey.get(described.key);
     if (before && at - before.at <= REPEAT_WITHIN_MS) {
       this.rows.splice(this.rows.indexOf(before), 1);
-      const repeat = { at: Math.max(at, before.at), count: before.count + 1, ...grants(event, before, this.nameOf) };
-      this.#insert(Object.assign(before, described, repeat));
+      const repeat = { at: Math.max(at, before.at), count: before.count + 1 };
+      this.#insert(Object.assign(before, described, repeat, voteFields(event, before.voters, this.nameOf)));
       return;
     }
-    const row = { ...described, at, count: 1, ...grants(event, undefined, this.nameOf) };
-    this.byKey.set(described.key, row);
+    const row = { ...described, at, count: 1, ...voteFields(event, [], this.nameOf) };
+    this.#byKey.set(described.key, row);
     this.#insert(row);
     if (this.rows.length > MAX_ROWS) {
       const removed = this.rows.pop();
-      if (this.byKey.get(removed.key) === removed) this.byKey.delete(removed.key);
+      if (this.#byKey.get(removed.key) === removed) this.#byKey.delete(removed.key);
     }
   }
 
@@ -100,18 +105,18 @@ export class EventList {
    * Some events are missing here. Neighbouring gaps are one row.
    * @param {?number} count of events; null: not known
    */
-  addOmitted(count, to, from = to) {
+  #addOmitted(count, at) {
     if (!this.rows[0]?.isGap) {
-      this.#insert({ isGap: true, at: to, from, count: 1, omitted: count, text: gapText(count), value: "" });
+      this.#insert({ isGap: true, at, count: 1, omitted: count, text: gapText(count), value: "" });
       return;
     }
     const [newest] = this.rows;
     const all = count === null || newest.omitted === null ? null : newest.omitted + count;
-    Object.assign(newest, { at: Math.max(to, newest.at), omitted: all, text: gapText(all) });
+    Object.assign(newest, { at: Math.max(at, newest.at), omitted: all, text: gapText(all) });
   }
 
   /** Describe all rows again after the names of nodes have changed. */
-  renamed() {
+  updateNames() {
     for (const row of this.rows) {
       if (row.isGap) continue;
       Object.assign(row, describe(row.event, this.nameOf));
@@ -137,11 +142,11 @@ function gapText(count) {
   return count === 1 ? "1 event was left out." : `${formatCount(count)} events were left out.`;
 }
 
-/** The fields that make one row of all votes for a candidate; none for other events. `before` is the row so far. */
-function grants(event, before, nameOf) {
+/** The fields that make one row of all votes for a candidate; none for other events. */
+function voteFields(event, earlierVoters, nameOf) {
   const { data } = event.event;
   if (data.kind?.kind !== "VoteGranted") return {};
-  const voters = [...new Set([...(before?.voters ?? []), data.kind.from])];
+  const voters = [...new Set([...earlierVoters, data.kind.from])];
   return { voters, text: grantedBy(voters, event, nameOf), count: 1 };
 }
 

@@ -24,10 +24,11 @@ const WORDS = {
  */
 export function faultsOf(incidents) {
   const faults = incidents.filter(lasts).flatMap((incident) => [...faultsIn(incident)]);
-  // The newest first, because of several faults of a node, the last one stays in the map.
+  // A map keeps the last entry of each node, so the earliest fault has to come last.
   return new Map(sortedBy(faults, ([, fault]) => -fault.since));
 }
 
+/** By node, its fault in one incident. A fault `isShared` if its step is about several nodes. */
 function faultsIn(incident) {
   const faults = new Map();
   for (const { over, subject, at_ms: since, text } of incident.steps) {

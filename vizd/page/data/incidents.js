@@ -25,21 +25,26 @@ export class Incidents {
   #updatesByRequest = new Set();
   /** The `at_ms` of the summary if it is from an answer. The stream can be a second behind the answers. */
   #answeredAt;
-  /** While the stream is behind an answer: its incidents by id. They are kept, because it will not repeat them. */
-  #behind;
+  /**
+   * While the stream is behind an answer, the incidents that it has sent, by id; else undefined. They are applied when
+   * it has caught up, because it will not repeat them.
+   */
+  #deferred;
 
   clear() {
     this.byId = new Map();
     this.isLoaded = false;
     this.summary = undefined;
     this.#answeredAt = undefined;
-    this.#behind = undefined;
+    this.#deferred = undefined;
     this.archivedFrom = Infinity;
   }
 
   /**
-   * Take the answer of `request`, a promise of `/api/incidents` for now. It does not replace what the stream has sent
-   * meanwhile. While `isStreaming()` it also keeps the summary and the open incidents, which are of one instant.
+   * Wait for `request`, a promise of `/api/incidents` about the present, and take its incidents. Those that the stream
+   * has sent meanwhile are newer, and stay. If the stream is current, its summary and open incidents stay as well,
+   * because they describe one instant.
+   * @param {() => boolean} isStreaming whether the stream's messages arrive without a long delay
    */
   async load(request, isStreaming) {
     const summaryBefore = this.summary;
@@ -47,19 +52,20 @@ export class Incidents {
     this.#updatesByRequest.add(updates);
     const { summary, incidents } = await request.finally(() => this.#updatesByRequest.delete(updates));
     this.isLoaded = true;
-    const trustsStream = this.summary && !this.#behind && (isStreaming() || this.summary !== summaryBefore);
+    const hasStreamedMeanwhile = this.summary !== summaryBefore;
+    const isStreamCurrent = this.summary && !this.#deferred && (isStreaming() || hasStreamedMeanwhile);
     const known = this.byId;
     this.byId = new Map();
     for (const incident of incidents) {
       // It was merged into another one.
       if (incident.part_of) continue;
-      if (trustsStream && incident.open && known.has(incident.id)) this.byId.set(incident.id, known.get(incident.id));
-      else this.byId.set(incident.id, incident);
+      const streamed = isStreamCurrent && incident.open ? known.get(incident.id) : undefined;
+      this.byId.set(incident.id, streamed ?? incident);
     }
     for (const incident of updates.values()) this.update(incident);
     // An incident that has left the log may be in the archive now.
     if ([...known.keys()].some((id) => !this.byId.has(id))) this.archivedFrom = Infinity;
-    if (!trustsStream) {
+    if (!isStreamCurrent) {
       this.summary = summary;
       this.#answeredAt = summary?.at_ms;
     }
@@ -68,21 +74,21 @@ export class Incidents {
   /** Take a summary of the stream, or an incident after it. They do not replace those of a later instant. */
   receive(message) {
     if (message.type !== "incident") this.#receiveSummary(message);
-    else if (this.#behind) this.#behind.set(message.id, message);
+    else if (this.#deferred) this.#deferred.set(message.id, message);
     else this.update(message);
   }
 
   #receiveSummary(summary) {
     if (summary.at_ms < this.#answeredAt) {
-      this.#behind ??= new Map();
+      this.#deferred ??= new Map();
       return;
     }
     // The stream has caught up. What it has sent meanwhile must not open an incident again that the answer has ended.
-    for (const [id, incident] of this.#behind ?? []) {
+    for (const [id, incident] of this.#deferred ?? []) {
       if (this.get(id)?.open) this.update(incident);
     }
     this.#answeredAt = undefined;
-    this.#behind = undefined;
+    this.#deferred = undefined;
     this.summary = summary;
   }
 
@@ -170,25 +176,4 @@ export function endOf(incident) {
 export function neighbour(incidents, at, sign, id) {
   const others = incidents.filter((incident) => incident.id !== id && (incident.from_ms - at) * sign > 0);
   return sortedBy(others, (incident) => incident.from_ms * sign)[0];
-}
-
-export const SIDE_NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
-
-/** By node, the name of its side at the shown time; empty: there is no partition. */
-export function sidesOf({ incident, incidentsThen }) {
-  const then = incidentsThen.find(({ id }) => id === incident?.id);
-  const names = new Map();
-  if (!then || !lasts(then)) return names;
-  then.sides.forEach((nodes, index) => {
-    for (const node of nodes) names.set(node, SIDE_NAMES[index] ?? "?");
-  });
-  return names;
-}
-
-/** The number of rows above the line between two sides, if the rows of each side are adjacent; else undefined. */
-export function partitionLine(sides, rows) {
-  if (!sides.size) return undefined;
-  const names = rows.map((row) => sides.get(row.id));
-  const borders = [...names.keys()].filter((index) => index > 0 && names[index] !== names[index - 1]);
-  return borders.length === 1 ? borders[0] : undefined;
 }

@@ -1,11 +1,11 @@
 /**
  * The cluster at one instant, from the daemon's verdicts in the store. Rows, cells and plots are drawn from it. Pure.
  */
-import { RATE_FIELDS } from "./measures.js";
 import { FORGOTTEN } from "./cluster-history.js";
 import { absentSince, faultsOf } from "./faults.js";
 import { lasts } from "./incidents.js";
 import { Memo, countBy, sortedBy } from "./lists.js";
+import { RATE_FIELDS } from "./measures.js";
 
 /** How each verdict about a node is shown. The severities 1 and 2 are for nodes that are up; see `severityOf`. */
 const VERDICTS = {
@@ -25,44 +25,51 @@ const LATENCY_HOLDS_MS = 5_000;
 export const lookOf = (verdict) => VERDICTS[verdict] ?? VERDICTS["not-reporting"];
 
 /**
+ * What a model is made from. The page has these fields.
+ * @typedef {object} Sources
+ * @property {Store} store
+ * @property {NodeLabels} nodeLabels
+ * @property {WritePressure} writePressure the stalls around the time of the model
+ * @property {number} [oldestAt] the start of the buffer. Before it, no node has a verdict.
+ */
+
+/**
  * Return the `nodes` and `shards` at the time `at`. `byNode` also has former members, and `name(id)` returns a label.
- * @param {Store} store
- * @param {NodeLabels} nodeLabels
- * @param {WritePressure} writePressure current or earlier
+ * @param {Sources} sources
  * @param {number} at ms
- * @param {number} oldest the start of the stored history
  * @param {{incidents?: any[], judgedAt?: number, isLive?: boolean}} options `incidents` are as they were at that time.
  *   The verdicts are those of `judgedAt`, the time of the summary, so that the two agree.
  */
-export function modelAt(store, nodeLabels, writePressure, at, oldest = -Infinity, options = {}) {
-  const { incidents = [], judgedAt = at, isLive } = options;
-  const { clusterHistory } = store;
+export function modelAt(sources, at, { incidents = [], judgedAt = at, isLive = false } = {}) {
+  const { clusterHistory } = sources.store;
   // While live, a time that does not change lets the shards be reused from frame to frame.
   const movesAt = isLive ? Infinity : at;
   const { shards, leads } = shardsAt(clusterHistory, judgedAt, movesAt, problemsOf(incidents));
-  const known = nodesAt(store, nodeLabels, writePressure, at, oldest, judgedAt, leads);
+  const known = nodesAt(sources, at, judgedAt);
   const faults = faultsOf(incidents);
   for (const node of known) {
-    const fault = faults.get(node.id);
-    if (!fault) continue;
-    if (node.verdict !== "up") {
-      const awayAt = clusterHistory.awayAt(node.id, judgedAt);
-      node.fault = { ...fault, since: absentSince(fault, awayAt) };
-    } else if (fault.word) {
-      node.fault = fault;
-    }
+    node.leads = leads.get(node.id) ?? 0;
+    node.fault = shownFault(node, faults.get(node.id), clusterHistory, judgedAt);
   }
   const byNode = new Map(known.map((node) => [node.id, node]));
   const name = (id) => byNode.get(id)?.label ?? `node ${id}`;
   return { at, nodes: known.filter((node) => node.verdict !== FORGOTTEN), byNode, shards, name };
 }
 
-/** The nodes of a model, also those that are no members any more. */
-export function nodesAt(store, nodeLabels, writePressure, at, oldest, judgedAt = at, leads = new Map()) {
+/** The verdicts and measurements of all nodes, also of former members. Only `modelAt` fills in `leads` and `fault`. */
+export function nodesAt(/** @type {Sources} */ sources, at, judgedAt = at) {
+  const { store, nodeLabels, oldestAt = -Infinity } = sources;
   return nodeLabels.nodes.map((label) => {
-    const status = at >= oldest ? store.clusterHistory.verdict(label.id, judgedAt) : undefined;
-    return nodeAt(store, writePressure, label, at, leads.get(label.id) ?? 0, status);
+    const status = at >= oldestAt ? store.clusterHistory.verdict(label.id, judgedAt) : undefined;
+    return nodeAt(sources, label, at, status);
   });
+}
+
+/** The `fault` of a node as its row shows it. A node that is up shows only a fault that has a word. */
+function shownFault(node, fault, clusterHistory, judgedAt) {
+  if (!fault) return undefined;
+  if (node.verdict === "up") return fault.word ? fault : undefined;
+  return { ...fault, since: absentSince(fault, clusterHistory.awayAt(node.id, judgedAt)) };
 }
 
 const shardsMemo = new Memo();
@@ -88,7 +95,10 @@ function problemsOf(incidents) {
   return titles;
 }
 
-/** A shard of the model; undefined if nothing was known about it then. */
+/**
+ * A shard of the model; undefined if nothing was known about it then. Its `leader` is null if it has none, and
+ * undefined if that is not known. `changedAt` is set if the leader has replaced another one.
+ */
 function shardAt(clusterHistory, id, judgedAt, at, problem) {
   const leadership = clusterHistory.leadership(id, judgedAt)?.value;
   const phase = clusterHistory.moving(id, at);
@@ -102,7 +112,7 @@ function shardAt(clusterHistory, id, judgedAt, at, problem) {
 }
 
 /** A node of the model. `status` is the result of `ClusterHistory.verdict`. A measure without a value is NaN. */
-function nodeAt(store, writePressure, label, at, leads, status) {
+function nodeAt(/** @type {Sources} */ { store, writePressure }, label, at, status) {
   const { id } = label;
   const { series, fsyncLimitMs } = store;
   const look = lookOf(status?.value);
@@ -116,7 +126,7 @@ function nodeAt(store, writePressure, label, at, leads, status) {
     verdict: status?.value,
     since: status?.at,
     look,
-    leads,
+    leads: 0,
     limit,
     stall,
     isSlow: p99 > fsyncLimitMs,
@@ -136,7 +146,7 @@ export function lookWithFault({ look, verdict, fault }) {
   return { ...look, word: fault.word, glyph: "limit", colour: "amber" };
 }
 
-/** The severity of a node's state; 0: no problem. */
+/** How bad the state of a node is: 0 without a problem, 1 with slow fsyncs, 2 with a fault, more if it is not up. */
 export function severityOf({ look, fault, isPressed, isSlow }) {
   if (look.severity) return look.severity;
   if (fault || isPressed) return 2;

@@ -7,8 +7,14 @@
 /** The 360 steps of the longest window, plus space for later steps. */
 const STEPS = 512;
 /** By the page's name of a field, the name of its array in an answer. */
-const STORAGE_FIELDS = { fsyncs: "fsyncs", p50: "fsync_p50", p99: "fsync_p99", max: "fsync_max", pressure: "pressure" };
-const REQUEST_FIELDS = {
+export const STORAGE_FIELDS = {
+  fsyncs: "fsyncs",
+  p50: "fsync_p50",
+  p99: "fsync_p99",
+  max: "fsync_max",
+  pressure: "pressure",
+};
+export const REQUEST_FIELDS = {
   requests: "requests",
   failed: "requests_failed",
   notLeader: "requests_not_leader",
@@ -25,24 +31,31 @@ const REQUEST_FIELDS = {
 const FIELDS = { ...STORAGE_FIELDS, ...REQUEST_FIELDS };
 /** The types of events, as the `counts` of an answer name them. */
 export const TYPES = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat", "requests", "watch"];
+/** Unless the caller says otherwise, a value counts as current for this long. Nodes report only every few seconds. */
+const CURRENT_MS = 15_000;
 
 export class Series {
-  constructor() {
-    this.clear(1000);
-  }
+  /** Increases with each change. */
+  version = 0;
+  stepMs = 1_000;
+  /** The oldest stored step, and the one after the newest. A step is a time divided by `stepMs`. */
+  first = 0;
+  end = 0;
+  /** By node and field, a column with a value for each step. */
+  nodes = new Map();
+  /** By type, a column with the number of events in each step. */
+  counts = emptyCounts();
+  /** The fields that have had a value. */
+  reported = new Set();
 
   /** Drop all data, and continue with steps of this length. */
   clear(stepMs) {
-    /** Increases with each change. */
-    this.version = (this.version ?? 0) + 1;
+    this.version += 1;
     this.stepMs = stepMs;
-    /** The oldest stored step, and the one after the newest. A step is a time divided by `stepMs`. */
     this.first = 0;
     this.end = 0;
-    /** By node and field, a column with a value for each step. */
     this.nodes = new Map();
-    this.counts = Object.fromEntries(TYPES.map((type) => [type, emptyColumn()]));
-    /** The fields that have had a value. */
+    this.counts = emptyCounts();
     this.reported = new Set();
   }
 
@@ -68,23 +81,31 @@ export class Series {
       this.first = from;
       this.end = from;
     }
-    const first = Math.min(this.first, from);
-    const end = Math.max(this.end, from + count);
+    this.#extend(Math.min(this.first, from), Math.max(this.end, from + count));
+    for (const type of TYPES) write(this.counts[type], from, answer.counts[type]);
+    for (const item of answer.nodes) this.#writeNode(item, from);
+    this.version += 1;
+  }
+
+  /** Let the stored range be the steps [first, end), or the newest of them that fit. The added steps are empty. */
+  #extend(first, end) {
     this.#forget(this.end, end);
     this.#forget(first, this.first);
     this.end = end;
     this.first = Math.max(first, end - STEPS);
-    this.version += 1;
-    for (const type of TYPES) write(this.counts[type], from, answer.counts[type]);
-    for (const node of answer.nodes) {
-      if (!this.nodes.has(node.node)) this.nodes.set(node.node, {});
-      const columns = this.nodes.get(node.node);
-      for (const [field, name] of Object.entries(FIELDS)) {
-        if (!node[name]) continue; // Only nodes with requests have these arrays.
-        columns[field] ??= emptyColumn();
-        write(columns[field], from, node[name]);
-        if (node[name].some((value) => value !== null)) this.reported.add(field);
-      }
+  }
+
+  /** Store the arrays of one node of an answer, which begin at the step `from`. */
+  #writeNode(item, from) {
+    if (!this.nodes.has(item.node)) this.nodes.set(item.node, {});
+    const columns = this.nodes.get(item.node);
+    for (const [field, name] of Object.entries(FIELDS)) {
+      const values = item[name];
+      // Only nodes with requests have the arrays about them.
+      if (!values) continue;
+      columns[field] ??= emptyColumn();
+      write(columns[field], from, values);
+      if (values.some((value) => value !== null)) this.reported.add(field);
     }
   }
 
@@ -100,7 +121,7 @@ export class Series {
   }
 
   /** The newest value at `at`, or up to `backMs` before it; NaN: none. */
-  lastValue(node, field, at, backMs = 15_000) {
+  lastValue(node, field, at, backMs = CURRENT_MS) {
     const until = Math.floor((at - backMs) / this.stepMs);
     for (let step = this.newest(at); step >= Math.max(until, this.first); step--) {
       const value = this.value(node, field, step);
@@ -156,68 +177,11 @@ export class Series {
 }
 
 const emptyColumn = () => new Float32Array(STEPS).fill(NaN);
+const emptyCounts = () => Object.fromEntries(TYPES.map((type) => [type, emptyColumn()]));
 
 /** Store `values` from the step `from` on; only the last ones if there are too many. */
 function write(column, from, values) {
   for (let index = Math.max(0, values.length - STEPS); index < values.length; index++) {
     column[(from + index) % STEPS] = values[index] ?? NaN;
   }
-}
-
-/**
- * An answer of `/api/timeline` with shorter steps than the daemon keeps, computed from the events in its log.
- *
- * @param {Batch[]} batches with events of the types `wal` and `lsm`
- * @param {Timeline} coarse the answer with longer steps: its counts are spread over the shorter ones
- */
-export function fineTimeline(batches, coarse, stepMs) {
-  const partsPerStep = coarse.step_ms / stepMs;
-  const length = (coarse.counts.wal.length * coarse.step_ms) / stepMs;
-  const repeated = (values) => Array.from({ length }, (_, step) => values[Math.floor(step / partsPerStep)]);
-  const divided = (count) => (count === null ? null : count / partsPerStep);
-
-  const counts = /** @type {Timeline["counts"]} */ ({});
-  for (const type of TYPES) counts[type] = repeated(coarse.counts[type]).map(divided);
-
-  const measurements = measurementsByNode(batches, coarse, stepMs, length);
-  const nodes = coarse.nodes.map((coarseNode) => {
-    const { fsyncsMs, pressure } = measurements.get(coarseNode.node);
-    const fineNode = { node: coarseNode.node, ...percentiles(fsyncsMs, length), pressure };
-    // The daemon's rates hold for each of the shorter steps.
-    for (const name of [STORAGE_FIELDS.fsyncs, ...Object.values(REQUEST_FIELDS)]) {
-      fineNode[name] = coarseNode[name] && repeated(coarseNode[name]);
-    }
-    return fineNode;
-  });
-  return { from: coarse.from, step_ms: stepMs, counts, nodes };
-}
-
-/** By node, for each step: the durations of all its fsyncs, and its highest write pressure. */
-function measurementsByNode(batches, { from, nodes }, stepMs, length) {
-  const byNode = new Map();
-  for (const { node } of nodes) byNode.set(node, { fsyncsMs: [], pressure: Array(length).fill(null) });
-  for (const { ts, node, event } of batches.flatMap((batch) => batch.events)) {
-    const step = Math.floor((ts - from) / stepMs);
-    if (!byNode.has(node) || step < 0 || step >= length) continue;
-    const { fsyncsMs, pressure } = byNode.get(node);
-    const { kind } = event.data;
-    if (kind?.kind === "Fsync") {
-      fsyncsMs[step] ??= [];
-      fsyncsMs[step].push(kind.ms);
-    } else if (kind?.kind === "WritePressureUpdate") {
-      pressure[step] = Math.max(pressure[step] ?? 0, kind.ratio);
-    }
-  }
-  return byNode;
-}
-
-function percentiles(fsyncsMs, length) {
-  const sortedSteps = Array.from({ length }, (_, step) => fsyncsMs[step]?.sort((one, other) => one - other));
-  const column = (share) => sortedSteps.map((sorted) => percentile(sorted, share));
-  return { fsync_p50: column(0.5), fsync_p99: column(0.99), fsync_max: column(1) };
-}
-
-function percentile(sorted, share) {
-  if (!sorted) return null;
-  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))];
 }

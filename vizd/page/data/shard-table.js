@@ -5,14 +5,16 @@ import { STAKE_WORDS, stakeOf } from "./stake.js";
 /** These reasons are no problem: NoriKV opens a shard only at its first request, or its nodes have left on purpose. */
 const UNUSED = ["not-open", "partly-open", "left"];
 
-/** The place of a shard in the order by writes; 0 is the worst. */
-function rankOf({ writes, isAtRisk, reason, problem, stalls }) {
-  if (isAtRisk) return 1;
-  if (UNUSED.includes(reason)) return 6;
-  if (writes === "no") return 0;
-  if (problem) return 2;
-  if (writes !== "yes") return 3;
-  return stalls ? 4 : 5;
+/** The conditions of shards, the worst first. */
+const CONDITIONS = ["no writes", "at risk", "in an incident", "not known", "stalls", "well", "unused"];
+
+function conditionOf({ writes, isAtRisk, reason, problem, stalls }) {
+  if (isAtRisk) return "at risk";
+  if (UNUSED.includes(reason)) return "unused";
+  if (writes === "no") return "no writes";
+  if (problem) return "in an incident";
+  if (writes !== "yes") return "not known";
+  return stalls ? "stalls" : "well";
 }
 
 /** A key that puts the highest value of `field` first, and unknown values last. */
@@ -21,7 +23,7 @@ const highestFirst = (field) => (row) => -(row[field] ?? -1);
 /** By column, the key that its rows are sorted by, the lowest first. */
 const KEYS = {
   shard: (row) => row.id,
-  writes: rankOf,
+  writes: (row) => CONDITIONS.indexOf(conditionOf(row)),
   leader: (row, { nodes, byNode }) => nodes.indexOf(byNode.get(row.leader)),
   replicas: (row, { byNode }) => row.replicas.filter((node) => byNode.get(node)?.verdict === "up").length,
   elections: highestFirst("elections"),
@@ -72,7 +74,7 @@ export function tableRows(model, measured, { column, isReversed, bar, text }) {
   return sortedBy(rows, (row) => sign * KEYS[column](row, model));
 }
 
-/** A shard of the model with its measurements. */
+/** A shard of the model with its measurements. This runs for each of thousands of shards, so it uses no spread. */
 function rowOf(shard, { elections, fsync, stalls, heat, stalled }) {
   const { id, writes, isAtRisk, reason, problem, leader, replicas, phase, detail } = shard;
   return {

@@ -1,11 +1,11 @@
 /**
- * The storage of one node, from its events: the heat of its slots, its compactions, its caches, and what its engines
- * have written. A slot is a range of keys in a level, and its heat, 0 to 1, says how often they are used.
- *
- * An event without a shard is from the node's own engine, which has the number -1 here.
+ * The storage of one node, from its events: the heat of its slots, its compactions and its caches. A slot is a range of
+ * keys in a level, and its heat, 0 to 1, says how often they are used.
  */
 import { sortedBy } from "./lists.js";
 
+/** A node has an engine for each shard. An event without a shard is from its own engine, which has this number. */
+export const OWN_ENGINE = -1;
 /** A node has a heat for each level, slot and shard. Those beyond this number are ignored. */
 const MAX_HEATS = 40_000;
 const COMPACTION_PHASES = { Scheduled: "queued", Start: "running", Progress: "running", Finish: "done" };
@@ -31,17 +31,18 @@ export class Storage {
     this.compactions = new Map();
     /** The hit ratios by name. */
     this.caches = new Map();
+    /** The number of heats in `levels`. */
     this.heatCount = 0;
   }
 
   /** Apply an event. Events of other nodes and types are ignored. */
-  fold({ event: { type, data }, node, shard = -1 }, at) {
+  fold({ event: { type, data }, node, shard = OWN_ENGINE }, at) {
     // A cache event does not name its node.
     const subject = type === "Cache" ? node : data.node;
     if (subject !== this.node) return;
     if (type === "Cache") this.caches.set(data.name, data.hit_ratio);
-    else if (type === "SlotHeat") this.#heat(data, shard);
-    else if (type === "Compaction") this.#compaction(data, shard, at);
+    else if (type === "SlotHeat") this.#setHeat(data, shard);
+    else if (type === "Compaction") this.#updateCompaction(data, shard, at);
   }
 
   /** The highest level that was reported. */
@@ -84,7 +85,7 @@ export class Storage {
     return [...this.compactions.values()].filter((compaction) => at - compaction.at < FORGOTTEN_AFTER_MS);
   }
 
-  #heat({ level, slot, heat }, shard) {
+  #setHeat({ level, slot, heat }, shard) {
     if (!this.levels.has(level)) this.levels.set(level, new Map());
     const slots = this.levels.get(level);
     if (!slots.has(slot)) slots.set(slot, new Map());
@@ -96,7 +97,7 @@ export class Storage {
     heats.set(shard, heat);
   }
 
-  #compaction({ level, kind }, shard, at) {
+  #updateCompaction({ level, kind }, shard, at) {
     const phase = COMPACTION_PHASES[kind.kind];
     if (!phase) return;
     const key = `${shard}/${level}`;
@@ -114,40 +115,3 @@ export class Storage {
     }
   }
 }
-
-/** Enough for a curve. */
-const MAX_CACHE_READINGS = 200;
-
-/**
- * The storage engines of a node, one for each shard, from its events of the last minutes.
- * @param {Batch[]} batches with events of the types `lsm`, `compaction` and `cache`
- * @returns `engines`: `{shard, flushed, written, sizes}` in bytes, the busiest first. `written` is what compactions
- *   have written, and `sizes` has the input of the last one by level.
- *   `caches`: the hit ratios by name, the oldest first.
- */
-export function readEngines(batches, node) {
-  const engines = new Map();
-  const caches = new Map();
-  const engineOf = (shard) => {
-    if (!engines.has(shard)) engines.set(shard, { shard, flushed: 0, written: 0, sizes: new Map() });
-    return engines.get(shard);
-  };
-  for (const { node: publisher, shard = -1, event } of batches.flatMap((batch) => batch.events)) {
-    const { type, data } = event;
-    if (type === "Cache" && publisher === node) {
-      const ratios = [...(caches.get(data.name) ?? []), data.hit_ratio];
-      caches.set(data.name, ratios.slice(-MAX_CACHE_READINGS));
-    }
-    if (data.node !== node) continue;
-    if (data.kind?.kind === "FlushComplete") {
-      engineOf(shard).flushed += data.kind.bytes;
-    } else if (data.kind?.kind === "Finish") {
-      engineOf(shard).written += data.kind.out_bytes;
-      engineOf(shard).sizes.set(data.level, data.kind.in_bytes);
-    }
-  }
-  return { engines: sortedBy(engines.values(), (engine) => -engine.written - engine.flushed), caches };
-}
-
-/** How many bytes the engine has written for each byte that was flushed; NaN: nothing was flushed. */
-export const writeAmplification = ({ flushed, written }) => (flushed ? (flushed + written) / flushed : NaN);

@@ -8,37 +8,38 @@ import { mean, sum } from "./lists.js";
 import { Series } from "./series.js";
 import { WritePressure } from "./write-pressure.js";
 
-/** The limit for `recent`. */
-const MAX_RECENT = 5_000;
+/** The limit for `#streamedMoves`. Beyond it, the oldest fifth is dropped: answers have those events by then. */
+const MAX_STREAMED_MOVES = 5_000;
 /** A timestamp is trusted from this long before its window to this long after it. Otherwise the node's clock is off. */
 const TRUSTED_BEFORE_MS = 10_000;
 const TRUSTED_AFTER_MS = 1_000;
 /** The rate of fsyncs is the mean over this time, so that the number does not change too fast to read. */
 const STORED_MS = 10_000;
+/** The rate of events is the mean of this many steps. */
+const RATE_STEPS = 3;
 
 export class Store {
-  constructor() {
-    this.coverage = new Coverage();
-    /** The steps of the plots' window, and the counts of the whole buffer for the time line. */
-    this.series = new Series();
-    this.overview = new Series();
-    this.incidents = new Incidents();
-    this.clusterHistory = new ClusterHistory();
-    this.writePressure = new WritePressure();
-    /** The storage of the nodes that are open in the story. */
-    this.storages = new Map();
-    /** Above it, the fsync p99 of a node is slow. `Infinity`: the daemon has not sent it, or the rule is disabled. */
-    this.fsyncLimitMs = Infinity;
-    /** The current reachability between nodes. */
-    this.reachability = undefined;
-    /** The Shard events of the stream. They are added again when an answer replaces the history. */
-    this.recent = [];
-    /** The newest change of `/api/cluster` that is known; undefined: none is. */
-    this.change = undefined;
-  }
+  coverage = new Coverage();
+  /** The steps of the plots' window. */
+  series = new Series();
+  /** The counts of events in the whole buffer, for the time line. */
+  overview = new Series();
+  incidents = new Incidents();
+  clusterHistory = new ClusterHistory();
+  writePressure = new WritePressure();
+  /** By node that is open in the story, its `Storage`. */
+  storages = new Map();
+  /** Above it, the fsync p99 of a node is slow. `Infinity`: the daemon has not sent it, or the rule is disabled. */
+  fsyncLimitMs = Infinity;
+  /** The last answer of `/api/reachability` about the present. */
+  reachability;
+  /** @type {number} the daemon numbers the changes of statuses; this is the newest one that the page has */
+  change;
+  /** The Shard events of the stream. They are added again when an answer replaces the history. */
+  #streamedMoves = [];
 
   /** Apply a batch of the live stream. A `snapshot` has the state, so its events can be much older than its window. */
-  batch({ data, snapshot }) {
+  applyBatch({ data, snapshot }) {
     if (snapshot) {
       for (const event of data.events) this.#fold(event, Math.min(event.ts, data.window_end), true);
     } else {
@@ -57,7 +58,7 @@ export class Store {
     const clusterHistory = new ClusterHistory();
     for (const status of cluster.statuses) clusterHistory.addStatus(status);
     for (const event of [...state].sort((one, other) => one.ts - other.ts)) clusterHistory.fold(event, event.ts);
-    for (const { event, at } of [...placedEvents(batches), ...this.recent]) clusterHistory.fold(event, at);
+    for (const { event, at } of [...placedEvents(batches), ...this.#streamedMoves]) clusterHistory.fold(event, at);
     this.clusterHistory = clusterHistory;
     this.change = cluster.change;
   }
@@ -79,7 +80,7 @@ export class Store {
 
   /** Discard the data from the daemon's log, after the daemon has started a new log. */
   forget() {
-    this.recent = [];
+    this.#streamedMoves = [];
     this.clusterHistory = new ClusterHistory();
     this.change = undefined;
     this.writePressure = new WritePressure();
@@ -88,10 +89,10 @@ export class Store {
     this.incidents.clear();
   }
 
-  /** The events per second, as the mean of some `steps` before the one that contains `at`; NaN: not known. */
-  rate(at, steps = 3) {
+  /** The events per second in the steps before the one that contains `at`; NaN: not known. */
+  eventRate(at) {
     const { series } = this;
-    const counts = Array.from({ length: steps }, (_, index) => series.count(series.newest(at) - 1 - index));
+    const counts = Array.from({ length: RATE_STEPS }, (_, index) => series.count(series.newest(at) - 1 - index));
     return (mean(counts.filter((count) => !Number.isNaN(count))) / series.stepMs) * 1_000;
   }
 
@@ -118,8 +119,8 @@ export class Store {
       if (isLive) storage.fold(event, at);
     }
     if (event.event.type !== "Shard") return;
-    this.recent.push({ event, at });
-    if (this.recent.length > MAX_RECENT) this.recent.splice(0, MAX_RECENT / 5);
+    this.#streamedMoves.push({ event, at });
+    if (this.#streamedMoves.length > MAX_STREAMED_MOVES) this.#streamedMoves.splice(0, MAX_STREAMED_MOVES / 5);
     this.clusterHistory.fold(event, at, isSnapshot);
   }
 }

@@ -16,22 +16,22 @@ export class WritePressure {
   /** `{node, from, to, files, threshold, shard}`, in the order in which they were added. */
   runs = [];
   /** By node, its newest run. */
-  open = new Map();
+  #newestRuns = new Map();
 
   /** Apply an Lsm event; `at` is in ms. Other events are ignored. */
   fold({ event: { type, data }, shard }, at) {
     if (type !== "Lsm") return;
     if (data.kind.kind === "WritePressureUpdate") this.limits.set(data.node, data.kind.threshold);
-    else if (data.kind.kind === "L0Stall") this.#stall(data.node, { ...data.kind, shard }, at);
+    else if (data.kind.kind === "L0Stall") this.#addStall(data.node, { ...data.kind, shard }, at);
   }
 
   /** Add the stalls of `other` that end after the last known stall of their node. */
   addNewerStalls(other) {
     for (const { node, from, to, files, threshold, shard } of other.runs) {
-      const knownTo = this.open.get(node)?.to ?? -Infinity;
+      const knownTo = this.#newestRuns.get(node)?.to ?? -Infinity;
       if (to <= knownTo) continue;
-      this.#stall(node, { file_count: files, threshold, shard }, Math.max(from, knownTo));
-      this.open.get(node).to = to;
+      this.#addStall(node, { file_count: files, threshold, shard }, Math.max(from, knownTo));
+      this.#newestRuns.get(node).to = to;
     }
   }
 
@@ -55,8 +55,8 @@ export class WritePressure {
     return stall;
   }
 
-  #stall(node, { file_count: files, threshold, shard }, at) {
-    const run = this.open.get(node);
+  #addStall(node, { file_count: files, threshold, shard }, at) {
+    const run = this.#newestRuns.get(node);
     if (run && at < run.from) {
       // An event that arrives late can only move the start of the newest run.
       if (at >= run.from - RUN_MS) run.from = at;
@@ -65,7 +65,7 @@ export class WritePressure {
     } else {
       const started = { node, from: at, to: at, files, threshold, shard };
       this.runs.push(started);
-      this.open.set(node, started);
+      this.#newestRuns.set(node, started);
       if (this.runs.length > MAX_RUNS) this.runs.splice(0, MAX_RUNS / 10);
     }
   }

@@ -19,30 +19,43 @@ function livePageAddress() {
 }
 
 /** Go to an incident that only the archive has. The browser's Back returns to this view. */
-export const openArchived = (id) => followLink(id, false, (address) => location.assign(address));
+export async function openArchived(id) {
+  const address = await addressOf(id).catch(sayWhyNot);
+  if (address) location.assign(address);
+}
 
 /**
- * Go to the incident that `id` was merged into, or to its file in the archive.
- * @param {boolean} isInLog the page can show the incident itself, so a failure needs no message
- * @param {(address: string) => void} go by default, the new page replaces this one in the browser's history
+ * The URL names an incident that the log lacks, wholly or in part. If another page has it, replace this page by that.
+ * If the incident `isPartlyInLog`, this page can show it, and a failure needs no message.
  */
-export async function followLink(id, isInLog, go = (address) => location.replace(address)) {
-  try {
-    const { incident, parts } = await get(`api/incidents/${id}`);
-    const page = parts.at(-1)?.page;
-    if (incident.part_of) {
-      go(`?incident=${incident.part_of}`);
-    } else if (page) {
-      // Ask the file for its statistics first. If it is damaged, this fails, and the user stays here with a message.
-      await get(page.replace(/\?.*/, "api/stats"));
-      go(page);
-    } else if (incident.archived) {
-      say(`${incident.title} ${incident.rest} The archive has none of its events.`);
-    }
-  } catch (error) {
-    if (!(error instanceof ApiError)) throw error;
-    if (!isInLog) say(`This incident can’t be shown: ${error.message}`);
+export async function followLink(id, { isPartlyInLog }) {
+  const address = await addressOf(id).catch((error) => {
+    const isHarmless = isPartlyInLog && error instanceof ApiError;
+    if (!isHarmless) sayWhyNot(error);
+  });
+  if (address) location.replace(address);
+}
+
+/**
+ * The address of the incident that `id` was merged into, or of its file in the archive; undefined if there is neither.
+ * If the archive has only its sentences, these are shown on this page. Throws ApiError.
+ */
+async function addressOf(id) {
+  const { incident, parts } = await get(`api/incidents/${id}`);
+  if (incident.part_of) return `?incident=${incident.part_of}`;
+  const address = parts.at(-1)?.page;
+  if (!address) {
+    if (incident.archived) say(`${incident.title} ${incident.rest} The archive has none of its events.`);
+    return undefined;
   }
+  // Ask the file for its statistics first. If it is damaged, this fails, and the user stays here with a message.
+  await get(address.replace(/\?.*/, "api/stats"));
+  return address;
+}
+
+function sayWhyNot(error) {
+  if (!(error instanceof ApiError)) throw error;
+  say(`This incident can’t be shown: ${error.message}`);
 }
 
 /** Say which part of an incident this page shows, with links to the other parts and the live page. */

@@ -10,13 +10,13 @@ const COPIED_MS = 1_500;
 const DEFAULT_GRPC_PORT = 9091;
 
 export class Empty {
-  node = byId("empty");
+  root = byId("empty");
 
   /** Show or hide this view. */
   draw(/** @type {boolean} */ isEmpty, /** @type {Stats | undefined} */ stats) {
-    this.node.hidden = !isEmpty;
+    this.root.hidden = !isEmpty;
     if (!isEmpty) return;
-    if (!this.node.children.length) this.#build();
+    if (!this.root.children.length) this.#build();
     const { address, isLocal } = grpcAddress(stats?.grpc);
     setText(this.watch, `vizctl watch --grpc ${address} 10.0.1.10,10.0.1.11,10.0.1.12`);
     setText(this.address, `${location.protocol}//${address}`);
@@ -25,15 +25,15 @@ export class Empty {
   }
 
   #build() {
-    add(this.node, "h2", "Connect the nodes");
+    add(this.root, "h2", "Connect the nodes");
     this.watch = this.#addCommand("Watch unmodified NoriKV nodes. Replace the addresses by theirs:");
     const publisher = manualLink("add the Rust publisher", "connecting-a-node");
     this.address = this.#addCommand(["Or ", publisher, " to each node, and give it this address:"]);
     this.simulate = this.#addCommand("Without a cluster, simulate one with 5 nodes and 24 shards:");
     const tail = this.#addCommand("Show in a terminal what arrives:");
     setText(tail, `curl "${new URL("api/history?limit=20", document.baseURI)}"`);
-    add(this.node, "p", "The page shows the cluster as soon as the first event arrives.");
-    this.stats = add(this.node, "dl.sees");
+    add(this.root, "p", "The page shows the cluster as soon as the first event arrives.");
+    this.stats = add(this.root, "dl.sees");
   }
 
   /** Add a line for a command, with a button that copies it. Returns the element for its text. */
@@ -45,7 +45,7 @@ export class Empty {
       copy.textContent = isCopied ? "Copied" : "Not copied";
       setTimeout(() => setText(copy, "Copy"), COPIED_MS);
     });
-    this.node.append(element("p", caption), element("div.command", [code, copy]));
+    this.root.append(element("p", caption), element("div.command", [code, copy]));
     return code;
   }
 

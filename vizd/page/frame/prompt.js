@@ -32,7 +32,7 @@ export function askForToken(onEntered) {
   });
   dialog.replaceChildren(form);
   // Esc must not close it: without a token, the page has nothing to show.
-  dialog.addEventListener("cancel", (event) => event.preventDefault());
+  dialog.oncancel = (event) => event.preventDefault();
   dialog.showModal();
   field.focus();
 }

@@ -18,6 +18,7 @@ import {
   setTexts,
   showEach,
 } from "../ui/dom.js";
+import { headlineOf, silenceTexts } from "./headline.js";
 
 /** More nodes leave no room for the headline: only those with a problem are shown then. */
 const MAX_NODES = 6;
@@ -37,12 +38,12 @@ export class Wall {
 
   draw(/** @type {Model} */ model) {
     if (!this.headline) this.#build();
-    const text = this.page.scene.header.text();
-    this.#drawHeadline(text);
+    const headline = headlineOf(this.page);
+    this.#drawHeadline(headline);
     this.#drawNodes(model.nodes);
     this.#drawShardsNote(model.shards);
     this.#drawBars(model);
-    this.#drawFooter(text.outage);
+    this.#drawFooter(headline.outage);
   }
 
   #build() {
@@ -57,10 +58,10 @@ export class Wall {
     this.footer = add(wall, "footer", [element("span"), element("span.text")]);
   }
 
-  #drawHeadline({ symbol, first, rest, isNoticed }) {
+  #drawHeadline({ symbol, first, rest, affectsUsers }) {
     setPieces(this.symbol, ["glyph", symbol]);
     setTexts(this.sentences, first, rest);
-    setAttributes(this.headline, { "data-noticed": isNoticed, "data-long": rest.length > LONG_REST });
+    setAttributes(this.headline, { "data-noticed": affectsUsers, "data-long": rest.length > LONG_REST });
   }
 
   #drawNodes(nodes) {
@@ -111,8 +112,8 @@ export class Wall {
   }
 
   #drawFooter(outage) {
-    const { scene, summary } = this.page;
-    const silences = scene.header.silenceTexts().map((text) => `${text}.`);
+    const { summary } = this.page;
+    const silences = silenceTexts(this.page).map((text) => `${text}.`);
     const notes = [...silences, outage, summary?.also ?? ""].join(" ");
     setTexts(this.footer, notes, clusterAndTime(this.page));
   }

@@ -10,8 +10,14 @@ export class ApiError extends Error {
     super(message);
     this.status = status;
   }
+
+  /** Whether a later request may succeed: there was no answer, too many requests, or an error in the daemon. */
+  get isTemporary() {
+    return this.status === 0 || this.status === 429 || this.status >= 500;
+  }
 }
 
+/** The token, for a browser that blocks storage. */
 let ownToken = "";
 
 /** The token is kept in this tab only. If the browser blocks storage, it is lost when the page is loaded again. */
@@ -90,26 +96,23 @@ async function request(path, read, options = {}) {
   const { parameters = {}, signal, progress } = options;
   const given = Object.entries(parameters).filter(([, value]) => value !== undefined && value !== "");
   const url = urlOf(path, new URLSearchParams(given));
-  const silence = new AbortController();
-  const abortSignal = signal ? AbortSignal.any([signal, silence.signal]) : silence.signal;
-  let timer;
-  const arrived = (bytes) => {
-    clearTimeout(timer);
-    timer = setTimeout(() => silence.abort(), SILENCE_MS);
-    progress?.(bytes);
-  };
   const sentToken = token.get();
   // Not `Authorization`, which a proxy may need for its own password.
   const headers = sentToken ? { "Vizd-Token": sentToken } : {};
+  const silence = new SilenceTimeout();
+  const abortSignal = signal ? AbortSignal.any([signal, silence.signal]) : silence.signal;
+  const arrived = (bytes) => {
+    silence.restart();
+    progress?.(bytes);
+  };
   let response;
   let body;
   try {
-    // This starts the timeout.
-    arrived(0);
     response = await fetch(url, { headers, signal: abortSignal, cache: "no-store" });
     answered.at = performance.now();
     answered.serverMs = Date.parse(response.headers.get("Date"));
     if (response.ok) return await read(await receiveAll(response, arrived));
+    // The error page of a proxy is no JSON.
     body = await response.json().catch(() => ({}));
   } catch (error) {
     if (signal?.aborted) throw error;
@@ -117,11 +120,31 @@ async function request(path, read, options = {}) {
     if (response) throw new ApiError(0, "the answer of the daemon is incomplete");
     throw new ApiError(0, "the daemon can’t be reached");
   } finally {
-    clearTimeout(timer);
+    silence.stop();
   }
   // If the user has entered another token meanwhile, try again with that one.
   if (needsToken(body) && token.get() !== sentToken) return request(path, read, options);
   throw new ApiError(errorStatus(response, body), body.error?.message ?? `HTTP ${response.status}`);
+}
+
+/** Aborts its `signal` `SILENCE_MS` after it was made, or last restarted. */
+class SilenceTimeout {
+  #controller = new AbortController();
+  #timer;
+  signal = this.#controller.signal;
+
+  constructor() {
+    this.restart();
+  }
+
+  restart() {
+    this.stop();
+    this.#timer = setTimeout(() => this.#controller.abort(), SILENCE_MS);
+  }
+
+  stop() {
+    clearTimeout(this.#timer);
+  }
 }
 
 const needsToken = (body) => body.error?.code === "UNAUTHENTICATED";

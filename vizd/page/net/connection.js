@@ -1,9 +1,12 @@
 /**
  * A WebSocket to the daemon that reconnects automatically and resumes after its last position.
  *
- * It passes the messages on to its owner. A stream whose pings are not answered with `pong` is stale.
+ * It passes the messages on to its owner, and pings the daemon each second. The stream is stale while the pings are not
+ * answered: messages may then still arrive, but from an old buffer on the way.
  */
-import { answered, token, urlOf } from "./api.js";
+import { token, urlOf } from "./api.js";
+import { BlockDetector } from "./block-detector.js";
+import { Repeats } from "./repeats.js";
 
 const PING_EVERY_MS = 1_000;
 /** The timer can fire a little early, and the ping must not wait for the next tick then. */
@@ -14,8 +17,6 @@ const STALE_AFTER_MS = 2_000;
 const STALE_AFTER_TRIES = 2;
 /** A socket that does not open or answer for this long is closed: the connection may be broken without an error. */
 const CLOSE_AFTER_MS = 10_000;
-/** After this many refusals, the page assumes that a proxy blocks WebSockets. */
-const BLOCKED_AFTER = 2;
 /** The waits before the first, second and further tries. The last one repeats. */
 const RETRY_MS = [300, 1_000, 2_000, 4_000, 8_000];
 
@@ -23,8 +24,8 @@ const RETRY_MS = [300, 1_000, 2_000, 4_000, 8_000];
 export class Connection {
   isOpen = false;
   isStale = false;
-  /** When the next connection is tried; 0: none is planned. */
-  retryAt = 0;
+  /** When the next connection is tried; undefined: none is planned. */
+  retryAt;
   /** When the last message arrived that is known to be current. */
   receivedAt = performance.now();
   /** @type {number} the time from the last ping to its pong */
@@ -32,17 +33,14 @@ export class Connection {
   #position;
   /** The connections that have ended since the last current message. */
   #tries = 0;
-  /** When the last connection was closed that had never been open. */
-  #refusedAt = -Infinity;
-  /** How many such connections there were in a row, although the daemon has answered requests between them. */
-  #refusals = 0;
+  #blockDetector = new BlockDetector();
+  #repeats = new Repeats();
   #timer;
   #socket;
-  #repeats = new Repeats();
-  /** When the oldest ping was sent that has no answer yet. */
-  #pingedAt;
-  #lastPing = 0;
-  #openedAt;
+  #socketCreatedAt;
+  #lastPingAt = 0;
+  /** Since when a pong is awaited; undefined: all pings have been answered. */
+  #unansweredSince;
 
   /**
    * @param {URLSearchParams} query of ws/events, without a position.
@@ -62,19 +60,14 @@ export class Connection {
 
   /** Whether the daemon answers requests, but no WebSocket reaches it. */
   get isBlocked() {
-    return this.#refusals >= BLOCKED_AFTER;
-  }
-
-  /** Whether the daemon has answered a request since it refused a connection. */
-  get #hasAnswered() {
-    return this.#refusedAt > -Infinity && answered.at > this.#refusedAt;
+    return this.#blockDetector.isBlocked;
   }
 
   /** Connect now, without waiting for the next retry. */
   open() {
     this.#drop();
-    this.retryAt = 0;
-    this.#openedAt = performance.now();
+    this.retryAt = undefined;
+    this.#socketCreatedAt = performance.now();
     const url = urlOf("ws/events", this.query);
     url.protocol = url.protocol === "https:" ? "wss:" : "ws:";
     if (this.#position) url.searchParams.set("position", this.#position);
@@ -83,12 +76,11 @@ export class Connection {
     this.#socket = socket;
     socket.onopen = () => {
       this.isOpen = true;
-      this.#refusals = 0;
-      this.#refusedAt = -Infinity;
+      this.#blockDetector.socketOpened();
       this.#ping();
     };
     socket.onmessage = ({ data }) => this.#receive(JSON.parse(data));
-    socket.onclose = () => this.#closed();
+    socket.onclose = () => this.#planRetry();
   }
 
   send(message) {
@@ -109,53 +101,59 @@ export class Connection {
   #receive(message) {
     const now = performance.now();
     if (message.position !== undefined) this.#position = message.position;
-    if (message.type === "pong") this.roundTripMs = now - this.#lastPing;
-    // Only an answered ping proves that the messages are current: they may come from an old buffer.
-    if (message.type === "pong" || !this.#pingedAt) {
+    if (message.type === "pong") this.roundTripMs = now - this.#lastPingAt;
+    const isCurrent = message.type === "pong" || this.#unansweredSince === undefined;
+    if (isCurrent) {
       this.receivedAt = now;
-      this.#pingedAt = undefined;
+      this.#unansweredSince = undefined;
       this.#tries = 0;
       this.#setStale(false);
     }
+    this.#repeats.note(message);
     if (!this.#repeats.has(message)) this.on.message(message, now);
   }
 
   #ping() {
     const now = performance.now();
-    this.#pingedAt ??= now;
-    this.#lastPing = now;
+    this.#unansweredSince ??= now;
+    this.#lastPingAt = now;
     this.send({ type: "ping" });
   }
 
   #tick() {
+    if (this.#socket) this.#checkSocket();
+    else if (this.retryAt !== undefined) this.#retryIfDue();
+  }
+
+  #retryIfDue() {
+    // If the daemon answers requests, it is available again: do not wait.
+    const isDaemonBack = this.#blockDetector.hasAnswered && !this.isBlocked;
+    if (isDaemonBack || performance.now() >= this.retryAt) this.open();
+    this.on.status();
+  }
+
+  /** Send a ping if one is due, and give up a socket that has not opened or answered for too long. */
+  #checkSocket() {
     const now = performance.now();
-    if (this.retryAt) {
-      // If the daemon answers requests, it is available again: do not wait.
-      if (now >= this.retryAt || (this.#hasAnswered && this.#refusals < BLOCKED_AFTER)) this.open();
-      this.on.status();
-      return;
-    }
-    const silentMs = now - (this.#pingedAt ?? now);
+    const silentMs = now - (this.#unansweredSince ?? now);
     if (silentMs >= STALE_AFTER_MS) this.#setStale(true);
     const isBroken = !this.isOpen || silentMs >= CLOSE_AFTER_MS;
-    const isPingDue = now - this.#lastPing >= PING_EVERY_MS - TIMER_TOLERANCE_MS;
-    if (isBroken && now - this.#openedAt >= CLOSE_AFTER_MS) {
+    const isPingDue = now - this.#lastPingAt >= PING_EVERY_MS - TIMER_TOLERANCE_MS;
+    if (isBroken && now - this.#socketCreatedAt >= CLOSE_AFTER_MS) {
       // A browser starts no further handshake while this one waits.
       this.#socket.close();
-      this.#closed();
+      this.#planRetry();
     } else if (this.isOpen && isPingDue) {
       this.#ping();
     }
   }
 
-  #closed() {
-    if (!this.isOpen) {
-      this.#refusals = this.#hasAnswered ? this.#refusals + 1 : 0;
-      this.#refusedAt = performance.now();
-    }
+  /** The socket has closed, or has failed to open. */
+  #planRetry() {
+    if (!this.isOpen) this.#blockDetector.socketFailed();
     this.#drop();
     // As after a ping, messages count as current again only from the next pong on.
-    this.#pingedAt ??= performance.now();
+    this.#unansweredSince ??= performance.now();
     this.retryAt = performance.now() + RETRY_MS[Math.min(this.#tries, RETRY_MS.length - 1)];
     this.#tries += 1;
     const silentMs = performance.now() - this.receivedAt;
@@ -180,17 +178,5 @@ export class Connection {
     if (isStale === this.isStale) return;
     this.isStale = isStale;
     this.on.status();
-  }
-}
-
-/** Detects repeated batches: the daemon sends `provisional` events again when they are stored. */
-export class Repeats {
-  #shownTo = 0;
-
-  /** Whether everything in this message was shown before. Call it for each message: it notes the provisional ones. */
-  has({ type, provisional, snapshot, data }) {
-    if (type !== "batch" || snapshot) return false;
-    if (provisional) this.#shownTo = Math.max(this.#shownTo, data.window_end);
-    return !provisional && data.window_end <= this.#shownTo;
   }
 }

@@ -1,10 +1,11 @@
 /**
  * Decides which HTTP requests the page repeats, and how often. The simple ones are here; the others have modules.
  *
- * Requests are most of what an open page costs the daemon. So most are rare while the page is calm: all is well, and
- * the live stream would report a change.
+ * These requests are most of what an open page costs the daemon. So they are rarer while the page is calm: it is live,
+ * the cluster has had no problem for a while, and the stream would report one.
  */
 import { LIVE_PAGE, describeArchive } from "../frame/archive.js";
+import { DAY_MS } from "../text/numbers.js";
 import { get } from "./api.js";
 import { HistoryFetch } from "./history-fetch.js";
 import { PlotFetch } from "./plot-fetch.js";
@@ -31,6 +32,8 @@ const ARCHIVED_EVERY_MS = 1_000;
 const SETTINGS_EVERY_MS = 600_000;
 /** During playback, for the summary of the shown time. */
 const PAST_EVERY_MS = 500;
+/** While playback is paused, that request is repeated only after a temporary error. */
+const PAST_RETRY_MS = 2_000;
 /** The stream has a budget, so it has the storage events of a node only rarely. */
 const STORAGE_EVERY_MS = 10_000;
 
@@ -38,12 +41,12 @@ const STORAGE_EVERY_MS = 10_000;
 const CALM_AFTER_MS = 10_000;
 /** While it is calm, this is the interval of the coverage, the statuses, the overview and the statistics. */
 const CALM_EVERY_MS = 10_000;
-/** And this is that of the plots, from a window of `LONG_WINDOW_S` on, in which it is only a few pixels. */
+/** The interval of the plots while it is calm, if their window is so long that this time is only a few pixels. */
 const CALM_PLOTS_EVERY_MS = 2_000;
 const LONG_WINDOW_S = 300;
 
 /** Older incidents of the archive are requested only for the list of all incidents. */
-const RECENT_MS = 7 * 86_400_000;
+const RECENT_MS = 7 * DAY_MS;
 
 export class Fetches {
   #schedule = new Schedule();
@@ -106,7 +109,7 @@ export class Fetches {
     const { time } = page;
     if (document.hidden) return;
     const isCalm = this.#isCalm;
-    // The long intervals of the calm must not delay the news.
+    // Something has happened. The requests that were planned with long intervals must not wait for them.
     if (this.#wasCalm && !isCalm) this.makeAllDue();
     this.#wasCalm = isCalm;
 
@@ -126,6 +129,7 @@ export class Fetches {
     const isPartitioned = time.isLive && page.incident?.sides.length;
     if (isPartitioned) every("reachability", REACHABILITY_EVERY_MS, () => this.#fetchReachability());
     if (time.isPlaying) every("past", PAST_EVERY_MS, () => this.fetchPast());
+    else if (this.#pastRequest.canRetry) every("past", PAST_RETRY_MS, () => this.fetchPast());
     every("plots", this.#plotsEveryMs(isCalm), () => this.plots.fetchMissing());
   }
 
@@ -145,13 +149,13 @@ export class Fetches {
     const answer = await this.#pastRequest.ask("api/incidents", { at });
     if (!answer || time.isLive) return;
     // The last reachability stays until the new one arrives, so that its table does not flicker.
-    page.past = { at, ...answer, reachability: page.past?.reachability };
+    page.pastAnswer = { at, ...answer, reachability: page.pastAnswer?.reachability };
     page.changed();
 
     const isPartitioned = answer.incidents.some((incident) => incident.sides.length);
     if (!isPartitioned) return;
     const reachability = await this.#pastReachabilityRequest.ask("api/reachability", { at });
-    if (reachability && page.past) page.past.reachability = reachability;
+    if (reachability && page.pastAnswer) page.pastAnswer.reachability = reachability;
     page.changed();
   }
 

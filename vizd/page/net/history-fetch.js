@@ -1,8 +1,9 @@
 /** Fetches the history of nodes, leaders and shard moves in the whole buffer, and passes it to the store. */
 import { ApiError, get } from "./api.js";
+import { newestPage } from "./newest-page.js";
 
 const EVENTS_PER_PAGE = 5_000;
-/** So many pages of moves are enough for an hour of a cluster with problems. */
+/** Enough for 10,000 moves. Of the moves after these, only the newest are fetched. */
 const MAX_PAGES = 8;
 /** Catching up takes one request, and another one each time that the page receives newer statuses meanwhile. */
 const CATCH_UP_TRIES = 5;
@@ -48,13 +49,7 @@ export class HistoryFetch {
       page.store.replaceHistory(cluster, [], []);
       page.invalidate();
     }
-    const batches = [];
-    let next = Math.floor(from);
-    for (let pages = 0; next !== null && pages < MAX_PAGES; pages++) {
-      const answer = await get("api/history", { types: "shard", from: next, limit: EVENTS_PER_PAGE });
-      batches.push(...answer.batches);
-      next = answer.next_from;
-    }
+    const batches = await fetchMoves(from, page.time);
     // The state has the moves that were under way. It is that of the first batch, because an earlier one may be gone.
     const state = batches[0] && (await get("api/state", { at: batches[0].window_end, types: "shard" }));
     page.store.replaceHistory(await this.#caughtUp(cluster), state?.events ?? [], batches);
@@ -73,4 +68,19 @@ export class HistoryFetch {
     }
     return { change, statuses };
   }
+}
+
+/** The batches with Shard events from the time `from` on. */
+async function fetchMoves(from, time) {
+  const ask = (start) => get("api/history", { types: "shard", from: start, limit: EVENTS_PER_PAGE });
+  const batches = [];
+  let next = Math.floor(from);
+  for (let pages = 0; next !== null && pages < MAX_PAGES; pages++) {
+    const answer = await ask(next);
+    batches.push(...answer.batches);
+    next = answer.next_from;
+  }
+  if (next === null) return batches;
+  const newest = await newestPage(ask, next, Math.ceil(time.now));
+  return [...batches, ...newest.batches];
 }

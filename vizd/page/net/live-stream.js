@@ -24,7 +24,8 @@ export class LiveStream {
     this.connection = new Connection(query, { message: this.#receive.bind(this), status: () => this.#onStatus() });
     this.connection.open();
     page.fetches.start(() => this.#onRefused());
-    page.events.start();
+    // The list of events starts its feed again when it is drawn, with the current token.
+    page.events.feed.stop();
   }
 
   #receive(message, receivedMs) {
@@ -66,7 +67,7 @@ export class LiveStream {
     page.setFile(message.file);
     if (!time.isLive) this.connection.setPaused(true);
     if (!page.hasHistory) page.fetches.fetchAll();
-    if (!time.isLive) page.settle();
+    if (!time.isLive) page.fetchShownTime();
   }
 
   #onSummary(summary) {
@@ -92,7 +93,7 @@ export class LiveStream {
     const { page } = this;
     const hasFirstEvents = page.oldestAt === undefined && message.data.events.length > 0;
     if (hasFirstEvents) page.fetches.setBufferStart(message.data.window_start);
-    page.store.batch(message);
+    page.store.applyBatch(message);
     // A provisional batch means that the daemon cannot store events.
     if (message.provisional) page.fetches.endCalm();
   }

@@ -2,8 +2,8 @@
  * Fetches the curves from `/api/timeline`: those of the nodes for the window of the plots, and the overview of the
  * whole buffer for the time line. Where it can, it requests only the steps that are new.
  */
+import { fineTimeline } from "../data/fine-timeline.js";
 import { sum } from "../data/lists.js";
-import { fineTimeline } from "../data/series.js";
 import { get, rangeParameters } from "./api.js";
 import { Latest } from "./requests.js";
 
@@ -27,6 +27,8 @@ const MAX_OVERVIEW_LAG_STEPS = 20;
 /** A node that does not exist. As a filter, it leaves only the counts, which are all that the overview needs. */
 const NO_NODE = 4_294_967_294;
 
+/** The loaded steps may end this many short of an edge of the window, because both are rounded. */
+const EDGE_STEPS = 2;
 /** The newest steps may have been incomplete, so this many are fetched again. */
 const REPEATED_STEPS = 4;
 const REPEATED_OVERVIEW_STEPS = 3;
@@ -82,7 +84,7 @@ export class PlotFetch {
     const [loadedFrom, loadedTo] = series.range;
     if (to < oldestAt) return;
     const lacksStart = Math.max(from, oldestAt) < loadedFrom - series.stepMs;
-    const lacksEnd = to > loadedTo + 2 * series.stepMs;
+    const lacksEnd = to > loadedTo + EDGE_STEPS * series.stepMs;
     if (this.#requestedWindow !== page.time.seconds || lacksStart || lacksEnd) await this.fetchWindow();
   }
 
@@ -164,11 +166,11 @@ export class PlotFetch {
     page.changed();
   }
 
-  /** Whether `series` starts at most two steps after `from`, or after the start of the buffer. */
+  /** Whether `series` starts at most `EDGE_STEPS` after `from`, or after the start of the buffer. */
   #reachesBack(series, from) {
     const [loadedFrom] = series.range;
     const neededFrom = Math.max(from, this.page.oldestAt ?? 0);
-    return series.end > 0 && loadedFrom <= neededFrom + 2 * series.stepMs;
+    return series.end > 0 && loadedFrom <= neededFrom + EDGE_STEPS * series.stepMs;
   }
 
   #stepMs(seconds, byWindow = STEP_MS) {

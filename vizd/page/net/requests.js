@@ -3,14 +3,25 @@
  * ones. `Refresh` decides when to ask again.
  */
 import { ApiError, get } from "./api.js";
+import { newestPage } from "./newest-page.js";
 
 /** A series of requests in which each one cancels the previous one. */
 export class Latest {
   #controller;
   /** Whether the newest request waits for its answer. */
   isWaiting = false;
-  /** Whether it has failed for a temporary reason: no answer, too many requests, or an error in the daemon. */
-  canRetry = false;
+  /** @type {ApiError} why the newest request has failed; undefined if it has not */
+  error;
+
+  /** Whether the newest request has failed for a temporary reason. */
+  get canRetry() {
+    return this.error?.isTemporary ?? false;
+  }
+
+  /** What a view says in place of its data after an error that is not temporary; else undefined. */
+  get failureText() {
+    return this.error && !this.canRetry ? `Not loaded: ${this.error.message}` : undefined;
+  }
 
   /** GET `path`. The result is undefined if a newer request cancels this one, or if it fails, which calls `failed`. */
   async ask(path, parameters, failed = undefined) {
@@ -18,29 +29,38 @@ export class Latest {
     const controller = new AbortController();
     this.#controller = controller;
     this.isWaiting = true;
-    this.canRetry = false;
+    this.error = undefined;
     try {
       const answer = await get(path, parameters, controller.signal);
       return controller === this.#controller ? answer : undefined;
     } catch (error) {
       if (controller !== this.#controller || !(error instanceof ApiError)) return undefined;
-      this.canRetry = !error.status || error.status === 429 || error.status >= 500;
+      this.error = error;
       failed?.(error);
       return undefined;
     } finally {
       if (controller === this.#controller) this.isWaiting = false;
     }
   }
+
+  /**
+   * As `ask`, for the newest events of `/api/history` before `query.to`. `newestPage` describes the result.
+   * @param {number} oldestAt the start of the buffer, if it is known
+   */
+  askNewest(query, oldestAt = 0, firstSpanMs = undefined) {
+    const ask = (from) => this.ask("api/history", { ...query, from });
+    return newestPage(ask, Math.min(query.to, Math.floor(oldestAt)), query.to, firstSpanMs);
+  }
 }
 
 /**
- * Tells a view when to request its data again: if its subject or the shown time changes, and periodically while time
- * runs or a request fails.
+ * Repeats the request of a view: when its subject or the shown time changes, and periodically while time runs or the
+ * request fails for a temporary reason.
  */
 export class Refresh {
   /** The subject and the shown time of the last request. */
-  key = "";
-  #at = -Infinity;
+  #key;
+  #requestedAt = -Infinity;
 
   /**
    * @param {number} everyMs the interval of repeats
@@ -52,22 +72,22 @@ export class Refresh {
   }
 
   /**
-   * If a request is due, note it as made and return its `key`; else return undefined. Its answer is outdated if `key`
-   * has changed by the time that it arrives.
+   * Call `request` if it is due.
    * @param subject what the view shows, such as the number of a node
    * @param time the time of the page; leave it out if the view does not depend on it
    */
-  due(subject, time = {}) {
+  runIfDue(request, subject, time = {}) {
     const shownTime = time.isPlaying ? "playing" : (time.instant ?? "live");
     const key = `${subject}/${shownTime}`;
-    const now = performance.now();
-    if (key === this.key) {
-      const repeats = time.isLive || time.isPlaying || this.requests.some((request) => request.canRetry);
-      const isWaiting = this.requests.some((request) => request.isWaiting);
-      if (!repeats || isWaiting || now - this.#at < this.everyMs) return undefined;
-    }
-    this.#at = now;
-    this.key = key;
-    return key;
+    if (key === this.#key && !this.#isRepeatDue(time)) return;
+    this.#key = key;
+    this.#requestedAt = performance.now();
+    request();
+  }
+
+  #isRepeatDue({ isLive = false, isPlaying = false }) {
+    if (this.requests.some((request) => request.isWaiting)) return false;
+    const needsRepeats = isLive || isPlaying || this.requests.some((request) => request.canRetry);
+    return needsRepeats && performance.now() - this.#requestedAt >= this.everyMs;
   }
 }

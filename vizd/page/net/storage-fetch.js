@@ -5,6 +5,8 @@ import { Latest } from "./requests.js";
 const RETRY_MS = 2_000;
 /** This near to the start of the buffer, the daemon may have no state. */
 const MARGIN_MS = 2_000;
+/** The HTTP status for a time that the log no longer has. */
+const GONE = 410;
 
 export class StorageFetch {
   /** By open node, its request. */
@@ -28,12 +30,21 @@ export class StorageFetch {
     await Promise.all(open.map((id) => this.#fetchNode(id)));
   }
 
+  /** Whether the storage of a node will not arrive, because the log no longer has the shown time. */
+  isGone(node) {
+    return this.#isTooEarly || this.#requests.get(node)?.error?.status === GONE;
+  }
+
+  get #isTooEarly() {
+    const { time, oldestAt } = this.page;
+    return !time.isLive && oldestAt !== undefined && time.instant < oldestAt + MARGIN_MS;
+  }
+
   async #fetchNode(node) {
     const { page } = this;
     const { time, store } = page;
     const { isLive, instant } = time;
-    const isTooEarly = !isLive && page.oldestAt !== undefined && instant < page.oldestAt + MARGIN_MS;
-    if (isTooEarly) {
+    if (this.#isTooEarly) {
       store.storages.delete(node);
       return;
     }
@@ -48,8 +59,7 @@ export class StorageFetch {
     if (!this.#requests.has(node)) this.#requests.set(node, new Latest());
     const query = { at: time.atParameter, nodes: node, types: "compaction,heat,cache" };
     const answer = await this.#requests.get(node).ask("api/state", query, (error) => {
-      // 410: the log no longer has this time.
-      if (error.status !== 410) this.#retry(node);
+      if (error.status !== GONE) this.#retry(node);
     });
     if (!answer) return;
     for (const event of answer.events) storage.fold(event, event.ts);

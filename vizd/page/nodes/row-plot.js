@@ -34,22 +34,21 @@ const SILENT_VERDICTS = ["dead", "unreachable", "left"];
  * @param {Plot} plot
  * @param {any} node of the model
  * @param {Page} page
- * @param {{field: string, shareOf: (value: number) => number, ticks: any[]}} measure
+ * @param {Measure} measure
  */
 export function paintRow(context, plot, node, page, { field, shareOf, ticks }) {
   const { clusterHistory, coverage } = page.store;
+  const verdicts = clusterHistory.nodes.get(node.id);
   const spans = [];
-  clusterHistory.nodes
-    .get(node.id)
-    ?.between(plot.from, plot.until, (from, to, status) => spans.push({ from, to, status }));
-  const silent = spans.filter(({ status }) => SILENT_VERDICTS.includes(status));
+  verdicts?.between(plot.from, plot.until, (from, to, verdict) => spans.push({ from, to, verdict }));
+  const silent = spans.filter(({ verdict }) => SILENT_VERDICTS.includes(verdict));
   const toY = (value) => plot.y + TOP + (plot.height - TOP - BOTTOM) * (1 - clamp(shareOf(value), 0, 1));
   const isAvailable = !node.isWatched || !MEASURES[field].isOfStorage;
   if (isAvailable) paintAxis(context, plot, ticks, toY);
   clipped(context, plot.x, plot.y, plot.width, plot.height, () => {
     paintCurves(context, plot, node, page, { field, toY, silent });
     paintClosedStream(context, plot, coverage.holes(node.id, plot.from, plot.until), silent);
-    for (const { status, from, to } of spans) paintStatus(context, plot, status, plot.scale(from), plot.scale(to));
+    for (const { verdict, from, to } of spans) paintVerdict(context, plot, verdict, plot.scale(from), plot.scale(to));
     paintLosses(context, plot, coverage.losses(node.id));
   });
 }
@@ -71,7 +70,9 @@ function paintCurves(context, plot, node, /** @type {Page} */ page, { field, toY
     stroke(context, theme.mark, CURVE_WIDTH);
     // The curve is painted again in amber, but only in the area above the limit.
     for (const { x, width, limit } of limitedParts(field, plot, node, page)) {
-      clipped(context, x, plot.y, width, Math.round(toY(limit)) - plot.y, () => paintOver(context, points, stepPx));
+      clipped(context, x, plot.y, width, Math.round(toY(limit)) - plot.y, () =>
+        paintOverLimit(context, points, stepPx),
+      );
     }
   }
 }
@@ -148,11 +149,11 @@ function paintHole(context, { y, height }, left, right, { hidesCurve }) {
   });
 }
 
-function paintStatus(context, plot, status, left, right) {
+function paintVerdict(context, plot, verdict, left, right) {
   const width = Math.max(LEAST_SPAN, right - left);
-  if (status === "dead" || status === "unreachable") paintHole(context, plot, left, right, { hidesCurve: false });
-  if (lookOf(status).colour) fill(context, theme.amber, left, plot.y + 1, width, VERDICT_HEIGHT);
-  else if (status === "left") dotted(context, left, right, plot.y + LEFT_LINE_Y, theme.faint);
+  if (verdict === "dead" || verdict === "unreachable") paintHole(context, plot, left, right, { hidesCurve: false });
+  if (lookOf(verdict).colour) fill(context, theme.amber, left, plot.y + 1, width, VERDICT_HEIGHT);
+  else if (verdict === "left") dotted(context, left, right, plot.y + LEFT_LINE_Y, theme.faint);
 }
 
 /** The points `{x, y}` of a curve, in runs. A run ends when the node is silent, or has no value for `joinMs`. */
@@ -189,7 +190,7 @@ function trace(context, points, stepPx) {
   context.lineTo(last.x + stepPx / 2, last.y);
 }
 
-function paintOver(context, points, stepPx) {
+function paintOverLimit(context, points, stepPx) {
   trace(context, points, stepPx);
   stroke(context, theme.amber, OVER_LIMIT_WIDTH);
 }

@@ -31,12 +31,12 @@ export class Rows {
   }
 
   /**
-   * @param {{rows: any[], height: number}} layout
+   * @param {RowLayout} layout
    * @param {number} at the shown time
    * @param {Map} sides by node, its side of a partition
    * @param {string} field the measure of the plots
    */
-  draw({ rows, height }, at, sides, field) {
+  draw({ rows, rowHeight: height }, at, sides, field) {
     const { page } = this;
     const create = (currentNode) => this.#create(currentNode);
     showEach(byId("rows"), rows, create, (row, node) => {
@@ -65,47 +65,51 @@ export class Rows {
       // The row covers its plot, where a click goes to a time. A click by keyboard has `detail` 0, and no position.
       const isPlainClick = event.detail > 0 && !event.shiftKey;
       if (isPlainClick && this.pointer.goTo(event)) return;
-      page.openNode(currentNode().id, event.shiftKey);
+      page.toggleNode(currentNode().id, event.shiftKey);
     });
   }
 
   #fill(row, node, at, side, field) {
     const { page } = this;
-    const { hasReadouts, isPhone } = page.sizes;
     const [symbol, name, status, value, detail] = row.children;
     // While the pointer is on a plot, the rows have the values of its time.
     const shown = page.readouts.find(({ id }) => id === node.id) ?? node;
     const isLoading = page.isLoading || (node.verdict === undefined && !page.hasHistory);
     const look = isLoading ? LOADING : lookWithFault(shown);
+    const isOld = page.isStale && page.time.isLive;
+    const word = isWell(shown) && isOld ? "was up" : look.word;
+    const state = { style: look.colour || "word", word, age: problemAge(shown, look, at), isLoading };
+    const { sizes } = page;
+
     setPieces(symbol, ["glyph", look.glyph]);
     setText(name, fittedNames(page).get(node.id));
     setAttribute(name, "title", node.name);
-
-    const isWell = shown.verdict === "up" && !shown.fault;
-    const isOld = page.isStale && page.time.isLive;
-    const style = look.colour || "word";
-    const word = isWell && isOld ? "was up" : look.word;
-    const age = problemAge(shown, look, at);
-    const sidePiece = side && ["side", `, side ${side}`];
-    const measured = measuredPiece(shown, field);
+    setPieces(status, ...statusPieces(shown, field, state, sizes), side && ["side", `, side ${side}`]);
     setAttribute(status, "title", shown.fault?.text);
-    // Without room at the right of the plot, the status also has the value, or the age of the problem.
-    if (hasReadouts) setPieces(status, [style, word], sidePiece);
-    else if (isWell && !isLoading) setPieces(status, measured, sidePiece);
-    else setPieces(status, [style, word], age && [style, `, ${age}`], sidePiece);
-
-    setHidden(value, !hasReadouts);
-    // A phone has no room for the status.
-    if (isPhone && !isWell) setPieces(value, [style, word]);
-    else if (shown.look.sendsData) setPieces(value, measured);
-    else setPieces(value, "no data");
-
-    const unsuccessful = unsuccessfulPiece(shown, field);
-    setHidden(detail, !hasReadouts);
-    if (unsuccessful) setPieces(detail, unsuccessful);
-    else setPieces(detail, age && [style, `for ${age}`]);
+    setPieces(value, valuePiece(shown, field, state, sizes));
+    setHidden(value, !sizes.hasReadouts);
+    setPieces(detail, unsuccessfulPiece(shown, field) ?? agePiece("for ", state));
+    setHidden(detail, !sizes.hasReadouts);
   }
 }
+
+const isWell = (node) => node.verdict === "up" && !node.fault;
+
+/** The text below the name. Without room at the right of the plot, it also has the value, or the age of the problem. */
+function statusPieces(node, field, state, { hasReadouts }) {
+  const wordPiece = [state.style, state.word];
+  if (hasReadouts) return [wordPiece];
+  if (isWell(node) && !state.isLoading) return [measuredPiece(node, field)];
+  return [wordPiece, agePiece(", ", state)];
+}
+
+/** The text at the right of the plot. A phone has no room for the status, so it shows a problem here. */
+function valuePiece(node, field, { style, word }, { isPhone }) {
+  if (isPhone && !isWell(node)) return [style, word];
+  return node.look.sendsData ? measuredPiece(node, field) : "no data";
+}
+
+const agePiece = (prefix, { style, age }) => age && [style, prefix + age];
 
 /** For how long a node has had its problem; empty if it has none, and in the first second. */
 function problemAge(node, look, at) {

@@ -4,6 +4,7 @@
 import { colourOf } from "../data/stake.js";
 import { byId, element, setAttributes, setStyles, setText, showEach } from "../ui/dom.js";
 import { moveApart } from "../ui/layout.js";
+import { LANE_HEIGHT } from "./lane.js";
 
 /** In pixels: the size of a number, the least space between two, and its distance from the top of a node's row. */
 const SIZE = 18;
@@ -18,16 +19,12 @@ export class StepMarks {
     this.box = byId("marks");
   }
 
-  /**
-   * @param {{scale: Function, layout: any, lane: number, partitionRow?: number, from: number, to: number}} plot
-   *   `lane` is the height of the lane, and `partitionRow` the number of rows above the line of a partition
-   */
-  draw({ scale, layout, lane, partitionRow, from, to }) {
+  draw(/** @type {Plot} */ { scale, from, to }, /** @type {RowLayout} */ layout) {
     const { page } = this;
     const { sizes, incident, pointedStep } = page;
     const byY = new Map();
     incident?.steps.forEach((step, index) => {
-      const y = rowOf(step.subject, layout, lane, partitionRow);
+      const y = topOf(step.subject, layout);
       if (y === undefined || step.at_ms < from || step.at_ms > to) return;
       if (!byY.has(y)) byY.set(y, []);
       byY.get(y).push({ step, y, number: index + 1, x: scale(step.at_ms) - SIZE / 2 });
@@ -44,12 +41,12 @@ export class StepMarks {
 }
 
 /** The upper edge of the number of a step about `subject`; undefined: its row is not shown. */
-function rowOf(subject, { rows, height }, lane, partitionRow) {
-  if (subject.shard !== undefined || subject.shards) return (lane - SIZE) / 2;
+function topOf(subject, /** @type {RowLayout} */ { rows, rowHeight, partitionY }) {
+  if (subject.shard !== undefined || subject.shards) return (LANE_HEIGHT - SIZE) / 2;
   // A step about the nodes of a partition is on the line between its sides.
-  if (subject.nodes && partitionRow !== undefined) return lane + partitionRow * height - SIZE / 2;
+  if (subject.nodes && partitionY !== undefined) return partitionY - SIZE / 2;
   const index = rows.findIndex((node) => node.id === (subject.node ?? subject.nodes?.[0]));
-  return index < 0 ? undefined : lane + index * height + ROW_INSET;
+  return index < 0 ? undefined : LANE_HEIGHT + index * rowHeight + ROW_INSET;
 }
 
 /**

@@ -1,7 +1,7 @@
 /** The shards as a grid: a column for each shard, a row for each node. A column is a button that opens its shard. */
 import { lacksSpare } from "../data/faults.js";
-import { partitionLine, sidesOf } from "../data/incidents.js";
 import { lookWithFault } from "../data/model.js";
+import { partitionLine, sidesOf } from "../data/partition.js";
 import { stakeOf } from "../data/stake.js";
 import { formatShards } from "../text/numbers.js";
 import { DECORATION, add, element, setAttributes, setStyles, setText, setTexts, showEach } from "../ui/dom.js";
@@ -31,17 +31,19 @@ const GROUND_ALPHA = 0.4;
 export class ShardGrid {
   /** The inputs of the picture on the canvas. */
   #painted;
+  /** `[className, text]` of each mark that the grid has now. */
+  legend = [];
 
   constructor(/** @type {Page} */ page, box) {
     this.page = page;
-    this.node = add(box, "div.shard-grid");
-    this.canvas = add(this.node, "canvas");
-    this.columns = add(this.node, "div.columns");
-    this.rows = add(this.node, "div.grid-rows", undefined, DECORATION);
+    this.root = add(box, "div.shard-grid");
+    this.canvas = add(this.root, "canvas");
+    this.columns = add(this.root, "div.columns");
+    this.rows = add(this.root, "div.grid-rows", undefined, DECORATION);
   }
 
-  /** Draw the grid, and update `legend`. `changes` are those of the leaders since the incident; see `shards.js`. */
-  draw(/** @type {Model} */ model, changes) {
+  /** Draw the grid, and update `legend`. */
+  draw(/** @type {Model} */ model, /** @type {LeaderChanges} */ changes) {
     const { page } = this;
     const { sizes } = page;
     const { shards, nodes } = model;
@@ -49,7 +51,7 @@ export class ShardGrid {
     const height = NUMBERS + nodes.length * sizes.cell;
     const withoutSpare = shards.filter((shard) => lacksSpare(shard, model.byNode));
     this.legend = legendOf(shards, changes, withoutSpare.length > 0);
-    setStyles(this.node, { height });
+    setStyles(this.root, { height });
     this.#drawColumns(model, changes, column, withoutSpare);
     this.#drawRows(nodes);
 
@@ -57,13 +59,14 @@ export class ShardGrid {
     const sides = sidesOf(page);
     const marks = shards.map((shard) => [shard.id, shard.leader, stakeOf(shard), shard.replicas, shard.problem]);
     const rows = nodes.map(({ id, verdict }) => [id, verdict, page.isOpen(id)]);
-    const key = JSON.stringify([marks, rows, [...changes.before], sizes, theme.version, page.pointedNode, [...sides]]);
+    const formerLeaders = [...changes.formerLeaders];
+    const key = JSON.stringify([marks, rows, formerLeaders, sizes, theme.version, page.pointedNode, [...sides]]);
     if (key === this.#painted) return;
     this.#painted = key;
     this.#paint(model, changes, column, height, partitionLine(sides, nodes));
   }
 
-  #drawColumns(model, { moved }, column, withoutSpare) {
+  #drawColumns(model, { withNewLeader }, column, withoutSpare) {
     const { page } = this;
     const pointed = new Set(shardsOf(page.pointedStep));
     const createButton = () => element("button");
@@ -71,7 +74,7 @@ export class ShardGrid {
       setText(button, String(shard.id));
       setStyles(button, { left: page.sizes.x + index * column, width: column });
       setAttributes(button, {
-        "data-state": shardState(shard, moved.has(shard.id)),
+        "data-state": shardState(shard, withNewLeader.has(shard.id)),
         "data-no-spare": withoutSpare.includes(shard),
         "data-pointed": pointed.has(shard.id),
         "aria-label": button.title,
@@ -123,14 +126,14 @@ function leadsText({ leads, look, verdict }) {
  * What a node is for a shard, around `x` and `y`: a square for its leader, a dashed one for its former leader, a dot
  * for a replica.
  */
-function paintRole(context, shard, node, { before, moved }, { x, y, size }) {
+function paintRole(context, shard, node, { formerLeaders, withNewLeader }, { x, y, size }) {
   const square = (side) => /** @type {const} */ ([x - side / 2, y - side / 2, side, side]);
-  if (shard.leader === node && moved.has(shard.id)) {
+  if (shard.leader === node && withNewLeader.has(shard.id)) {
     fill(context, theme.text, ...square(size));
     roundFrame(context, square(size + 2 * NEW_LEADER_GAP), theme.text, FRAME_WIDTH);
   } else if (shard.leader === node) {
     fill(context, theme.lead, ...square(size));
-  } else if (before.get(shard.id) === node) {
+  } else if (formerLeaders.get(shard.id) === node) {
     roundFrame(context, square(size - 1), theme.mark, 1, FORMER_LEADER_DASHES, theme.bg);
   } else if (shard.replicas.includes(node)) {
     context.beginPath();
@@ -169,12 +172,12 @@ function roundFrame(context, box, colour, lineWidth, dashes = [], ground = "tran
 }
 
 /** `[className, text]` of each mark that is in use. */
-function legendOf(shards, { before, moved }, hasNoSpare) {
+function legendOf(shards, { formerLeaders, withNewLeader }, hasNoSpare) {
   const keys = [["leads", "leads"]];
   if (shards.some((shard) => shard.replicas.length)) keys.push(["replica", "replica"]);
   if (shards.some((shard) => shard.problem && shard.writes === "yes")) keys.push(["problem", "in an incident"]);
-  if (moved.size) keys.push(["new", "new leader"]);
-  if (before.size) keys.push(["before", "led by it before"]);
+  if (withNewLeader.size) keys.push(["new", "new leader"]);
+  if (formerLeaders.size) keys.push(["before", "led by it before"]);
   if (hasNoSpare) keys.push(["no-spare", "no spare replica"]);
   return keys;
 }

@@ -27,16 +27,18 @@ const NAMED_PX = 60;
 export class ShardHistory {
   /** The height that each shard needs. */
   static LEAST_ROW = 20;
+  /** `[className, text]` of the colour of each node. `draw` updates it. */
+  legend = [];
 
   constructor(/** @type {Page} */ page, box) {
     this.page = page;
     this.box = box;
-    this.node = add(box, "div.shard-history");
-    this.canvas = add(this.node, "canvas");
-    this.rows = add(this.node, "div");
+    this.root = add(box, "div.shard-history");
+    this.canvas = add(this.root, "canvas");
+    this.rows = add(this.root, "div");
   }
 
-  draw(/** @type {Model} */ model, changes) {
+  draw(/** @type {Model} */ model, /** @type {LeaderChanges} */ { formerLeaders }) {
     const { page } = this;
     const { sizes, time } = page;
     const { shards, nodes, byNode } = model;
@@ -52,7 +54,7 @@ export class ShardHistory {
     const createRow = () => element("button", [element("span"), element("span")]);
     showShards(this.rows, page, model, createRow, (row, shard, index) => {
       const [name, status] = row.children;
-      const hasChanged = changes.before.has(shard.id) || (shard.changedAt ?? -Infinity) > from;
+      const hasChanged = formerLeaders.has(shard.id) || (shard.changedAt ?? -Infinity) > from;
       setStyles(row, { height, lineHeight: height });
       setAttribute(row, "data-changed", hasChanged);
       setText(name, `Shard ${shard.id}`);

@@ -3,8 +3,8 @@ import { lacksSpare } from "../data/faults.js";
 import { STAKE_WORDS, stakeOf } from "../data/stake.js";
 import { onClick, setAttributes, showEach } from "../ui/dom.js";
 
-/** By the number of the phase of a move. */
-const PHASES = { 1: "planned", 2: "copying", 3: "copied", 4: "cut over" };
+/** By the phase of a move, as `ClusterHistory.moving` numbers them. */
+const PHASES = { 1: "planned", 2: "copying", 3: "copied" };
 /** By stake; see `stake.js`. */
 const WRITES = {
   no: "It takes no writes.",
@@ -22,11 +22,11 @@ export function writesText(shard) {
   return `${verdict} ${shard.detail}`.trim();
 }
 
-/** The name of its style: `none` if it takes no writes, `risk`, `unknown`, `problem`, `moved` or `calm`. */
-export function shardState(shard, hasMoved = false) {
+/** The style of a shard: `none` without writes, `risk`, `unknown`, `problem`, `moved` for a new leader, or `calm`. */
+export function shardState(shard, hasNewLeader = false) {
   if (shard.writes !== "yes") return STYLES[stakeOf(shard)];
   if (shard.problem) return "problem";
-  return hasMoved ? "moved" : "calm";
+  return hasNewLeader ? "moved" : "calm";
 }
 
 /** The entries of the legend, `[className, text]`, for the stakes that these shards have. */
@@ -41,8 +41,9 @@ export function shardLabel(shard, { byNode }) {
   const { id, leader, phase } = shard;
   let first = `Shard ${id}, ${leaderText(leader, byNode)}`;
   if (phase !== undefined) first += `, moving: ${PHASES[phase]}`;
-  const spare = lacksSpare(shard, byNode) ? "It has no spare replica" : "";
-  return [first, writesText(shard), spare, shard.problem].filter(Boolean).join(". ");
+  const spare = lacksSpare(shard, byNode) ? "It has no spare replica." : "";
+  const sentences = [writesText(shard), spare, shard.problem].filter(Boolean);
+  return sentences.length ? `${first}. ${sentences.join(" ")}` : first;
 }
 
 function leaderText(leader, byNode) {
@@ -57,7 +58,7 @@ export const shardsOf = (step) => step?.subject.shards ?? [step?.subject.shard];
 
 /** Give `parent` a button for each shard, which opens it. `createButton` and `show` are as for `showEach`. */
 export function showShards(parent, /** @type {Page} */ page, model, createButton, show) {
-  const create = (currentShard) => onClick(createButton(), () => page.openShard(currentShard().id));
+  const create = (currentShard) => onClick(createButton(), () => page.toggleShard(currentShard().id));
   showEach(parent, model.shards, create, (button, shard, index) => {
     const isOpen = page.selection.shard === shard.id;
     setAttributes(button, { "data-shard": shard.id, "aria-pressed": isOpen, title: shardLabel(shard, model) });

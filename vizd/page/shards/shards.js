@@ -2,7 +2,8 @@
  * The verdict and the leader of each shard. The available space decides the view: a grid, a history or a table.
  * The user can always choose the table.
  */
-import { Memo, countBy } from "../data/lists.js";
+import { leaderChangesOf } from "../data/leader-changes.js";
+import { Memo } from "../data/lists.js";
 import { countStakes, stakeOf } from "../data/stake.js";
 import { formatCount } from "../text/numbers.js";
 import { byId, element, onClick, rebuild, setAttribute, setHidden, setPieces } from "../ui/dom.js";
@@ -33,23 +34,25 @@ export class Shards {
   }
 
   draw(/** @type {Model} */ model) {
-    const { store, incident, hasHistory, oldestAt } = this.page;
-    // The leaders before an incident are known only if the history includes its start.
-    const isComparable = hasHistory && incident?.from_ms > oldestAt && incident.from_ms <= model.at;
-    const compared = isComparable ? incident : undefined;
-    const changes = this.#changes.get([model.shards, compared], () =>
-      changesOf(store.clusterHistory, compared, model.shards),
-    );
+    const changes = this.#leaderChanges(model);
     const fitting = this.#fittingView(model);
     const kind = this.#wantsTable ? "table" : fitting;
     setHidden(this.toggle, fitting === "table");
     setAttribute(this.toggle, "aria-pressed", this.#wantsTable);
     setAttribute(byId("shards"), "data-view", kind);
     this.views[kind] ??= new VIEWS[kind](this.page, byId("shards-body"));
-    for (const [name, view] of Object.entries(this.views)) setHidden(view.node, name !== kind);
+    for (const [name, view] of Object.entries(this.views)) setHidden(view.root, name !== kind);
     this.views[kind].draw(model, changes);
     this.#drawNote(model, changes);
     this.#drawLegend(model, kind);
+  }
+
+  #leaderChanges({ shards, at }) {
+    const { store, incident, hasHistory, oldestAt } = this.page;
+    // The leaders before an incident are known only if the history includes its start.
+    const isComparable = hasHistory && incident?.from_ms > oldestAt && incident.from_ms <= at;
+    const compared = isComparable ? incident : undefined;
+    return this.#changes.get([shards, compared], () => leaderChangesOf(store.clusterHistory, compared, shards));
   }
 
   /** The name of the most detailed view for which there is room. */
@@ -63,7 +66,7 @@ export class Shards {
   }
 
   /** The counts of the summary, each with the number of the step that reports it. */
-  #drawNote({ shards }, { moved }) {
+  #drawNote({ shards }, { withNewLeader }) {
     const { summary } = this.page;
     const pieces = [];
     const addCount = (ids, style, text) => pieces.push(this.#stepPiece(ids), [style, text]);
@@ -78,7 +81,7 @@ export class Shards {
       if (risk) addCount(idsOf("risk"), "red", `${formatCount(risk)} at risk`);
       if (unknown) addCount(idsOf("unknown"), "count", `${formatCount(unknown)} not known`);
     }
-    if (moved.size) addCount(moved.keys(), "count", "new leaders");
+    if (withNewLeader.size) addCount(withNewLeader, "count", "new leaders");
     setPieces(byId("shards-note"), ...pieces);
   }
 
@@ -99,34 +102,4 @@ export class Shards {
     const createKey = ([className, text]) => element("span.key", [element(`i.${className}`), text]);
     rebuild(byId("shards-legend"), keys, () => keys.map(createKey));
   }
-}
-
-/** Shards can replace a leader this long before its failure is noticed. */
-const NOTICED_MS = 6_000;
-
-/**
- * How the leaders have changed since `incident` began, as three maps. All are empty without an incident.
- *
- * - `before`: by shard of the incident whose leader has changed, its former leader.
- * - `moved`: by such shard, its new leader, if it has one.
- * - `led`: by node, how many of all shards it led. A shard that had no leader counts for its last one.
- */
-function changesOf(clusterHistory, incident, shards) {
-  const formerLeaderOf = ({ id }) => {
-    const then = clusterHistory.leadership(id, incident.from_ms - 1)?.value;
-    const isAlreadyReplaced = then?.since >= incident.from_ms - NOTICED_MS && incident.nodes.includes(then.before);
-    if (isAlreadyReplaced) return then.before;
-    return then?.leader ?? then?.before;
-  };
-  const before = new Map();
-  const moved = new Map();
-  if (!incident) return { before, moved, led: new Map() };
-  const own = new Set(incident.shards);
-  for (const shard of shards.filter(({ id }) => own.has(id))) {
-    const former = formerLeaderOf(shard);
-    if (former === undefined || former === shard.leader) continue;
-    before.set(shard.id, former);
-    if (typeof shard.leader === "number") moved.set(shard.id, shard.leader);
-  }
-  return { before, moved, led: countBy(shards, formerLeaderOf) };
 }

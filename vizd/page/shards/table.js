@@ -51,9 +51,9 @@ export class ShardTable {
 
   constructor(/** @type {Page} */ page, box) {
     this.page = page;
-    this.node = add(box, "div.shard-table");
-    this.bars = add(this.node, "div.bars", undefined, { role: "group", "aria-label": "Shards by leader" });
-    this.scroller = add(this.node, "div.scroller");
+    this.root = add(box, "div.shard-table");
+    this.bars = add(this.root, "div.bars", undefined, { role: "group", "aria-label": "Shards by leader" });
+    this.scroller = add(this.root, "div.scroller");
     this.scroller.addEventListener("scroll", () => {
       this.#hasScrolled = true;
       page.invalidate();
@@ -68,7 +68,7 @@ export class ShardTable {
     const input = element("input", undefined, { inputmode: "numeric", size: 5, id: "find-shard" });
     input.addEventListener("input", () => this.#change({ text: input.value.replace(/\D/g, "") }));
     this.note = element("span");
-    add(this.node, "p.table-note", [this.note, element("label", ["Find shard ", input])]);
+    add(this.root, "p.table-note", [this.note, element("label", ["Find shard ", input])]);
   }
 
   #sortBy(column) {
@@ -81,19 +81,23 @@ export class ShardTable {
     this.page.invalidate();
   }
 
-  draw(/** @type {Model} */ model, changes) {
+  draw(/** @type {Model} */ model, /** @type {LeaderChanges} */ changes) {
     const { page } = this;
-    this.#request();
+    this.#refresh.runIfDue(() => this.#request(), "shards", page.time);
     const { selection, pointedStep, nodeLabels, sizes, store } = page;
+    // `changes` is a new object whenever the shards have changed.
     const inputs = [changes, nodeLabels.nodes, this.#view, sizes.isPhone];
     this.#bars.get([...inputs, sizes.x, sizes.hasReadouts], () => this.#drawBars(model, changes));
+    // The first frame with data has only the bars, so that it appears sooner. It requests another one for the rows.
+    if (!this.#hasBars) {
+      this.#hasBars = model.nodes.length > 0;
+      if (this.#hasBars) page.changed();
+      return;
+    }
     const count = this.#rowCount();
     const faults = model.nodes.map((node) => `${node.verdict}/${node.fault?.word}`).join();
-    const shown = [count, faults, this.#measured, selection.shard, pointedStep, store.fsyncLimitMs];
-    // The first frame with data has only the bars, so that it appears sooner. It requests another one for the rows.
-    if (this.#hasBars) this.#rows.get([...inputs, ...shown], () => this.#drawRows(model, changes, count));
-    else if (model.nodes.length) page.changed();
-    this.#hasBars ||= model.nodes.length > 0;
+    const rowInputs = [count, faults, this.#measured, selection.shard, pointedStep, store.fsyncLimitMs];
+    this.#rows.get([...inputs, ...rowInputs], () => this.#drawRows(model, changes, count));
   }
 
   #rowCount() {
@@ -115,7 +119,7 @@ export class ShardTable {
     const rows = tableRows(model, this.#measured, this.#view);
     const shown = rows.slice(0, count);
     const pointed = new Set(shardsOf(page.pointedStep));
-    const create = (currentRow) => onClick(createRow(), () => page.openShard(currentRow().id));
+    const create = (currentRow) => onClick(createRow(), () => page.toggleShard(currentRow().id));
     showEach(this.body, shown, create, (tableRow, row) => {
       setAttribute(tableRow, "data-pointed", pointed.has(row.id));
       this.#fill(tableRow, row, model, changes);
@@ -126,7 +130,7 @@ export class ShardTable {
     else setText(this.note, this.#spans);
   }
 
-  #drawBars(model, { led }) {
+  #drawBars(model, { ledBefore }) {
     const bars = barsOf(model, MAX_BARS);
     // A filter by a bar that has disappeared could not be switched off.
     if (!bars.some((bar) => bar.key === this.#view.bar)) this.#view.bar = undefined;
@@ -136,7 +140,7 @@ export class ShardTable {
       const { key, count, node } = bar;
       const [name, track, number] = button.children;
       const title = node ? fittedNames(this.page).get(node.id) : barName(bar);
-      const note = hasReadouts && !isPhone ? barNote(bar, led) : "";
+      const note = hasReadouts && !isPhone ? barNote(bar, ledBefore) : "";
       setText(name, title);
       setStyles(track.firstChild, barStyles(count, model.shards.length));
       setPieces(number, ["text", formatCount(count)], note && ["before", note]);
@@ -149,20 +153,20 @@ export class ShardTable {
     this.#change({ bar });
   }
 
-  #fill(tableRow, row, model, { moved }) {
+  #fill(tableRow, row, model, { withNewLeader }) {
     const { selection, store } = this.page;
     const [number, writes, leader, replicas, elections, fsync, stalls, heat] = tableRow.children;
     const label = shardLabel(row, model);
-    const hasMoved = moved.has(row.id);
+    const hasNewLeader = withNewLeader.has(row.id);
     setText(number.firstChild, String(row.id));
     setAttributes(number.firstChild, {
       "data-shard": row.id,
-      "data-state": shardState(row, hasMoved),
+      "data-state": shardState(row, hasNewLeader),
       title: label,
       "aria-label": label,
       "aria-pressed": selection.shard === row.id,
     });
-    const leaderStyle = hasMoved ? "b" : "";
+    const leaderStyle = hasNewLeader ? "b" : "";
     const fsyncStyle = row.fsync > store.fsyncLimitMs ? "amber" : "";
     const heatText = typeof row.heat === "number" ? formatPercent(row.heat * 100) : UNKNOWN;
     setPieces(writes, ...writesPieces(row, model));
@@ -176,7 +180,6 @@ export class ShardTable {
 
   async #request() {
     const { time } = this.page;
-    if (!this.#refresh.due("shards", time)) return;
     const answer = await this.#latest.ask("api/shards", { at: time.atParameter }, () => this.#setMeasured([], ""));
     if (!answer) return;
     const electionsSpan = formatShortDuration(answer.to_ms - answer.elections_from_ms);
@@ -206,12 +209,12 @@ function orderOf(column, isReversed) {
   return isRising ? "ascending" : "descending";
 }
 
-/** The words after the count of a bar. `led` has, by node, how many shards it led before the incident. */
-function barNote({ key, count, node }, led) {
+/** The words after the count of a bar. */
+function barNote({ key, count, node }, ledBefore) {
   // A node can also lead shards that are in another bar.
   if (node?.leads > count) return " with writes";
-  if (!led.has(key) || led.get(key) === count) return "";
-  return `, before ${formatCount(led.get(key))}`;
+  const countBefore = ledBefore.get(key) ?? count;
+  return countBefore === count ? "" : `, before ${formatCount(countBefore)}`;
 }
 
 function leaderName({ leader }, { name }) {

@@ -5,7 +5,7 @@ import { TYPES } from "../data/series.js";
 import { rangeParameters } from "../net/api.js";
 import { Latest, Refresh } from "../net/requests.js";
 import { HOUR_MS, formatClock, formatCount, formatDuration } from "../text/numbers.js";
-import { add, element, onClick, panelHeading, part, rebuild, setAttribute, setText } from "../ui/dom.js";
+import { add, element, onClick, panelHeading, part, rebuild, setAttribute, setHidden, setText } from "../ui/dom.js";
 import { drawIncidentRows } from "./incident-list.js";
 
 const MAX_ROWS = 15;
@@ -25,14 +25,14 @@ export class Comparison {
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
-    this.node = element("div");
-    this.heading = panelHeading(this.node, page);
+    this.root = element("div");
+    this.heading = panelHeading(this.root, page);
     this.heading.title.textContent = "Comparison";
-    this.choices = add(this.node, "div.choices", undefined, { role: "group", "aria-label": "Compare with" });
+    this.choices = add(this.root, "div.choices", undefined, { role: "group", "aria-label": "Compare with" });
     this.justBefore = this.#addChoice("the time before it", false);
     this.hourEarlier = this.#addChoice("an hour earlier", true);
-    this.changes = part(this.node, "What was different", "before → then");
-    this.incidents = part(this.node, "Incidents");
+    this.changes = part(this.root, "What was different", "before → then");
+    this.incidents = part(this.root, "Incidents");
     this.list = add(this.incidents.body, "ul.incidents");
   }
 
@@ -45,14 +45,16 @@ export class Comparison {
     const { page } = this;
     const [from, to] = page.selection.span;
     const { isHourly = false } = page.selection;
-    this.#request(from, to, isHourly);
+    // The spans depend on the start of the buffer. So they are computed again once that is known, but not as it moves.
+    const subject = [from, to, isHourly, page.oldestAt === undefined];
+    this.#refresh.runIfDue(() => this.#request(from, to, isHourly), subject);
     setText(this.heading.second, spansText(this.#spans, isHourly));
     setAttribute(this.justBefore, "aria-pressed", !isHourly);
     setAttribute(this.hourEarlier, "aria-pressed", isHourly);
     this.#drawDifferences(name);
     const overlaps = (incident) => incident.from_ms < to && (endOf(incident) ?? Infinity) > from;
     const incidents = page.store.incidents.newestFirst().filter(overlaps);
-    this.incidents.node.hidden = !incidents.length;
+    setHidden(this.incidents.root, !incidents.length);
     drawIncidentRows(this.list, incidents, page);
   }
 
@@ -60,7 +62,8 @@ export class Comparison {
     const { body } = this.changes;
     const say = (text) => rebuild(body, text, () => [element("p", text)]);
     if (!this.#timelines) {
-      say("Loading.");
+      const failed = this.#latest.find((request) => request.failureText);
+      say(failed?.failureText ?? "Loading.");
       return;
     }
     const [earlier, later] = this.#timelines;
@@ -71,19 +74,14 @@ export class Comparison {
   }
 
   async #request(start, end, isHourly) {
-    const { oldestAt } = this.page;
-    // The spans depend on the start of the buffer. So they are computed again once that is known, but not as it moves.
-    const key = this.#refresh.due([start, end, isHourly, oldestAt === undefined]);
-    if (!key) return;
-    this.#spans = comparedSpans(start, end, isHourly, oldestAt ?? 0);
+    this.#spans = comparedSpans(start, end, isHourly, this.page.oldestAt ?? 0);
     this.#timelines = undefined;
     const ask = ([from, to], index) => {
       const step = Math.max(1_000, Math.ceil((to - from) / STEPS / 1_000) * 1_000);
       return this.#latest[index].ask("api/timeline", { ...rangeParameters(Math.max(0, from), to), step_ms: step });
     };
     const answers = await Promise.all(this.#spans.map(ask));
-    if (!answers.every(Boolean) || key !== this.#refresh.key) return;
-    this.#timelines = answers;
+    if (answers.every(Boolean)) this.#timelines = answers;
     this.page.changed();
   }
 }

@@ -3,7 +3,7 @@
  */
 import { Latest, Refresh } from "../net/requests.js";
 import { badTimes, dayText, markOf, shareText } from "../text/availability.js";
-import { formatDate, formatDay, midnightBefore, zone } from "../text/numbers.js";
+import { DAY_MS, formatDate, formatDay, midnightBefore, zone } from "../text/numbers.js";
 import {
   add,
   createValueRow,
@@ -18,7 +18,6 @@ import {
 } from "../ui/dom.js";
 
 const DAYS = 30;
-const DAY_MS = 86_400_000;
 const REFRESH_MS = 30_000;
 
 export class Days {
@@ -30,9 +29,9 @@ export class Days {
 
   constructor(/** @type {Page} */ page, parent) {
     this.page = page;
-    const { node, note, body } = part(parent, `Last ${DAYS} days`);
+    const { root, note, body } = part(parent, `Last ${DAYS} days`);
     this.note = note;
-    this.node = node;
+    this.root = root;
     this.share = add(body, "p.text");
     this.marks = add(body, "ol.days");
     this.times = add(body, "div");
@@ -44,12 +43,20 @@ export class Days {
     const { time, stats } = page;
     // The days end with the present, so they do not fit an earlier time or a file.
     const isWanted = time.isLive && time.isKnown && !time.file && page.summary !== undefined;
-    if (isWanted) this.#request();
-    setHidden(this.node, !isWanted || !this.#answer);
+    if (isWanted) {
+      // Each new headline can be the start or the end of an outage.
+      const subject = `${zone.isUtc}/${page.summary.severity}/${page.summary.short}`;
+      this.#refresh.runIfDue(() => this.#request(), subject, time);
+    }
+    setHidden(this.root, !isWanted || !this.#answer);
     setHidden(this.kept, !stats || Boolean(stats.archive));
     if (this.#drawn === this.#answer) return;
     this.#drawn = this.#answer;
-    const { total, days } = this.#answer;
+    this.#drawAnswer(this.#answer);
+  }
+
+  #drawAnswer({ total, days }) {
+    const { page } = this;
     // Noon has the date of its day, also if the clocks were changed since.
     setText(this.note, `${formatDate(days[0]?.from_ms + DAY_MS / 2)} to today`);
     setText(this.share, shareText(total));
@@ -58,7 +65,7 @@ export class Days {
       return element("li", [button]);
     };
     showEach(this.marks, days, createMark, ({ firstChild: button }, day) => {
-      const label = `${formatDay(middleOf(day), time.now)}: ${dayText(day)}`;
+      const label = `${formatDay(middleOf(day), page.time.now)}: ${dayText(day)}`;
       setAttributes(button, { "data-day": markOf(day), title: label, "aria-label": label });
     });
     showEach(this.times, badTimes(total), createValueRow, (row, [name, duration]) => setTexts(row, name, duration));
@@ -66,9 +73,6 @@ export class Days {
 
   async #request() {
     const { page } = this;
-    // Each new headline can be the start or the end of an outage.
-    const key = this.#refresh.due(`${zone.isUtc}/${page.summary.severity}/${page.summary.short}`, page.time);
-    if (!key) return;
     const midnight = midnightBefore(page.time.now);
     const answer = await this.#latest.ask("api/availability", { from: midnight - (DAYS - 1) * DAY_MS, midnight });
     if (!answer) return;

@@ -28,11 +28,11 @@ export class IncidentList {
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
-    this.node = element("div");
-    const { title, second } = panelHeading(this.node, page);
+    this.root = element("div");
+    const { title, second } = panelHeading(this.root, page);
     this.title = title;
     this.count = second;
-    const bar = add(this.node, "div.incident-filter");
+    const bar = add(this.root, "div.incident-filter");
     this.severities = add(bar, "div.choices", undefined, { role: "group", "aria-label": "Severity" });
     for (const [severity, text] of Object.entries(SEVERITIES)) {
       onClick(add(this.severities, "button", text, { "data-severity": severity }), () => this.#change({ severity }));
@@ -44,8 +44,8 @@ export class IncidentList {
     });
     const text = add(bar, "input", undefined, { type: "text", "aria-label": "Text", placeholder: "Text" });
     text.addEventListener("input", () => this.#change({ text: text.value }));
-    this.list = add(this.node, "ul.incidents");
-    this.more = onClick(add(this.node, "button.more", "Show older ones"), () => {
+    this.list = add(this.root, "ul.incidents");
+    this.more = onClick(add(this.root, "button.more", "Show older ones"), () => {
       this.#most += ROWS;
       page.invalidate();
     });

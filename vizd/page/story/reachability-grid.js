@@ -2,7 +2,7 @@
  * The table of who reaches whom during a partition: a row for each node that reports, and a column for each node that
  * it reports on. The nodes of each side are adjacent.
  */
-import { SIDE_NAMES } from "../data/incidents.js";
+import { SIDE_NAMES } from "../data/partition.js";
 import { element, rebuild } from "../ui/dom.js";
 
 /** With more nodes, the table does not fit. The incident's sentences name the sides anyway. */

@@ -1,25 +1,14 @@
 /**
- * One shard in the story: who has led it over the whole buffer, its moves, and the storage of each replica.
+ * One shard in the story: its status, its replicas, a bar with its leaders over the whole buffer, and below that a line
+ * for each of its newest elections, votes and moves.
  */
 import { EventList } from "../data/event-list.js";
 import { sortedBy } from "../data/lists.js";
-import { Storage } from "../data/storage.js";
 import { placedEvents } from "../data/store.js";
-import { rangeParameters } from "../net/api.js";
 import { Latest, Refresh } from "../net/requests.js";
 import { paintWrites } from "../shards/history.js";
 import { writesText } from "../shards/label.js";
-import {
-  MINUTE_MS,
-  formatDuration,
-  formatExactDuration,
-  formatCount,
-  formatMinute,
-  formatMs,
-  formatPercent,
-  formatTenths,
-  plural,
-} from "../text/numbers.js";
+import { MINUTE_MS, formatDuration, formatExactDuration, formatMinute, formatTenths, plural } from "../text/numbers.js";
 import {
   add,
   createEventRow,
@@ -27,16 +16,14 @@ import {
   element,
   panelHeading,
   part,
-  rebuild,
-  setHidden,
   setStyles,
   setText,
   setTexts,
   showEach,
 } from "../ui/dom.js";
 import { LEAST_SPAN, NO_DATA_HATCH, fill, hatch, prepare, scaleOf } from "../ui/draw.js";
-import { notAvailable } from "../ui/manual.js";
 import { theme } from "../ui/theme.js";
+import { Replicas } from "./replicas.js";
 
 /** In pixels: the height and the least width of the bar of leaders, and the space around a name in it. */
 const BAR = 20;
@@ -45,32 +32,29 @@ const NAME_LEFT = 6;
 const NAME_RIGHT = 4;
 /** A narrower span is drawn without the leader's name. */
 const NAMED_PX = 56;
+/** The list of events has the older lines. */
 const MAX_LINES = 14;
-/** The number of hot slots that are named for a replica. */
-const MAX_SLOTS = 1;
+/** The limit for one answer with events. */
 const MAX_EVENTS = 2_000;
-/** From this heat on, a slot counts as hot. */
-const HOT = 0.5;
-/** These events get no row, because `leaderChanges` reports them. */
+/** These events get no line, because `leaderChanges` reports them. */
 const LEADERSHIP = new Set(["LeaderElected", "StepDown"]);
 const REFRESH_MS = 3_000;
-const NO_STORAGE = { events: [], replicas: [], spanMs: NaN };
+/** An event can be stored this long after the time at which it is shown. */
+const LATE_MS = 1_000;
 
 export class ShardStory {
-  #history = new Latest();
-  #state = new Latest();
-  #measures = new Latest();
-  #refresh = new Refresh(REFRESH_MS, this.#history, this.#state, this.#measures);
+  #latest = new Latest();
+  #refresh = new Refresh(REFRESH_MS, this.#latest);
+  /** The shard that is shown, and its newest Raft and Shard events. */
+  #id;
   #events = [];
-  /** The events of its storage in the state, and its replicas in `/api/shards`. */
-  #storage = NO_STORAGE;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
-    this.node = element("div");
-    this.heading = panelHeading(this.node, page);
-    this.replicas = part(this.node, "Replicas");
-    this.leaders = part(this.node, "Leaders");
+    this.root = element("div");
+    this.heading = panelHeading(this.root, page);
+    this.replicas = new Replicas(page, this.root);
+    this.leaders = part(this.root, "Leaders");
     this.bar = add(this.leaders.body, "div.bar", [element("canvas"), element("p.bar-names")]);
     this.ends = add(this.leaders.body, "p.ends", [element("span"), element("span")]);
     this.lines = add(this.leaders.body, "ol.rows");
@@ -79,15 +63,17 @@ export class ShardStory {
   draw(/** @type {Model} */ model) {
     const { page } = this;
     const id = page.selection.shard;
+    if (id !== this.#id) this.#events = [];
+    this.#id = id;
+    this.#refresh.runIfDue(() => this.#request(id), id, page.time);
+
     const shard = model.shards.find((candidate) => candidate.id === id);
-    const { name } = model;
     setText(this.heading.title, `Shard ${id}`);
     if (shard) setText(this.heading.second, statusText(shard, model, page.store.clusterHistory));
     else setText(this.heading.second, "The log has nothing about this shard.");
-    this.#request(id);
     this.#drawBar(model, id);
-    this.#drawLines(model.at, id, name);
-    this.#drawReplicas(model, shard);
+    this.#drawLines(model.at, id, model.name);
+    this.replicas.draw(model, shard);
   }
 
   #drawBar(model, id) {
@@ -127,94 +113,19 @@ export class ShardStory {
     });
   }
 
-  #drawReplicas(/** @type {Model} */ model, shard) {
-    const { spanMs } = this.#storage;
-    const nodes = replicasOf(shard);
-    const rows = nodes.map((node) => this.#describeReplica(model, shard, node));
-    const hasWatched = nodes.some((node) => model.byNode.get(node)?.isWatched);
-    const note = spanMs && !hasWatched ? `last ${formatDuration(spanMs)}` : "";
-    setHidden(this.replicas.node, !rows.length);
-    setText(this.replicas.note, note);
-    rebuild(this.replicas.body, [rows, hasWatched], () => {
-      const children = rows.map(replicaRow);
-      if (hasWatched) children.push(element("p", notAvailable("Fsyncs, stalls and heat")));
-      return children;
-    });
-  }
-
-  #describeReplica(/** @type {Model} */ { at, byNode, name }, shard, node) {
-    const { look, isWatched } = byNode.get(node) ?? {};
-    const title = node === shard.leader ? `${name(node)}, leader` : name(node);
-    if (!look?.sendsData || isWatched) return { title, look, lines: [] };
-    const { events, replicas } = this.#storage;
-    const storage = new Storage(node);
-    for (const event of events) {
-      if (event.shard === shard.id) storage.fold(event, event.ts);
-    }
-    const measured = replicas.find((replica) => replica.node === node) ?? {};
-    return { title, look, lines: storageLines(measured, storage, at, this.page.store.fsyncLimitMs) };
-  }
-
   async #request(id) {
     const { page } = this;
     const { time } = page;
-    const isOtherShard = !this.#refresh.key.startsWith(`${id}/`);
-    if (isOtherShard) {
-      this.#events = [];
-      this.#storage = NO_STORAGE;
-    }
-    const key = this.#refresh.due(id, time);
-    if (!key) return;
-    const [from, to] = page.bufferRange();
-    const [history, state, measures] = await Promise.all([
-      this.#history.ask("api/history", {
-        types: "raft,shard",
-        shards: id,
-        ...rangeParameters(from, to),
-        limit: MAX_EVENTS,
-      }),
-      this.#state.ask("api/state", { at: time.atParameter, shards: id, types: "compaction,heat" }),
-      this.#measures.ask("api/shards", { at: time.atParameter, shards: id }),
-    ]);
-    if (key !== this.#refresh.key) return;
-    if (history) this.#events = placedEvents(history.batches);
-    const replicas = measures?.shards[0]?.replicas ?? [];
-    this.#storage = { events: state?.events ?? [], replicas, spanMs: measures?.to_ms - measures?.from_ms };
+    // Playback needs the events up to the next request.
+    const aheadMs = time.isPlaying ? REFRESH_MS : LATE_MS;
+    const query = { types: "raft,shard", shards: id, to: Math.ceil(time.at) + aheadMs, limit: MAX_EVENTS };
+    // Most shards have so few events that one answer covers the whole buffer.
+    const firstSpanMs = Infinity;
+    const answer = await this.#latest.askNewest(query, page.oldestAt, firstSpanMs);
+    if (!answer) return;
+    this.#events = placedEvents(answer.batches);
     page.changed();
   }
-}
-
-/** The nodes that have a shard. If they are not known, at least its leader has it. */
-function replicasOf(shard) {
-  if (shard?.replicas.length) return shard.replicas;
-  return typeof shard?.leader === "number" ? [shard.leader] : [];
-}
-
-/** `{name, value, isBad}` of what can delay the writes of one replica. */
-function storageLines({ fsync_p99_ms: p99, stalls, pressure }, storage, at, fsyncLimitMs) {
-  const lines = [];
-  lines.push({ name: "fsync p99", value: formatMs(p99), isBad: p99 > fsyncLimitMs });
-  if (stalls) lines.push({ name: "stalls, in which writes wait", value: formatCount(stalls), isBad: true });
-  if (typeof pressure === "number") lines.push({ name: "write pressure", value: formatPercent(pressure * 100) });
-  for (const { level, since, pct } of storage.runningCompactions(at)) {
-    const progress = pct === undefined ? "" : `${formatPercent(pct)}, `;
-    lines.push({ name: `compaction of level ${level}`, value: progress + formatDuration(at - since) });
-  }
-  for (const { level, slot, heat } of storage.hottest(MAX_SLOTS)) {
-    if (heat >= HOT) lines.push({ name: `hot keys: level ${level}, slot ${slot}`, value: formatPercent(heat * 100) });
-  }
-  return lines;
-}
-
-function replicaRow({ title, look, lines }) {
-  const status = element(`span.value.${look?.colour ?? ""}`, look?.word);
-  const heading = element("p.change", [element("b", title), status]);
-  return element("div.of-replica", [heading, ...lines.map(storageRow)]);
-}
-
-function storageRow({ name, value, isBad }) {
-  const valueName = isBad ? "b.value.amber" : "b.value";
-  return element("p.change", [element("span", name), element(valueName, value)]);
 }
 
 /** Whether a leader was only found in office: it is watched, and no change of the leader was seen. */

@@ -18,20 +18,19 @@ export class StorageTable {
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
-    const { node, body } = part(undefined, "Storage");
-    this.node = node;
+    const { root, body } = part(undefined, "Storage");
+    this.root = root;
     this.table = add(body, "table.storage");
   }
 
   draw({ nodes, at }) {
-    this.#request(nodes);
+    this.#refresh.runIfDue(() => this.#request(nodes), nodes.length, this.page.time);
     const rows = nodes.map((node) => [node.title, ...storageTexts(node, this.#storages.get(node.id), at)]);
     rebuild(this.table, rows, () => rows.map(tableRow));
   }
 
   async #request(nodes) {
     const { time } = this.page;
-    if (!this.#refresh.due(nodes.length, time)) return;
     const answer = await this.#latest.ask("api/state", { at: time.atParameter, types: "compaction,cache" });
     if (!answer) return;
     this.#storages = new Map(nodes.map(({ id }) => [id, new Storage(id, time.instant)]));

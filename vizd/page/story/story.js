@@ -32,9 +32,9 @@ export class Story {
     this.page = page;
     /** By name. Each but the list of events is made when it is first shown. */
     this.views = /** @type {Record<string, any>} */ ({ events: page.events });
-    byId("story-body").appendChild(page.events.node).dataset.part = "events";
-    onClick(byId("all-events"), () => page.openEvents());
-    onClick(byId("all-incidents"), () => page.openIncidents());
+    byId("story-body").appendChild(page.events.root).dataset.part = "events";
+    onClick(byId("all-events"), () => page.toggleEvents());
+    onClick(byId("all-incidents"), () => page.toggleIncidents());
   }
 
   draw(/** @type {Model} */ model) {
@@ -50,7 +50,7 @@ export class Story {
       if (!this.views[name]) this.#create(name);
     }
     for (const [name, view] of Object.entries(this.views)) {
-      setHidden(view.node, !shown.includes(name));
+      setHidden(view.root, !shown.includes(name));
       if (shown.includes(name)) view.draw(model);
     }
     setAttribute(byId("all-incidents"), "aria-pressed", Boolean(page.selection.hasIncidents));
@@ -64,10 +64,10 @@ export class Story {
     const { events } = this.page;
     const view = new VIEWS[name](this.page);
     this.views[name] = view;
-    view.node.dataset.part = name;
-    events.node.before(view.node);
+    view.root.dataset.part = name;
+    events.root.before(view.root);
     // The storage is between the story and the events.
-    if (this.views.storage) events.node.before(this.views.storage.node);
+    if (this.views.storage) events.root.before(this.views.storage.root);
   }
 
   /**
@@ -79,13 +79,13 @@ export class Story {
     const key = isLimited ? `${body.clientHeight}/${body.clientWidth}/${body.textContent.replace(/\d/g, "0")}` : "";
     if (key === this.#fitted) return;
     this.#fitted = key;
-    for (const node of body.querySelectorAll(`[${LEFT_OUT}]`)) node.removeAttribute(LEFT_OUT);
+    for (const hidden of body.querySelectorAll(`[${LEFT_OUT}]`)) hidden.removeAttribute(LEFT_OUT);
     if (!isLimited || body.scrollHeight <= body.clientHeight) return;
     const padding = Number.parseFloat(getComputedStyle(body).paddingBottom);
     const end = body.getBoundingClientRect().bottom - padding + body.scrollTop;
     // Read all positions first: each change would make the browser compute the layout again.
     const leftOut = parts.flatMap((part) => elementsBelow(part, end));
-    for (const node of leftOut) setAttribute(node, LEFT_OUT, true);
+    for (const row of leftOut) setAttribute(row, LEFT_OUT, true);
   }
 }
 
@@ -103,7 +103,7 @@ function mainView(/** @type {Page} */ page) {
 /** The rows of `part` that reach below `end`, and the part itself if nothing of it would be left. */
 function elementsBelow(part, end) {
   if (part.hidden) return [];
-  const isBelow = (node) => node.getBoundingClientRect().bottom > end;
+  const isBelow = (row) => row.getBoundingClientRect().bottom > end;
   const rows = [...part.querySelectorAll("li, .change, .explained")];
   const below = rows.filter(isBelow);
   const isAllBelow = rows.length ? below.length === rows.length : isBelow(part);

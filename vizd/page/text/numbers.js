@@ -11,9 +11,14 @@ export const UNKNOWN = "–";
 const SECOND_MS = 1_000;
 export const MINUTE_MS = 60_000;
 export const HOUR_MS = 3_600_000;
-const MINUTE_S = 60;
-const HOUR_S = 3_600;
-const DAY_S = 86_400;
+export const DAY_MS = 86_400_000;
+/** The units of durations, the largest first. */
+const UNITS = [
+  { name: "d", ms: DAY_MS },
+  { name: "h", ms: HOUR_MS },
+  { name: "min", ms: MINUTE_MS },
+  { name: "s", ms: SECOND_MS },
+];
 
 const isKnown = (value) => Number.isFinite(value);
 /** `1,240`: a comma before each group of three digits. `Intl` would do the same, but slowly. */
@@ -22,11 +27,11 @@ const grouped = (value) => value.toFixed(0).replace(/\B(?=(\d{3})+$)/g, ",");
 /** `4 s`, `1 min 25 s`, `2 h 5 min`, `3 d 4 h`. A duration below 0, from a clock that is off, counts as 0. */
 export function formatDuration(ms) {
   if (!isKnown(ms)) return UNKNOWN;
-  const seconds = Math.max(0, Math.floor(ms / SECOND_MS));
-  if (seconds < MINUTE_S) return `${seconds} s`;
-  if (seconds < HOUR_S) return inTwo(seconds, MINUTE_S, "min", 1, "s");
-  if (seconds < DAY_S) return inTwo(seconds, HOUR_S, "h", MINUTE_S, "min");
-  return inTwo(seconds, DAY_S, "d", HOUR_S, "h");
+  if (ms < MINUTE_MS) return `${Math.max(0, Math.floor(ms / SECOND_MS))} s`;
+  const [large, small] = UNITS.filter((unit) => unit.ms <= ms);
+  const first = `${grouped(Math.floor(ms / large.ms))} ${large.name}`;
+  const rest = Math.floor((ms % large.ms) / small.ms);
+  return rest ? `${first} ${rest} ${small.name}` : first;
 }
 
 /** The first part of `formatDuration`, where there is no room for more: `1 min`. */
@@ -36,13 +41,6 @@ export const formatShortDuration = (ms) => formatDuration(ms).split(" ").slice(0
 export function formatExactDuration(ms) {
   if (!isKnown(ms) || ms >= 10 * SECOND_MS) return formatDuration(ms);
   return `${(Math.max(0, Math.floor(ms / 100)) / 10).toFixed(1)} s`;
-}
-
-/** A duration in two units. `large` and `small` are their lengths in seconds. */
-function inTwo(seconds, large, largeUnit, small, smallUnit) {
-  const rest = Math.floor((seconds % large) / small);
-  const first = `${grouped(Math.floor(seconds / large))} ${largeUnit}`;
-  return rest ? `${first} ${rest} ${smallUnit}` : first;
 }
 
 /** `12:07:11` in the page's time zone. */

@@ -59,9 +59,9 @@ export function setAttribute(node, name, value) {
   if (name.startsWith("aria-") && typeof value === "boolean") value = String(value);
   if (value === undefined || value === false) {
     if (node.hasAttribute(name)) node.removeAttribute(name);
-  } else if (node.getAttribute(name) !== String(value)) {
+  } else {
     const text = value === true ? "" : String(value);
-    node.setAttribute(name, text);
+    if (node.getAttribute(name) !== text) node.setAttribute(name, text);
   }
 }
 
@@ -120,11 +120,14 @@ function createPiece([style, text]) {
   return element(`span.${style}`, text);
 }
 
+/** By element, the key from which `rebuild` has last made its children, as JSON. */
+const builtKeys = new WeakMap();
+
 /** Show what `build` returns in `node`, unless `key` is the same as the last time. */
 export function rebuild(node, key, build) {
   const text = JSON.stringify(key);
-  if (node.builtFrom === text) return;
-  node.builtFrom = text;
+  if (builtKeys.get(node) === text) return;
+  builtKeys.set(node, text);
   node.replaceChildren(...build());
 }
 
@@ -133,9 +136,9 @@ export function part(parent, title, noteText = "") {
   const heading = element("h2", title);
   const note = element("span.note", noteText);
   const body = element("div.body");
-  const node = element("section.part", [element("div.heading", [heading, note]), body]);
-  parent?.append(node);
-  return { node, heading, note, body };
+  const root = element("section.part", [element("div.heading", [heading, note]), body]);
+  parent?.append(root);
+  return { root, heading, note, body };
 }
 
 /** Append the heading of a panel that the user can close, such as a node. `second` is the line below the title. */

@@ -8,7 +8,7 @@ import { setStyles } from "./dom.js";
 import { theme } from "./theme.js";
 
 /** How far the background of a selected row reaches into the margins of its section. */
-export const OUTSET = 20;
+const OUTSET = 20;
 /** A span of time is drawn at least this wide, so that a short one can be seen. */
 export const LEAST_SPAN = 3;
 /** The distance between the lines of the hatch for times without data. */
@@ -159,10 +159,10 @@ export function dotted(context, from, to, y, colour) {
 }
 
 /** The outline of a rectangle, drawn on its inside. */
-export function frame(context, x, y, width, height, colour, lineWidth = 1, dashes = []) {
+export function frame(context, x, y, width, height, colour, lineWidth) {
   context.beginPath();
   context.rect(x + lineWidth / 2, y + lineWidth / 2, width - lineWidth, height - lineWidth);
-  stroke(context, colour, lineWidth, dashes);
+  stroke(context, colour, lineWidth);
 }
 
 /** Draw with reduced opacity. */

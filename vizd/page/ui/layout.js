@@ -110,16 +110,14 @@ export function moveApart(items, axis, first, last, pitch) {
   }
 }
 
-let context;
+/** A canvas that only measures texts. */
+let measuringContext;
 
-/**
- * The width of a bold text.
- * @param {number} size px
- */
-export function textWidth(text, size) {
-  context ??= document.createElement("canvas").getContext("2d");
-  context.font = `600 ${size}px ${theme.font}`;
-  return context.measureText(text).width;
+/** The width of the name of a node, which is bold. */
+function nameWidth(name) {
+  measuringContext ??= document.createElement("canvas").getContext("2d");
+  measuringContext.font = `600 ${NAME_FONT_SIZE}px ${theme.font}`;
+  return measuringContext.measureText(name).width;
 }
 
 /** The last result of `fittedNames`, which is slow, and what it was made from. */
@@ -130,7 +128,7 @@ export function fittedNames(/** @type {Page} */ { nodeLabels: { nodes }, sizes }
   const key = `${sizes.x}/${theme.version}`;
   if (fitted.nodes === nodes && fitted.key === key) return fitted.names;
   const titles = nodes.map((node) => node.title);
-  const cut = cutDistinct(titles, sizes.x - SYMBOL_WIDTH - AXIS_WIDTH, (text) => textWidth(text, NAME_FONT_SIZE));
+  const cut = cutDistinct(titles, sizes.x - SYMBOL_WIDTH - AXIS_WIDTH, nameWidth);
   fitted = { nodes, key, names: new Map(nodes.map(({ id }, index) => [id, cut[index]])) };
   return fitted.names;
 }

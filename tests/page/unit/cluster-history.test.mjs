@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { ClusterHistory } from "../../../vizd/page/data/cluster-history.js";
-import { away, leaderless, led, moved, node } from "./said.mjs";
+import { away, leaderless, led, moved, node } from "./daemon-data.mjs";
 
 function told(...statuses) {
   const clusterHistory = new ClusterHistory();
@@ -54,7 +54,7 @@ test("a forgotten shard is removed, and only the last forgotten nodes are kept",
   for (let number = 1; number <= 500; number++)
     clusterHistory.addStatus(node(number, "dead", 200, { state: "forgotten" }));
   assert.deepEqual([clusterHistory.shards.size, clusterHistory.nodes.size, clusterHistory.names.size], [0, 101, 101]);
-  assert.deepEqual(clusterHistory.gapColumns("no", 300, 400, 1), [0]);
+  assert.deepEqual(clusterHistory.stakeSpans.countByColumn("no", 300, 400, 1), [0]);
 });
 
 test("each column has the number of shards without writes in its time, with or without a leader", () => {
@@ -66,9 +66,9 @@ test("each column has the number of shards without writes in its time, with or w
     led(1, 2, 15, 1),
     away(2, 1, 38),
   );
-  assert.deepEqual(clusterHistory.gapColumns("no", 0, 40, 4), [0, 2, 1, 1]);
+  assert.deepEqual(clusterHistory.stakeSpans.countByColumn("no", 0, 40, 4), [0, 2, 1, 1]);
   assert.deepEqual(
-    ["no", "unknown"].map((writes) => clusterHistory.gapColumns(writes, 40, 80, 2)),
+    ["no", "unknown"].map((writes) => clusterHistory.stakeSpans.countByColumn(writes, 40, 80, 2)),
     [
       [0, 0],
       [1, 1],
@@ -102,7 +102,7 @@ test("an endless election storm uses bounded memory", () => {
       term,
       writes: term % 2 ? "no" : "yes",
     });
-  assert.ok(clusterHistory.changes.length <= 10_000 && clusterHistory.gaps.length <= 10_002);
+  assert.ok(clusterHistory.changes.length <= 10_000 && clusterHistory.stakeSpans.all.length <= 10_002);
   assert.ok(clusterHistory.shards.get(7).leaders.times.length <= 600);
   assert.equal(clusterHistory.leadership(7, 30_000).value.term, 29_999);
 });

@@ -5,7 +5,7 @@ const MAX_ENTRIES = 600;
 /** Shared by all empty histories. It is never changed, because `push` makes new arrays. */
 const NONE = [];
 
-export class Changes {
+export class ValueHistory {
   /** Of equal length: `values[index]` is valid from `times[index]` (ms) until the next time. */
   times = NONE;
   values = NONE;

@@ -2,16 +2,10 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { keyOf } from "../../../vizd/page/keys.js";
-import { DEFAULT_TYPES, parseFilter } from "../../../vizd/page/data/event-filter.js";
+import { parseFilter } from "../../../vizd/page/data/event-filter.js";
 import { EventList } from "../../../vizd/page/data/event-list.js";
 import { describe } from "../../../vizd/page/text/describe.js";
-import { Time } from "../../../vizd/page/time.js";
-import { readUrl, writeUrl } from "../../../vizd/page/url.js";
-import { asked, compaction, elected, granted, lsm, moved, stall, steppedDown, swim } from "./said.mjs";
-
-// The time stands still in this process.
-Object.defineProperty(performance, "now", { value: () => 1_234 });
+import { asked, compaction, elected, granted, lsm, moved, stall, steppedDown, swim } from "./daemon-data.mjs";
 
 const nameOf = (node) => `node ${node}`;
 
@@ -100,94 +94,6 @@ test("a filter contains nodes by name, label or number, and shards", () => {
     unknown: [],
   });
   assert.deepEqual(parseFilter("nobody", nodes), { nodes: [], shards: [], unknown: ["nobody"] });
-});
-
-test("keys work in other layouts and with Caps Lock, and shortcuts of the browser stay its own", () => {
-  for (const [event, name] of [
-    [{ key: "[", code: "Digit5", altKey: true }, "["],
-    [{ key: "[", code: "Digit8", altKey: true, ctrlKey: true }, "["],
-    [{ key: "у", code: "KeyE" }, "e"],
-    [{ key: "х", code: "BracketLeft" }, "["],
-    [{ key: "E", code: "KeyE" }, "e"],
-    [{ key: "e", code: "KeyD" }, "e"],
-    [{ key: "End", code: "End" }, "End"],
-    [{ key: "c", code: "KeyC", ctrlKey: true }, undefined],
-    [{ key: "[", code: "BracketLeft", metaKey: true }, undefined],
-    [{ key: "ArrowLeft", code: "ArrowLeft", altKey: true }, undefined],
-  ])
-    assert.equal(keyOf(event), name, JSON.stringify(event));
-});
-
-test("a URL restores the same page", () => {
-  const state = {
-    at: 1_765_000_000_000,
-    seconds: 900,
-    incident: "node-dead.node-2.77",
-    node: 4_294_967_295,
-    secondNode: 3,
-    shard: 7,
-    span: [5, 9],
-    hasEvents: true,
-    types: ["raft", "wal"],
-    text: "N3 s7",
-    isUtc: true,
-    measure: "latency",
-    isHourly: true,
-    isWall: true,
-    hasIncidents: true,
-  };
-  assert.deepEqual(readUrl(writeUrl(state)), state);
-  assert.equal(writeUrl({ seconds: 300, types: DEFAULT_TYPES }), "");
-  assert.equal(writeUrl({ seconds: 20, types: DEFAULT_TYPES }), "?window=20s");
-  assert.deepEqual(readUrl("?at=x&window=7&node=-1&incident=a/b&compare=9-5"), readUrl(""));
-  assert.equal(readUrl("?wall").isWall, true);
-});
-
-test("going to a time moves the window only if the time is outside of it", () => {
-  const time = new Time();
-  time.synchronize(1_000_000_000, performance.now());
-  const [from, to] = time.range(800);
-  time.goTo(from + 10_000);
-  assert.equal(time.range(800)[1], to);
-  time.goTo(from - 600_000);
-  const [begin, end] = time.range(800);
-  assert.ok(Math.abs((time.instant - begin) / (end - begin) - 0.8) < 0.01);
-});
-
-test("while the past is played, the page becomes live when it reaches the present", () => {
-  const time = new Time();
-  time.synchronize(1_000_000_000, performance.now());
-  time.goTo(time.now - 600_000);
-  time.play();
-  assert.ok(time.advance(1_000));
-  assert.ok(!time.isLive);
-  time.advance(600_000);
-  assert.ok(time.isLive);
-});
-
-test("an incident is shown in the smallest window that holds it, with a fifth before it", () => {
-  const time = new Time();
-  time.synchronize(1_000_000_000, performance.now());
-  for (const [lasted, seconds] of [
-    [9_000, 20],
-    [40_000, 60],
-    [50_000, 300],
-    [3_000_000, 3_600],
-  ]) {
-    const begin = time.now - 7_200_000;
-    time.frame(begin, begin + lasted);
-    time.goTo(begin);
-    assert.equal(time.seconds, seconds);
-    assert.ok(Math.abs(time.range(800)[0] - (begin - seconds * 200)) < seconds * 10);
-  }
-});
-
-test("the daemon's clock is used, even if the browser's is wrong", () => {
-  const time = new Time();
-  time.synchronize(5_000, performance.now());
-  assert.equal(time.now, 5_000);
-  time.goTo(9_999_999);
-  assert.ok(time.instant <= time.now);
 });
 
 test("the answer and the stream give each event and gap once, in any order and whatever the clocks of the nodes", () => {

@@ -1,4 +1,4 @@
-/** Functions that create events as the daemon sends them. */
+/** Functions that create events, answers and statuses as the daemon sends them. */
 
 export const raft = (shard, term, kind, node = 1) => ({
   ts: 0,

@@ -1,0 +1,121 @@
+/**
+ * Chooses the words of the headline and of the line below it: the daemon's summary, or why the page has none. The
+ * header and the wall show them.
+ */
+import { isFine, lasts, lossText } from "../data/incidents.js";
+import { countStakes, hasAffected, stopsWrites } from "../data/stake.js";
+import { nodesText, writesText } from "../text/counts.js";
+import { formatClock, formatDuration } from "../text/numbers.js";
+import { silenceText } from "../text/silences.js";
+import { SYMBOLS } from "../text/symbols.js";
+
+const NO_DATA = "nodata";
+const BLOCKED =
+  "No WebSocket (ws/events) reaches the daemon: check the proxy in front of it. New data arrives every 2 s.";
+const INFERRED = "this file has no verdicts: these are inferred from its events";
+
+/**
+ * @typedef {object} Headline
+ * @property {string} symbol the name of a symbol of index.html
+ * @property {string} at the time to which it refers, if that is not the present
+ * @property {string} first its first sentence
+ * @property {string} rest its further sentences
+ * @property {boolean} affectsUsers whether users are affected, or probably are
+ * @property {string[][]} second the line below it, as pairs of a style and a text
+ * @property {string} outage the sentences about an outage that has just ended
+ */
+
+/** @returns {Headline} */
+export function headlineOf(/** @type {Page} */ page) {
+  const { time, summary } = page;
+  if (page.isRefused) return withoutData("This daemon asks for a token.");
+  if (page.isBeforeBuffer) return withoutData(`Nothing is stored before ${formatClock(page.oldestAt)}.`);
+  if (page.isDisconnected && time.file) return withoutData("This file is no longer served.", "Open it again.");
+  if (page.isDisconnected && time.isLive) return disconnectedHeadline(page);
+  if (!summary && time.isLive) return withoutData("Connecting to the daemon.");
+  if (!summary) return withoutData(`Loading ${formatClock(time.at)}.`);
+  const silences = silenceTexts(page).map((text) => ["text", text]);
+  if (summary.stale) return withoutData(summary.title, summary.rest, [["", withoutStop(summary.also)], ...silences]);
+  return summaryHeadline(page, silences);
+}
+
+/** A sentence without a full stop for each silence that holds. */
+export function silenceTexts(/** @type {Page} */ { summary, time }) {
+  return (summary?.silences ?? []).map((silence) => silenceText(silence, time.now));
+}
+
+const withoutStop = (sentence) => sentence.replace(/\.$/, "");
+
+/**
+ * A headline that claims nothing about the cluster.
+ * @returns {Headline}
+ */
+function withoutData(first, rest = "", second = []) {
+  return { symbol: NO_DATA, at: "", first, rest, affectsUsers: false, second, outage: "" };
+}
+
+function disconnectedHeadline(/** @type {Page} */ { time, summary, receivedAt }) {
+  const first = `This page has had no data for ${formatDuration(time.now - receivedAt)}.`;
+  if (!summary) return withoutData(first);
+  const rest = `Before that: ${summary.title}`;
+  if (summary.stale) return withoutData(first, rest);
+  return withoutData(first, rest, [["", `At ${formatClock(receivedAt)}`], ...countsText(summary)]);
+}
+
+/**
+ * The headline for a current summary.
+ * @returns {Headline}
+ */
+function summaryHeadline(/** @type {Page} */ page, silences) {
+  const { time, summary, incidentsThen } = page;
+  const { severity, title, rest, also } = summary;
+  // A problem can be the headline without an incident of its own: before that opens, or after a critical one.
+  const own = incidentsThen.find((incident) => lasts(incident) && incident.title === title);
+  const affectsUsers = stopsWrites(summary) || Boolean(severity && own && lossText(own));
+  const outage = severity && !affectsUsers ? outageBefore(incidentsThen, own) : "";
+
+  const second = [];
+  if (severity) second.push(["b", severity]);
+  for (const warning of warningsOf(page)) second.push(["amber", warning]);
+  second.push(...silences);
+  if (outage) second.push(["text", withoutStop(outage)]);
+  if (also) {
+    // During a problem, it says how long that has lasted. Otherwise it names the last incident, which a click opens.
+    const style = severity ? "" : "button";
+    second.push([style, withoutStop(also)]);
+  }
+  if (severity) second.push(...countsText(summary));
+
+  const at = time.isLive ? "" : `At ${formatClock(time.at)}: `;
+  return { symbol: symbolOf(summary, own), at, first: title, rest, affectsUsers, second, outage };
+}
+
+/** What is wrong with the file, the daemon or the connection. */
+function warningsOf(/** @type {Page} */ { time, degraded, isBlocked }) {
+  if (!time.file) return isBlocked ? [...degraded, BLOCKED] : degraded;
+  const warnings = [];
+  if (time.file.damage.length) warnings.push("this file is damaged or incomplete");
+  if (!time.file.exact) warnings.push(INFERRED);
+  return warnings;
+}
+
+/** @param incident the one that has the title of the summary, if there is one */
+function symbolOf(summary, incident) {
+  if (!summary.severity) return isFine(summary) ? "fine" : NO_DATA;
+  if (stopsWrites(summary)) return countStakes(summary).no ? "noleader" : "risk";
+  if (incident?.sides.length) return "cut";
+  const symbol = SYMBOLS[incident?.cause] ?? "limit";
+  // `noleader`, the diamond, means that users are affected. No writes are stopped here, so only a loss counts.
+  return symbol === "noleader" && !lossText(incident) ? "limit" : symbol;
+}
+
+/** An outage that has just ended, while a lesser problem is the headline. */
+function outageBefore(incidents, own) {
+  const outage = incidents.find((incident) => incident.open && incident !== own && hasAffected(incident));
+  return outage ? `Just before: ${outage.title} ${outage.rest}`.trim() : "";
+}
+
+function countsText(summary) {
+  const texts = [nodesText(summary), writesText(summary)];
+  return texts.filter(Boolean).map((text) => ["", text]);
+}

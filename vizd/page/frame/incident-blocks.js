@@ -1,0 +1,105 @@
+/**
+ * The incidents on the time line. Each is painted as a block. Blocks can be narrow and overlap, so the buttons over
+ * them are wider, and neighbours share one. Lengths are CSS pixels.
+ */
+import { endOf, lossText } from "../data/incidents.js";
+import { clamp, sortedBy } from "../data/lists.js";
+import { hasAffected, wasOnlyAtRisk } from "../data/stake.js";
+import { formatMinute } from "../text/numbers.js";
+import { byId, element, onClick, setAttribute, setStyles, setText, showEach } from "../ui/dom.js";
+import { fill, stripes } from "../ui/draw.js";
+import { theme } from "../ui/theme.js";
+
+const LEAST_BLOCK_PX = 4;
+/** A block is painted this much smaller than its button, at the top and at the bottom. */
+const BLOCK_INSET = 2;
+/** The least width of the button over a block, so that a finger can hit it. */
+const LEAST_TARGET_PX = 24;
+/** A button names at most this many incidents. */
+const MAX_NAMED = 4;
+
+/** Paint the blocks on the canvas of the time line, and put their buttons over them. */
+export function drawBlocks(context, /** @type {Page} */ page, /** @type {TimelineLayout} */ layout) {
+  const { left, width, scale, blockTop: top, blockHeight: height } = layout;
+  const blocks = blocksOf(page.store.incidents.byId.values(), scale, width, page.knownUntil());
+  const isChosenByUser = !page.time.isLive || page.selection.incident !== undefined;
+  const selected = isChosenByUser ? page.incident?.id : undefined;
+  paintBlocks(context, blocks, selected, top + BLOCK_INSET, height - 2 * BLOCK_INSET);
+
+  const createButton = (currentTarget) => {
+    const button = element("button", [element("span")]);
+    return onClick(button, (event) => page.openIncident(clickedIncident(currentTarget(), event)));
+  };
+  showEach(byId("blocks"), targetsOf(blocks, width), createButton, (button, target) => {
+    setText(button.firstChild, targetText(target));
+    setAttribute(button, "data-right", target.x > width / 2);
+    setStyles(button, { left: left + target.x, width: target.end - target.x, top, height });
+  });
+}
+
+function paintBlocks(context, blocks, selected, y, height) {
+  // Grey blocks must not hide the others.
+  const isGrey = (block) => colourOf(block.incident, selected) === "base";
+  const greyFirst = [...blocks.filter(isGrey), ...blocks.filter((block) => !isGrey(block))];
+  for (const { incident, x, end } of greyFirst) {
+    if (wasOnlyAtRisk(incident)) stripes(context, x, y, end - x, height);
+    else fill(context, theme[colourOf(incident, selected)], x, y, end - x, height);
+  }
+}
+
+/** Of the incidents of a button, the one that is nearest to the pointer; with a key, the newest one. */
+function clickedIncident({ blocks }, { detail, clientX }) {
+  const isByKey = detail === 0;
+  if (isByKey) return blocks.at(-1).incident;
+  const x = clientX - byId("timeline-plot").getBoundingClientRect().left;
+  const distance = (block) => Math.max(0, block.x - x, x - block.end);
+  return sortedBy(blocks.toReversed(), distance)[0].incident;
+}
+
+/** `{incident, x, end}` of each incident in the plot, from the left. Those that last end at the time `until`. */
+export function blocksOf(incidents, scale, width, until) {
+  return sortedBy(incidents, (incident) => incident.from_ms).flatMap((incident) => {
+    const end = Math.min(width, scale(endOf(incident) ?? until));
+    const x = clamp(scale(incident.from_ms), 0, width - LEAST_BLOCK_PX);
+    return end < 0 ? [] : [{ incident, x, end: Math.max(end, x + LEAST_BLOCK_PX) }];
+  });
+}
+
+/** `{blocks, x, end}` of the buttons over the blocks. Buttons that would overlap are one. */
+export function targetsOf(blocks, width) {
+  const targets = [];
+  for (const block of blocks) {
+    const size = Math.max(LEAST_TARGET_PX, block.end - block.x);
+    const x = clamp((block.x + block.end - size) / 2, 0, width - size);
+    const target = { blocks: [block], x, end: x + size };
+    while (targets.at(-1)?.end > target.x) {
+      const before = targets.pop();
+      before.blocks.push(...target.blocks);
+      target.blocks = before.blocks;
+      target.x = Math.min(target.x, before.x);
+      target.end = Math.max(target.end, before.end);
+    }
+    targets.push(target);
+  }
+  return targets;
+}
+
+/** The text of a button: a line for each of its newest incidents. Those that may have lost writes are preferred. */
+export function targetText({ blocks }) {
+  const incidents = blocks.map((block) => block.incident);
+  const withoutLoss = incidents.filter((incident) => !lossText(incident));
+  const withLoss = incidents.filter(lossText);
+  const named = [...withoutLoss, ...withLoss].slice(-MAX_NAMED);
+  const lines = named.map((incident) =>
+    `${formatMinute(incident.from_ms)} ${incident.title} ${lossText(incident)}`.trim(),
+  );
+  if (incidents.length > MAX_NAMED) lines.push(`and ${incidents.length - MAX_NAMED} more`);
+  return lines.join("\n");
+}
+
+/** The name of an incident's colour in the theme. `selected` is the id of the one that the user has chosen. */
+function colourOf(incident, selected) {
+  if (hasAffected(incident)) return "red";
+  if (endOf(incident) === undefined) return "amber";
+  return incident.id === selected ? "text" : "base";
+}

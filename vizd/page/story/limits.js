@@ -1,0 +1,86 @@
+/**
+ * A part of the calm story that shows how much reserve the cluster has: the highest write pressure, the slowest fsyncs,
+ * and the fewest replicas of a shard.
+ */
+import { Memo, median, sortedBy } from "../data/lists.js";
+import { MEASURES } from "../data/measures.js";
+import { formatMs, formatPercent } from "../text/numbers.js";
+import { add, element, part, setHidden, setPieces, setStyles, setText, showEach } from "../ui/dom.js";
+
+export class Limits {
+  /** These rows need a look at each of thousands of shards. */
+  #replicaRows = new Memo();
+
+  constructor(/** @type {Page} */ page, parent) {
+    this.page = page;
+    const { root, note, body } = part(parent, "Nearest to a limit");
+    this.root = root;
+    this.note = note;
+    this.rows = add(body, "div.limits");
+    this.meanings = add(body, "div");
+  }
+
+  draw(/** @type {Model} */ { nodes, shards }) {
+    const { time, isStale } = this.page;
+    const { fsyncLimitMs } = this.page.store;
+    const rows = [];
+    const meanings = [];
+    const mostPressed = highest(nodes, (node) => node.pressure / node.limit);
+    if (mostPressed) {
+      rows.push(pressureRow(mostPressed));
+      meanings.push(MEASURES.pressure.meaning);
+    }
+    const slowest = highest(nodes, (node) => node.p99);
+    if (slowest && fsyncLimitMs < Infinity) {
+      rows.push(fsyncRow(slowest, fsyncLimitMs));
+      meanings.push(MEASURES.p99.meaning);
+    }
+    rows.push(...this.#replicaRows.get([shards], () => replicaRows(shards)));
+
+    const note = time.isLive && !time.file && !isStale ? "now" : "";
+    setHidden(this.root, !rows.length);
+    setText(this.note, note);
+    showEach(this.rows, rows, createLimitRow, showLimit);
+    showEach(this.meanings, meanings, () => element("p.explained"), setText);
+  }
+}
+
+/** The node with the highest value; undefined if no node has one. */
+function highest(nodes, valueOf) {
+  const measured = nodes.filter((node) => valueOf(node) >= 0);
+  return sortedBy(measured, (node) => -valueOf(node))[0];
+}
+
+function replicaRows(shards) {
+  const counts = shards.map((shard) => shard.replicas.length).filter(Boolean);
+  if (!counts.length) return [];
+  // The usual number is the median, not the highest: while a shard moves, it has more replicas.
+  return [{ name: "replicas of a shard, fewest", value: String(Math.min(...counts)), rest: ` of ${median(counts)}` }];
+}
+
+function fsyncRow({ label, p99 }, limitMs) {
+  return { name: `fsync p99, ${label}`, value: formatMs(p99), rest: `, limit ${limitMs} ms`, share: p99 / limitMs };
+}
+
+/** Above the limit there is no gauge, but a word on stalls: real nodes report high pressure all the time. */
+function pressureRow({ label, pressure, limit, stall }) {
+  const name = `write pressure, ${label}`;
+  const value = formatPercent(pressure * 100);
+  if (pressure < limit) return { name, value, rest: `, limit ${formatPercent(limit * 100)}`, share: pressure / limit };
+  const rest = stall ? ", some stalls" : ", no stalls";
+  return { name, value, rest };
+}
+
+function createLimitRow() {
+  const gauge = element("span.gauge", [element("i")]);
+  return element("p.change", [element("span"), gauge, element("span.value")]);
+}
+
+/** `share` is that of the limit; undefined: the row has no gauge. */
+function showLimit(row, { name, value, rest, share }) {
+  const [label, gauge, text] = row.children;
+  setText(label, name);
+  setHidden(gauge, share === undefined);
+  setStyles(gauge.firstChild, { width: `${Math.min(1, share ?? 0) * 100}%` });
+  setPieces(text, ["b", value], rest);
+}

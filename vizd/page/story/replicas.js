@@ -1,0 +1,106 @@
+/** A part of the story of a shard: each of its replicas, with what can delay the writes to it. */
+import { Storage } from "../data/storage.js";
+import { Latest, Refresh } from "../net/requests.js";
+import { formatCount, formatDuration, formatMs, formatPercent } from "../text/numbers.js";
+import { element, part, rebuild, setHidden, setText } from "../ui/dom.js";
+import { notAvailable } from "../ui/manual.js";
+
+const REFRESH_MS = 3_000;
+/** The number of hot slots that are named for a replica. */
+const MAX_SLOTS = 1;
+/** From this heat on, a slot counts as hot. */
+const HOT = 0.5;
+const NOTHING_LOADED = { id: undefined, events: [], replicas: [], spanMs: NaN };
+
+export class Replicas {
+  #stateRequest = new Latest();
+  #measuresRequest = new Latest();
+  #refresh = new Refresh(REFRESH_MS, this.#stateRequest, this.#measuresRequest);
+  /** Of the shard `id`: the storage `events` in the state, and its `replicas`, as measured during `spanMs`. */
+  #loaded = NOTHING_LOADED;
+
+  constructor(/** @type {Page} */ page, parent) {
+    this.page = page;
+    this.part = part(parent, "Replicas");
+  }
+
+  /** `shard` is undefined if the log has nothing about it. */
+  draw(/** @type {Model} */ model, shard) {
+    const { selection, time } = this.page;
+    if (this.#loaded.id !== selection.shard) this.#loaded = NOTHING_LOADED;
+    this.#refresh.runIfDue(() => this.#request(selection.shard), selection.shard, time);
+
+    const { spanMs } = this.#loaded;
+    const nodes = replicasOf(shard);
+    const rows = nodes.map((node) => this.#describe(model, shard, node));
+    const hasWatched = nodes.some((node) => model.byNode.get(node)?.isWatched);
+    const note = spanMs && !hasWatched ? `last ${formatDuration(spanMs)}` : "";
+    setHidden(this.part.root, !rows.length);
+    setText(this.part.note, note);
+    rebuild(this.part.body, [rows, hasWatched], () => {
+      const children = rows.map(replicaRow);
+      if (hasWatched) children.push(element("p", notAvailable("Fsyncs, stalls and heat")));
+      return children;
+    });
+  }
+
+  #describe(/** @type {Model} */ { at, byNode, name }, shard, node) {
+    const { look, isWatched } = byNode.get(node) ?? {};
+    const title = node === shard.leader ? `${name(node)}, leader` : name(node);
+    if (!look?.sendsData || isWatched) return { title, look, lines: [] };
+    const { events, replicas } = this.#loaded;
+    const storage = new Storage(node);
+    for (const event of events) {
+      if (event.shard === shard.id) storage.fold(event, event.ts);
+    }
+    const measured = replicas.find((replica) => replica.node === node) ?? {};
+    return { title, look, lines: storageLines(measured, storage, at, this.page.store.fsyncLimitMs) };
+  }
+
+  async #request(id) {
+    const query = { at: this.page.time.atParameter, shards: id };
+    const [state, measures] = await Promise.all([
+      this.#stateRequest.ask("api/state", { ...query, types: "compaction,heat" }),
+      this.#measuresRequest.ask("api/shards", query),
+    ]);
+    const isSuperseded = this.#stateRequest.isWaiting;
+    if (isSuperseded) return;
+    // After an error, the values are shown as unknown.
+    const replicas = measures?.shards[0]?.replicas ?? [];
+    this.#loaded = { id, events: state?.events ?? [], replicas, spanMs: measures?.to_ms - measures?.from_ms };
+    this.page.changed();
+  }
+}
+
+/** The nodes that have a shard. If they are not known, at least its leader has it. */
+function replicasOf(shard) {
+  if (shard?.replicas.length) return shard.replicas;
+  return typeof shard?.leader === "number" ? [shard.leader] : [];
+}
+
+/** `{name, value, isBad}` of what can delay the writes of one replica. */
+function storageLines({ fsync_p99_ms: p99, stalls, pressure }, storage, at, fsyncLimitMs) {
+  const lines = [];
+  lines.push({ name: "fsync p99", value: formatMs(p99), isBad: p99 > fsyncLimitMs });
+  if (stalls) lines.push({ name: "stalls, in which writes wait", value: formatCount(stalls), isBad: true });
+  if (typeof pressure === "number") lines.push({ name: "write pressure", value: formatPercent(pressure * 100) });
+  for (const { level, since, pct } of storage.runningCompactions(at)) {
+    const progress = pct === undefined ? "" : `${formatPercent(pct)}, `;
+    lines.push({ name: `compaction of level ${level}`, value: progress + formatDuration(at - since) });
+  }
+  for (const { level, slot, heat } of storage.hottest(MAX_SLOTS)) {
+    if (heat >= HOT) lines.push({ name: `hot keys: level ${level}, slot ${slot}`, value: formatPercent(heat * 100) });
+  }
+  return lines;
+}
+
+function replicaRow({ title, look, lines }) {
+  const status = element(`span.value.${look?.colour ?? ""}`, look?.word);
+  const heading = element("p.change", [element("b", title), status]);
+  return element("div.of-replica", [heading, ...lines.map(storageRow)]);
+}
+
+function storageRow({ name, value, isBad }) {
+  const valueName = isBad ? "b.value.amber" : "b.value";
+  return element("p.change", [element("span", name), element(valueName, value)]);
+}

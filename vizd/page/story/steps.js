@@ -1,0 +1,82 @@
+/** The numbered steps of an incident. A click on a step goes to its time, and pointing at it marks it in the plots. */
+import { colourOf } from "../data/stake.js";
+import { formatExactDuration, formatTenths } from "../text/numbers.js";
+import {
+  add,
+  element,
+  onClick,
+  setAttribute,
+  setAttributes,
+  setHidden,
+  setText,
+  setTexts,
+  showEach,
+} from "../ui/dom.js";
+
+/** More steps are shown only on request: the first ones have the cause, and the last ones the present state. */
+const MAX_STEPS = 10;
+const FIRST_STEPS = 4;
+const LAST_STEPS = 5;
+
+export class Steps {
+  /** The id of the incident whose steps the user has requested in full. */
+  #allStepsOf;
+
+  constructor(/** @type {Page} */ page, parent) {
+    this.page = page;
+    this.list = add(parent, "ol.steps");
+    this.more = onClick(add(parent, "button.more"), () => {
+      this.#allStepsOf = page.incident?.id;
+      page.invalidate();
+    });
+    this.swim = add(parent, "p.explained", "Swim is the protocol by which the nodes check each other.");
+  }
+
+  /** If the story `isNarrow`, a step has the time since the start of the incident in place of a clock time. */
+  draw(incident, { isNarrow }) {
+    const { page } = this;
+    const numbered = incident.steps.map((step, index) => ({ step, number: index + 1 }));
+    const isCut = numbered.length > MAX_STEPS && this.#allStepsOf !== incident.id;
+    const shown = isCut ? [...numbered.slice(0, FIRST_STEPS), ...numbered.slice(-LAST_STEPS)] : numbered;
+    this.#drawMoreButton(numbered.length - shown.length, incident.omitted.steps);
+    setHidden(this.swim, !shown.some(({ step }) => step.text.includes("Swim")));
+    // While live, `instant` is undefined, so no step is the current one, and none is later.
+    const { instant } = page.time;
+    const current = incident.steps.findLast((step) => step.at_ms <= instant);
+    showEach(this.list, shown, this.#createRow.bind(this), (row, { step, number }) => {
+      const [badge, button, text] = row.children;
+      const time = isNarrow ? formatExactDuration(step.at_ms - incident.from_ms) : formatTenths(step.at_ms);
+      const isOpen = incident.open && !step.over;
+      setText(badge, String(number));
+      setTexts(button, time);
+      setText(text, step.text);
+      setAttributes(row, {
+        "data-narrow": isNarrow,
+        "data-open": isOpen && colourOf(incident),
+        "data-pointed": step === page.pointedStep,
+        "data-later": step.at_ms > instant,
+      });
+      const currentKind = step === current ? "time" : undefined;
+      setAttribute(row, "aria-current", currentKind);
+    });
+  }
+
+  /** A click shows the `hidden` steps. The daemon no longer has the `omitted` ones. */
+  #drawMoreButton(hidden, omitted) {
+    setHidden(this.more, !hidden && !omitted);
+    this.more.disabled = !hidden;
+    if (hidden) setText(this.more, `Show ${hidden} more steps after step ${FIRST_STEPS}`);
+    else if (omitted) setText(this.more, `${omitted} more steps were not kept`);
+    else setText(this.more, "");
+  }
+
+  /** Only the time of a step is a button, so that the user can select its text. */
+  #createRow(current) {
+    const { page } = this;
+    const button = element("button", [element("time")]);
+    const row = element("li.step", [element("span.number"), button, element("span.text")]);
+    for (const name of ["pointerenter", "focusin"]) row.addEventListener(name, () => page.pointAtStep(current()?.step));
+    for (const name of ["pointerleave", "focusout"]) row.addEventListener(name, () => page.pointAtStep(undefined));
+    return onClick(row, () => page.goToStep(current().step));
+  }
+}
