@@ -28,9 +28,12 @@ _codecs = _ThreadCodecs()
 def decompress(data: bytes) -> bytes:
     """Return the bytes from which ``compress`` has made ``data``.
 
-    :raises zstandard.ZstdError: ``data`` is invalid.
+    :raises ValueError: ``data`` is invalid.
     """
-    return _codecs.decompress(data)
+    try:
+        return _codecs.decompress(data)
+    except zstandard.ZstdError as why:
+        raise ValueError(f"invalid compressed data: {why}") from None
 
 
 def compress(data: bytes) -> bytes:

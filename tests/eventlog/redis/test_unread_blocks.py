@@ -3,18 +3,23 @@
 import random
 from typing import Any
 
+import msgspec
+from twisted.logger import capturedLogs, formatEvent
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.eventlog.contract import LogContract, nothing, with_events
 from tests.support.eventlog.drafts import mark
-from tests.support.eventlog.redis import Logs, lose_newest
+from tests.support.eventlog.redis import Logs, lose_newest, reactor
 from tests.support.eventlog.state_machine import ALIVE, FSYNC, HEAT, Wanted
 from vizd.eventlog.block import FacetTable
 from vizd.eventlog.redis import unread_blocks
+from vizd.eventlog.redis.connector import Connector
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry
+from vizd.eventlog.redis.keyframes import read_names
 from vizd.eventlog.redis.log import RedisLog
 from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES, STREAM
 from vizd.eventlog.redis.unread_blocks import UnreadBlock
+from vizd.eventlog.redis.url import parse_address
 from vizd.eventlog.window import START, Position, WindowDraft
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facets
@@ -26,6 +31,11 @@ FILTERS = (
     Wanted(types=1 << ALIVE.type.index),
     Wanted(nodes=frozenset([2])),
     Wanted(types=1 << HEAT.type.index, nodes=frozenset([1])),
+)
+UNREADABLE_STATES = (
+    b"nonsense",
+    msgspec.msgpack.encode({"state": [b"not compressed"]}),
+    msgspec.msgpack.encode({"another part": []}),
 )
 
 
@@ -125,6 +135,28 @@ class UnreadTests(Logs):
         server.ask("XTRIM", STREAM, "MAXLEN", "100")
         late = await self.opened(server.url, nodes=())
         self.assertEqual((late.oldest.seq, late.head.seq, self.beginning.parts), (500, 600, {}))
+
+    async def test_in_place_of_an_unreadable_state_the_one_before_is_used(self) -> None:
+        url = self.redis().url
+        log = await self.write_history(url)
+        connection = await Connector(parse_address(url), None, reactor).connect()
+        self.addCleanup(connection.close)
+        *_, earlier, damaged, second_newest, newest = await read_names(connection, KEYFRAMES, log.epoch, START)
+        for value in UNREADABLE_STATES:
+            await connection.call("HSET", KEYFRAMES, damaged.text(), value, newest.text(), value)
+            late = await self.opened(url, nodes=())
+            self.assertEqual(self.beginning.position, second_newest.position)
+            keyframe = await late.read_keyframe(damaged.position)
+            self.assertEqual(list(keyframe.pieces()), [b"%d" % earlier.position.seq])
+
+    async def test_a_field_that_is_no_keyframe_is_logged_and_ignored(self) -> None:
+        server = self.redis()
+        await self.write_history(server.url)
+        server.ask("HSET", FOLDS, "somebody else's", "value")
+        with capturedLogs() as lines:
+            await self.opened(server.url, nodes=())
+        self.assertGreater(self.beginning.position.seq, 500)
+        self.assertIn("is ignored: it is not a keyframe", "\n".join(map(formatEvent, lines)))
 
     async def test_if_the_newest_windows_are_lost_earlier_keyframes_are_used(self) -> None:
         server = self.redis()

@@ -3,10 +3,13 @@
 A keyframe is the saved content of the folds at one position of the log. Its part with the state is kept in the hash
 ``KEYFRAMES`` for as long as the windows after it, for readers of the history. Its other parts are in the hash ``FOLDS``
 and are only needed to start a daemon, so only the newest keyframes are *complete*.
+
+A damaged keyframe is logged and counts as missing, so that its reader uses an earlier one.
 """
 
 from collections.abc import Iterable
 from dataclasses import dataclass
+from itertools import chain
 from typing import cast
 
 import msgspec
@@ -18,8 +21,9 @@ from vizd.eventlog.redis.connection import RedisConnection, RedisError
 from vizd.eventlog.redis.reader import read_first_position
 from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES
 from vizd.eventlog.window import START, Position
+from vizd.eventlog.zstd import decompress
 
-__all__ = ["KeyframeName", "KeyframeUploader", "longest_interval_ms", "read_names", "read_parts"]
+__all__ = ["KeyframeName", "KeyframeUploader", "longest_interval_ms", "read_names", "read_other_parts", "read_state"]
 
 _logger = Logger("vizd.keyframes")
 
@@ -59,7 +63,10 @@ class KeyframeName:
 
     @classmethod
     def parse(cls, text: bytes) -> "KeyframeName":
-        """Parse the result of ``text``."""
+        """Parse the result of ``text``.
+
+        :raises ValueError: it has another form.
+        """
         epoch, seq, events, end_ms = text.decode().split(" ")
         return cls(bytes.fromhex(epoch), Position(int(seq), int(events), int(end_ms)))
 
@@ -70,20 +77,48 @@ async def read_names(connection: RedisConnection, key: str, epoch: bytes, first:
     :param key: ``KEYFRAMES`` or ``FOLDS``.
     :param first: the position before the oldest window.
     """
-    names = [KeyframeName.parse(text) for text in await connection.call("HKEYS", key)]
-    usable = [name for name in names if name.epoch == epoch and name.position.seq >= first.seq]
-    return sorted(usable, key=lambda name: name.position.seq)
+    names = []
+    for text in await connection.call("HKEYS", key):
+        try:
+            name = KeyframeName.parse(text)
+        except ValueError:
+            _logger.error("the field {field!r} of {key} is ignored: it is not a keyframe", field=text, key=key)
+            continue
+        if name.epoch == epoch and name.position.seq >= first.seq:
+            names.append(name)
+    return sorted(names, key=lambda name: name.position.seq)
 
 
-async def read_parts(connection: RedisConnection, key: str, name: KeyframeName) -> dict[str, list[bytes]]:
-    """Return the compressed pieces of each part that the hash ``key`` has; none if they are missing or invalid."""
+async def read_state(connection: RedisConnection, name: KeyframeName) -> list[bytes] | None:
+    """Return the compressed pieces of the state of a keyframe; ``None`` if they are missing or damaged."""
+    parts = await _read_parts(connection, KEYFRAMES, name)
+    return parts.get(STATE)
+
+
+async def read_other_parts(connection: RedisConnection, name: KeyframeName) -> dict[str, list[bytes]] | None:
+    """Return the compressed pieces of all parts but the state; ``None`` if they are missing or damaged."""
+    return await _read_parts(connection, FOLDS, name) or None
+
+
+async def _read_parts(connection: RedisConnection, key: str, name: KeyframeName) -> dict[str, list[bytes]]:
+    """Return the compressed pieces of each part in the hash ``key``; no parts if the value is missing or damaged."""
     blob = await connection.call("HGET", key, name.text())
     if blob is None:
         return {}
     try:
-        return msgspec.msgpack.decode(blob, type=dict[str, list[bytes]])
-    except msgspec.DecodeError:
+        parts = msgspec.msgpack.decode(blob, type=dict[str, list[bytes]])
+        # The value has no checksum. A damaged piece has to be found now, while an earlier keyframe can still be chosen.
+        for piece in chain.from_iterable(parts.values()):
+            decompress(piece)
+    except (msgspec.DecodeError, ValueError) as why:
+        _logger.error(
+            "the keyframe after window {seq} in {key} is damaged and is not used: {why}",
+            seq=name.position.seq,
+            key=key,
+            why=why,
+        )
         return {}
+    return parts
 
 
 class KeyframeUploader:

@@ -14,7 +14,7 @@ from vizd.eventlog.keyframe import STATE, Keyframe
 from vizd.eventlog.redis.connection import RedisConnection, RedisRefusal
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry
 from vizd.eventlog.redis.epoch import open_epoch
-from vizd.eventlog.redis.keyframes import KeyframeName, read_names, read_parts
+from vizd.eventlog.redis.keyframes import KeyframeName, read_names, read_other_parts, read_state
 from vizd.eventlog.redis.reader import ReadPoint, read_entries, read_first_position
 from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES
 from vizd.eventlog.redis.trimming import TrimPoints
@@ -87,9 +87,9 @@ async def _start_from(
 
     :param state_names: all keyframes that have the state. The earlier ones start the segments of the history.
     """
-    state = await read_parts(connection, KEYFRAMES, name)
-    other_parts = await read_parts(connection, FOLDS, name)
-    if not state or not other_parts:
+    state = await read_state(connection, name)
+    other_parts = await read_other_parts(connection, name)
+    if state is None or other_parts is None:
         return None
     earlier_keyframes = await _read_states(connection, state_names, before=name.position)
     history = UnreadHistory(earlier_keyframes, max_bytes, EntryDecoder())
@@ -100,7 +100,7 @@ async def _start_from(
     return StartingPoint(
         epoch=name.epoch,
         position=name.position,
-        parts=state | other_parts,
+        parts={STATE: state, **other_parts},
         segments=history.segments,
         read_point=read_point,
         trim_points=trim_points,
@@ -110,12 +110,13 @@ async def _start_from(
 async def _read_states(
     connection: RedisConnection, names: Iterable[KeyframeName], before: Position
 ) -> dict[int, Keyframe]:
-    """Return the stored states before a position, by their seqs."""
+    """Return the readable states before a position, by their seqs."""
+    earlier_names = [name for name in names if name.position.seq < before.seq]
     keyframes = {}
-    for name in names:
-        if name.position.seq < before.seq:
-            parts = await read_parts(connection, KEYFRAMES, name)
-            keyframes[name.position.seq] = Keyframe.from_packed(name.position, parts.get(STATE, ()))
+    for name in earlier_names:
+        state = await read_state(connection, name)
+        if state is not None:
+            keyframes[name.position.seq] = Keyframe.from_packed(name.position, state)
     return keyframes
 
 
