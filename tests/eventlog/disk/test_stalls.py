@@ -216,7 +216,18 @@ class StallTests(SynchronousTestCase):
         self.writer_thread.go()
         self.assertEqual((self.log.stall, self.log.head.seq), (None, 1))
 
-    def test_the_reason_for_a_damaged_database_has_a_solution(self) -> None:
+    def test_a_failed_write_is_repeated_although_a_listener_has_failed(self) -> None:
+        self.log.listen_stalled(lambda: 1 / 0)
+        self.log._log_writer._connection.execute("PRAGMA query_only = ON")
+        self.wait(1)
+        self.writer_thread.go()
+        self.assertEqual(len(self.flushLoggedErrors(ZeroDivisionError)), 1)
+        self.log._log_writer._connection.execute("PRAGMA query_only = OFF")
+        self.clock.advance(RETRY_S)
+        self.writer_thread.go()
+        self.assertEqual(self.log.head.seq, 1)
+
+    def damage_database(self) -> None:
         database = next(self.log._store._directory.glob("log.sqlite3"))
         with closing(sqlite3.connect(database)) as connection:
             connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
@@ -225,10 +236,28 @@ class StallTests(SynchronousTestCase):
             file.write(b"\xff" * (database.stat().st_size - 4_096))
         # Drop the cache of SQLite, which still has the sound pages.
         self.log._log_writer._connection.execute("PRAGMA shrink_memory")
+
+    def test_the_reason_for_a_damaged_database_has_a_solution(self) -> None:
+        self.damage_database()
         self.wait(1)
         self.writer_thread.go()
         assert self.log.stall is not None
         self.assertIn("restart the daemon", self.log.stall.reason)
+
+    def test_damage_that_cannot_be_marked_is_a_stall_and_is_marked_later(self) -> None:
+        self.damage_database()
+        suspect = self.log._store._directory / "log.sqlite3.suspect"
+        # Not even root can create a file through this link.
+        suspect.symlink_to("missing/file")
+        self.wait(1)
+        flushed = Deferred.fromCoroutine(self.log.flush())
+        self.writer_thread.go()
+        self.successResultOf(flushed)
+        self.assertIn("log.sqlite3.suspect can't be created", self.log.stall.reason)
+        suspect.unlink()
+        self.clock.advance(RETRY_S)
+        self.writer_thread.go()
+        self.assertTrue(suspect.exists())
 
     def test_a_log_in_memory_never_stalls(self) -> None:
         never = as_stalling(memory_log())

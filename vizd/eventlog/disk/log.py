@@ -339,13 +339,24 @@ class DiskLog(BaseDiskLog):
 
     def _handle_failure(self, batch: WriteBatch, failure: Failure) -> None:
         """Repeat the same batch later. With another batch, a block could be sealed twice."""
+        # This comes first, so that an error of a listener does not end the retries.
+        self._reactor.callLater(RETRY_S, self._write_batch, batch)
         why = str(failure.value)
         if is_damage(failure.value):
-            self._store.mark_damaged()
-            why += ": the history is damaged; restart the daemon, which then keeps all readable data"
+            advice = self._request_repair()
+            why += f": the history is damaged; {advice}"
         if self.write_error is None:
             _logger.error("the log can't be written: {why}; no events are acked", why=why)
         self.write_error = why
         self._finish_flush()
         self._notify_if_stalled()
-        self._reactor.callLater(RETRY_S, self._write_batch, batch)
+
+    def _request_repair(self) -> str:
+        """Mark the database for a repair at the next start. Return what the operator has to do."""
+        advice = "restart the daemon, which then keeps all readable data"
+        try:
+            self._store.mark_damaged()
+        except OSError as why:
+            # The repeated batch fails in the same way, so the mark is tried again.
+            return f"{why.filename} can't be created ({why.strerror}): correct that, and then {advice}"
+        return advice
