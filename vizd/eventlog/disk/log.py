@@ -24,9 +24,10 @@ from zope.interface import implementer
 
 from vizd.eventlog.disk.base_log import BaseDiskLog, StoredKeyframe
 from vizd.eventlog.disk.contents import Contents
+from vizd.eventlog.disk.errors import is_damage
 from vizd.eventlog.disk.free_space import MIN_FREE_BYTES
 from vizd.eventlog.disk.reader import READER_THREADS, BlockCache
-from vizd.eventlog.disk.store import DamagedDatabase, Store, is_damage
+from vizd.eventlog.disk.store import DamagedDatabase, Store
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
 from vizd.eventlog.disk.writer import Entry, LogWriter, WriteBatch, WriteResult
 from vizd.eventlog.interfaces import ILog, IStalling, Stall

@@ -13,6 +13,7 @@ from typing import NamedTuple, TypeVar
 import msgspec
 
 from vizd.eventlog.block import Block, BlockHeader, UnpackedEvents
+from vizd.eventlog.disk.errors import SQLITE_ERRORS
 from vizd.eventlog.disk.rows import Damaged, EventsColumn, check_and_decode, decode_block
 from vizd.eventlog.disk.store import Store
 from vizd.eventlog.disk.worker_thread import IWorkerThread
@@ -83,17 +84,17 @@ class Reader:
         query = "SELECT seq FROM keyframes WHERE part = ? AND seq <= ? ORDER BY seq"
         try:
             return [seq for (seq,) in self._connection.execute(query, (part, max_seq))]
-        except (sqlite3.Error, UnicodeDecodeError):
+        except SQLITE_ERRORS:
             return []
 
     def _fetch_row(self, query: str, seq: int, *parameters: str) -> tuple[bytes | None, ...] | None:
         """Return the row of a query whose first parameter is ``seq``; ``None`` if there is none.
 
-        :raises Damaged: SQLite can't read it. Its message may quote damaged text, which Python then fails to decode.
+        :raises Damaged: SQLite can't read it.
         """
         try:
             row: tuple[bytes | None, ...] | None = self._connection.execute(query, (seq, *parameters)).fetchone()
-        except (sqlite3.Error, UnicodeDecodeError) as why:
+        except SQLITE_ERRORS as why:
             raise Damaged(f"row {seq}: {why}") from None
         return row
 

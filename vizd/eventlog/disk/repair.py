@@ -12,6 +12,8 @@ import os
 import sqlite3
 from pathlib import Path
 
+from vizd.eventlog.disk.errors import SQLITE_ERRORS, is_environment_error
+
 __all__ = ["Replacement", "copy_readable_rows"]
 
 _SUFFIXES = ("-wal", "-shm", "")
@@ -38,7 +40,7 @@ class Replacement:
         return self._complete_path.exists()
 
     def remove_partial(self) -> None:
-        """Delete an incomplete database that an earlier process has left."""
+        """Delete the files at ``partial_path``, if there are any."""
         for suffix in _SUFFIXES:
             Path(f"{self.partial_path}{suffix}").unlink(missing_ok=True)
 
@@ -77,7 +79,10 @@ class Replacement:
 
 
 def copy_readable_rows(damaged: Path, target: sqlite3.Connection) -> int:
-    """Copy the readable rows of the database ``damaged``. Return their number."""
+    """Copy the readable rows of the database ``damaged`` into the main file of ``target``. Return their number.
+
+    :raises sqlite3.Error: the copy has failed for another reason than damage, such as a full disk.
+    """
     copied = 0
     with contextlib.closing(sqlite3.connect(damaged, isolation_level=None)) as source:
         # Damaged text must not raise an error.
@@ -87,6 +92,8 @@ def copy_readable_rows(damaged: Path, target: sqlite3.Connection) -> int:
             copied += _copy_until_damage(source, target, table, "ASC")
             copied += _copy_until_damage(source, target, table, "DESC")
         target.execute("COMMIT")
+    # Only the main file is renamed. Closing the connection also moves the rows there, but reports no full disk.
+    target.execute("PRAGMA wal_checkpoint(TRUNCATE)")
     return copied
 
 
@@ -98,9 +105,13 @@ def _copy_until_damage(source: sqlite3.Connection, target: sqlite3.Connection, t
     select = f"SELECT * FROM {table} ORDER BY seq {order}"  # noqa: S608 -- made of constants
     insert = f"INSERT OR IGNORE INTO {table} VALUES {_PLACEHOLDERS[table]}"  # noqa: S608 -- made of constants
     copied = 0
-    with contextlib.suppress(sqlite3.Error, UnicodeDecodeError):
+    try:
         for row in source.execute(select):
             if target.execute(insert, row).rowcount == 0:
                 break
             copied += 1
+    except SQLITE_ERRORS as why:
+        # Any other error is the damage at which the copy ends. The target can raise it too, for an invalid row.
+        if is_environment_error(why):
+            raise
     return copied

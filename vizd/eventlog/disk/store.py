@@ -19,12 +19,13 @@ from pathlib import Path
 from twisted.logger import Logger
 
 from vizd.eventlog.disk.contents import Contents, read_contents
+from vizd.eventlog.disk.errors import SQLITE_ERRORS, is_environment_error
 from vizd.eventlog.disk.free_space import FreeSpace
 from vizd.eventlog.disk.repair import Replacement, copy_readable_rows
 from vizd.eventlog.interfaces import EPOCH_BYTES, UnusableDirectory
 from vizd.eventlog.window import Position
 
-__all__ = ["SCHEMA", "DamagedDatabase", "Store", "is_damage"]
+__all__ = ["SCHEMA", "DamagedDatabase", "Store"]
 
 _logger = Logger("vizd.store")
 
@@ -34,18 +35,6 @@ BUSY_S = 5.0
 """How long to wait for a lock of the database. Only another tool that opens the database can hold one."""
 _APPLICATION_ID = int.from_bytes(b"vizd", "big")
 """Distinguishes the database from those of other programs."""
-
-_ENVIRONMENT_ERRORS = (
-    sqlite3.SQLITE_BUSY,
-    sqlite3.SQLITE_CANTOPEN,
-    sqlite3.SQLITE_FULL,
-    sqlite3.SQLITE_IOERR,
-    sqlite3.SQLITE_LOCKED,
-    sqlite3.SQLITE_NOMEM,
-    sqlite3.SQLITE_PERM,
-    sqlite3.SQLITE_READONLY,
-)
-"""Errors that do not mean that the database is damaged."""
 
 _TABLES = """
 CREATE TABLE meta (name TEXT PRIMARY KEY, value) WITHOUT ROWID;
@@ -60,19 +49,6 @@ CREATE TABLE keyframes (seq INTEGER, part TEXT, end_ms INTEGER NOT NULL, pieces 
 
 class DamagedDatabase(Exception):
     """SQLite can't read the database."""
-
-
-def is_damage(error: BaseException | None) -> bool:
-    """Return whether ``error``, raised by a write, means that the database is damaged."""
-    # A message of SQLite can quote damaged text, which Python fails to decode.
-    if isinstance(error, UnicodeDecodeError):
-        return True
-    return _result_code(error) in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
-
-
-def _result_code(error: BaseException | None) -> int:
-    """Return the primary result code of SQLite, the low byte of the extended one; 0 for other errors."""
-    return int(getattr(error, "sqlite_errorcode", 0)) & 0xFF
 
 
 class Store:
@@ -118,7 +94,7 @@ class Store:
         :raises DamagedDatabase: the database can't be read.
         :raises UnusableDirectory: the directory can't be used.
         """
-        with self._open_connection(self._path) as connection:
+        with self._translating_errors(), contextlib.closing(self.connect()) as connection:
             contents = read_contents(connection)
             if contents.lost_end:
                 self._delete_after(connection, contents.head)
@@ -139,7 +115,10 @@ class Store:
         return FreeSpace(self._path, min_free_bytes, monotonic)
 
     def mark_damaged(self) -> None:
-        """Mark the database as damaged while it is in use. The next start replaces it by one with all readable rows."""
+        """Mark the database as damaged while it is in use. The next start replaces it by one with all readable rows.
+
+        :raises OSError: the mark can't be created.
+        """
         self._suspect_path.touch()
 
     def replace_damaged(self, why: str) -> None:
@@ -150,13 +129,10 @@ class Store:
 
         :raises UnusableDirectory: the new database can't be written, for example because the disk is full.
         """
-        self.mark_damaged()
-        self._replacement.remove_partial()
-        with self._open_connection(self._replacement.partial_path) as connection:
-            self.epoch = _create_database(connection, self._replacement.partial_path)
-            rows = copy_readable_rows(self._path, connection)
-        self._replacement.mark_complete()
-        damaged_path = self._replacement.put_in_place(self._suspect_path)
+        with self._translating_errors():
+            self.mark_damaged()
+            rows = self._build_replacement()
+            damaged_path = self._replacement.put_in_place(self._suspect_path)
         _logger.critical(
             "the history was damaged ({why}); {rows} readable rows are kept, the damaged file is now {path}",
             why=why,
@@ -164,28 +140,45 @@ class Store:
             path=damaged_path,
         )
 
+    def _build_replacement(self) -> int:
+        """Create a complete database with a new epoch and the readable rows. Return their number."""
+        path = self._replacement.partial_path
+        # An earlier process may have been killed while it built one.
+        self._replacement.remove_partial()
+        try:
+            with contextlib.closing(_connect(path)) as connection:
+                self.epoch = _create_database(connection, path)
+                rows = copy_readable_rows(self._path, connection)
+        except BaseException:
+            # It may have filled the disk.
+            self._replacement.remove_partial()
+            raise
+        self._replacement.mark_complete()
+        return rows
+
     def _open(self) -> None:
         """Read the epoch of the database. Create the database if it does not exist, and replace it if it is damaged."""
-        try:
+        with self._translating_errors():
             if self._replacement.is_complete:
                 # An earlier process was killed during a repair.
                 self._replacement.put_in_place(self._suspect_path)
-            if self._suspect_path.exists():
-                raise DamagedDatabase("found while it was in use")
-            with self._open_connection(self._path) as connection:
+        if self._suspect_path.exists():
+            self.replace_damaged("found while it was in use")
+            return
+        try:
+            with self._translating_errors(), contextlib.closing(self.connect()) as connection:
                 self.epoch = self._read_or_create_epoch(connection)
                 _check_writable(connection)
         except DamagedDatabase as why:
             self.replace_damaged(str(why))
 
     @contextlib.contextmanager
-    def _open_connection(self, path: Path) -> Iterator[sqlite3.Connection]:
-        """Provide a connection, and turn its errors into ``UnusableDirectory`` or ``DamagedDatabase``."""
+    def _translating_errors(self) -> Iterator[None]:
+        """Turn the errors of SQLite and of the filesystem into ``UnusableDirectory`` or ``DamagedDatabase``."""
         try:
-            with contextlib.closing(_connect(path)) as connection:
-                yield connection
-        except (sqlite3.Error, OSError, UnicodeDecodeError) as why:
-            if isinstance(why, OSError) or _result_code(why) in _ENVIRONMENT_ERRORS:
+            yield
+        except (OSError, *SQLITE_ERRORS) as why:
+            if is_environment_error(why):
                 raise UnusableDirectory(
                     f"{self._path} can't be used: {why}; use a writable directory with free space"
                 ) from None
