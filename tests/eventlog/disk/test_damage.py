@@ -197,6 +197,16 @@ class SingleDamageTests(DamageCase):
         self.assertLess(now(log.read_keyframe(self.head)).position.seq, keyframe.position.seq)
         now(log.close())
 
+    def test_a_repair_keeps_the_keyframes(self) -> None:
+        log = self.open()
+        keyframe = now(log.read_keyframe(self.head))
+        now(log.close())
+        (self.directory / "log.sqlite3.suspect").touch()
+        log = self.open()
+        self.assertGreater(keyframe.position.seq, 0)
+        self.assertEqual(now(log.read_keyframe(self.head)).position, keyframe.position)
+        now(log.close())
+
 
 class RandomDamageTests(DamageCase):
     """Damage at random places, with fixed seeds."""

@@ -18,8 +18,11 @@ __all__ = ["Replacement", "copy_readable_rows"]
 
 _SUFFIXES = ("-wal", "-shm", "")
 """The endings of the files of a database. ``put_in_place`` needs the main file to be the last."""
-_PLACEHOLDERS = {"blocks": "(?, ?, ?, ?, ?, ?)", "keyframes": "(?, ?, ?, ?)"}
-"""The tables to copy, each with a placeholder for every column."""
+_PLACEHOLDERS = {"blocks": "(?, ?, ?, ?, ?, ?)", "keyframes": "(?, CAST(? AS TEXT), ?, ?)"}
+"""The tables to copy, each with a placeholder for every column.
+
+The name of a part is read as bytes. Without the cast, it would be stored as a blob, which no query for a text finds.
+"""
 
 
 class Replacement:
