@@ -293,6 +293,19 @@ class FailureTests(ArchiveCase):
         self.skip_time(HOUR_MS)
         self.assertEqual(list(self.files_on_disk()), [])
 
+    def test_an_unreadable_record_of_availability_is_reported_by_its_name_and_hides_no_other_error(self) -> None:
+        self.outage(5)
+        [entry] = self.path.glob("*.entry.json.gz")
+        entry.write_bytes(b"nonsense")
+        record = self.path / "availability.json.gz"
+        record.unlink(missing_ok=True)
+        record.mkdir()
+        with capturedLogs() as lines:
+            self.start(DAY_MS)
+        errors = [line["text"] for line in lines if "text" in line]
+        self.assertIn(f"{entry.name} can't be read, so this incident is not listed", errors[0])
+        self.assertIn("availability.json.gz can't be read, so the availability of earlier days is not known", errors[1])
+
     def test_a_part_that_is_too_large_to_open_is_not_read(self) -> None:
         name = self.outage(5).rpartition("/")[2]
         [part] = self.path.glob("*.vizd")

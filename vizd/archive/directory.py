@@ -23,7 +23,7 @@ from contextlib import suppress
 from functools import partial
 from io import BufferedReader, RawIOBase
 from pathlib import Path
-from typing import Any, BinaryIO, NamedTuple
+from typing import Any, BinaryIO, NamedTuple, TypeVar
 
 import msgspec
 
@@ -44,6 +44,8 @@ _MAX_JSON_BYTES = 4 * 1024 * 1024
 """No more of a JSON file is unpacked. It is far more than the largest entry, or the longest record of availability."""
 _PIECE_BYTES = 64 * 1024
 """An incident file is read into memory in pieces of this size."""
+
+T = TypeVar("T")
 
 
 class Listing(NamedTuple):
@@ -119,9 +121,8 @@ class Directory:
             path = self.path / f"{name}.{_ENTRY}"
             size_bytes = sum(stat.st_size for stat in stats)
             try:
-                with gzip.open(path) as file:
-                    entry = msgspec.json.decode(file.read(_MAX_JSON_BYTES), type=Entry)
-            except (OSError, EOFError, zlib.error, ValueError, msgspec.DecodeError) as error:
+                entry = _read_json(path, Entry)
+            except (OSError, ValueError) as error:
                 problems.append(f"{path} can't be read, so this incident is not listed: {error}")
                 modified_ms = max(stat.st_mtime_ns for stat in stats) // 1_000_000
                 usage[name] = Usage(modified_ms, size_bytes)
@@ -134,16 +135,18 @@ class Directory:
     def read_availability(self) -> list[Period]:
         """Return the record of availability. An archive of an older daemon has none.
 
-        :raises ValueError: the file is damaged.
+        :raises ValueError: the file is damaged or can't be read. The message is for users.
         """
         path = self.path / _AVAILABILITY
+        consequence = "so the availability of earlier days is not known"
         try:
-            with gzip.open(path) as file:
-                return msgspec.json.decode(file.read(_MAX_JSON_BYTES), type=list[Period])
+            return _read_json(path, list[Period])
         except FileNotFoundError:
             return []
-        except (gzip.BadGzipFile, EOFError, zlib.error, ValueError, msgspec.DecodeError) as error:
-            raise ValueError(f"{path} is damaged, so the availability of earlier days is not known: {error}") from None
+        except OSError as error:
+            raise ValueError(f"{path} can't be read, {consequence}: {error.strerror}") from None
+        except ValueError as error:
+            raise ValueError(f"{path} is damaged, {consequence}: {error}") from None
 
     def write_availability(self, periods: Sequence[Period]) -> None:
         """Replace the record of availability."""
@@ -243,3 +246,16 @@ class Directory:
         """Delete a file that was not committed, such as one of a daemon that was killed. It raises no error."""
         with suppress(OSError):
             (self.path / _TEMPORARY).unlink()
+
+
+def _read_json(path: Path, content_type: type[T]) -> T:
+    """Return the content of a file of compressed JSON.
+
+    :raises OSError: the file can't be read.
+    :raises ValueError: it is damaged.
+    """
+    try:
+        with gzip.open(path) as file:
+            return msgspec.json.decode(file.read(_MAX_JSON_BYTES), type=content_type)
+    except (gzip.BadGzipFile, EOFError, zlib.error, msgspec.DecodeError) as error:
+        raise ValueError(str(error)) from None

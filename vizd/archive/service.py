@@ -188,25 +188,27 @@ class Archive(Service):
         self._set_standby(not self.directory.acquire())
         if not self._is_standby:
             self.directory.delete_leftover()
-        for problem in self._load():
-            self.report_error(problem)
+        self._load_catalog()
+        self._load_availability()
         self._copy_availability()
         for incident in self._incidents.between(None, None):
             self._follow(incident)
         self._incidents.listen(lambda incident, _: self._follow(incident))
         self._log.listen(self._check)
 
-    def _load(self) -> list[str]:
-        """Read the entries and the record of availability. Return a sentence about each thing that can't be read."""
-        problems: list[str] = []
+    def _load_catalog(self) -> None:
         try:
             self.catalog.entries, self.catalog.usage, problems = self.directory.read()
-            self.availability = Record(self.directory.read_availability())
         except OSError as error:
-            return [f"the incidents in {self.directory.path} can't be read: {_reason(error)}"]
+            problems = [f"the incidents in {self.directory.path} can't be read: {_reason(error)}"]
+        for problem in problems:
+            self.report_error(problem)
+
+    def _load_availability(self) -> None:
+        try:
+            self.availability = Record(self.directory.read_availability())
         except ValueError as error:
-            problems.append(str(error))
-        return problems
+            self.report_error(str(error))
 
     def stopService(self) -> Deferred[None]:
         """Save the incidents that are not final."""
