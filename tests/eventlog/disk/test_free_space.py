@@ -72,7 +72,7 @@ class FreeSpaceTests(SynchronousTestCase):
     def append(self, windows: int) -> None:
         """Append large windows, one every 50 ms."""
         for _ in range(windows):
-            number = self.log._appended.seq
+            number = self.log._waiting.end.seq
             events = [(facet, with_random_field(fragment)) for facet, fragment in fsyncs(150, 1, number * 150)]
             self.log.append(draft(50 * number, events))
             self.clock.advance(0.05)
@@ -110,7 +110,7 @@ class FreeSpaceTests(SynchronousTestCase):
         stored = self.log.head.seq
         self.append(20)
         self.assertEqual(self.log.head.seq, stored)
-        self.assertEqual(self.log.waiting_count, self.log._appended.seq - stored)
+        self.assertEqual(self.log.waiting_count, self.log._waiting.end.seq - stored)
         self.release_space()
         self.clock.advance(RETRY_S)
         self.assertEqual((self.log.stall, self.log.head.seq), (None, 220))

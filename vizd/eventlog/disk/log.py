@@ -9,10 +9,9 @@ that no commit takes long.
 """
 
 import time
-from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
-from itertools import chain, islice
+from itertools import chain
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
@@ -28,8 +27,9 @@ from vizd.eventlog.disk.errors import is_damage
 from vizd.eventlog.disk.free_space import MIN_FREE_BYTES
 from vizd.eventlog.disk.reader import READER_THREADS, BlockCache
 from vizd.eventlog.disk.store import DamagedDatabase, Store
+from vizd.eventlog.disk.waiting import WaitingWindows
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
-from vizd.eventlog.disk.writer import Entry, LogWriter, WriteBatch, WriteResult
+from vizd.eventlog.disk.writer import LogWriter, WriteBatch, WriteResult
 from vizd.eventlog.interfaces import ILog, IStalling, Stall
 from vizd.eventlog.keyframe import Keyframe, MultipartKeyframe
 from vizd.eventlog.segment import Segment, SegmentBoundaries
@@ -100,20 +100,13 @@ class DiskLog(BaseDiskLog):
         self.write_error: str | None = None
         self.is_started = False
 
-        self._waiting: deque[Entry] = deque()
-        self._waiting_bytes = 0
+        latest_ms = max([self._latest_sealed_ms(), *(window.end_ms for window in self._plain)])
+        self._waiting = WaitingWindows(self.head, self._newest_start_ms(), latest_ms)
         self._flush_waiters: list[Deferred[None]] = []
         self._batch: WriteBatch | None = None
         """The batch that is being written, or waits to be repeated."""
         self._deleted_seq = 0
         """The rows up to this window are deleted. This follows ``oldest`` with a delay."""
-
-        self._appended = self.head
-        """The position after the newest window, also if it still waits."""
-        self._appended_start_ms = self._newest_start_ms()
-        """The start of that window."""
-        self._appended_latest_ms = max([self._latest_sealed_ms(), *(window.end_ms for window in self._plain)])
-        """The latest end of all windows up to it."""
 
     def _read_contents(self) -> Contents:
         """Read the stored log and report its damages. An unreadable database is repaired first."""
@@ -179,13 +172,9 @@ class DiskLog(BaseDiskLog):
         return len(self._waiting)
 
     def waiting_window_after(self, seq: int) -> Window | None:
-        if self.stall is None or not self._waiting:
+        if self.stall is None:
             return None
-        first_seq = self._waiting[0].window.seq
-        index = max(0, seq + 1 - first_seq)
-        if index >= len(self._waiting):
-            return None
-        return self._waiting[index].window
+        return self._waiting.window_after(seq)
 
     def listen_stalled(self, listener: Callable[[], None]) -> None:
         self._stall_detector.listen(listener)
@@ -198,17 +187,13 @@ class DiskLog(BaseDiskLog):
 
     @property
     def can_append(self) -> bool:
-        return self._waiting_bytes < MAX_WAITING_BYTES
+        return self._waiting.memory_bytes < MAX_WAITING_BYTES
 
     def append(self, draft: WindowDraft) -> None:
         if not self._waiting:
             self._stall_detector.note_progress()
-        window = self._make_window(limit_marks(draft), self._appended, self._appended_start_ms)
-        self._waiting.append(Entry(before=self._appended, latest_before_ms=self._appended_latest_ms, window=window))
-        self._waiting_bytes += window.memory_bytes
-        self._appended = window.position
-        self._appended_start_ms = window.start_ms
-        self._appended_latest_ms = max(self._appended_latest_ms, window.end_ms)
+        window = self._make_window(limit_marks(draft), self._waiting.end, self._waiting.newest_start_ms)
+        self._waiting.add(window)
         self._write_next_batch()
         self._notify_if_stalled()
 
@@ -242,7 +227,7 @@ class DiskLog(BaseDiskLog):
             sealed_before = None
             max_windows = MAX_BATCH_WINDOWS
         return WriteBatch(
-            entries=list(islice(self._waiting, max_windows)),
+            entries=self._waiting.oldest_entries(max_windows),
             sealed=self._plain[:sealed_count],
             sealed_before=sealed_before,
             sealed_latest_before_ms=self._latest_sealed_ms(),
@@ -297,8 +282,8 @@ class DiskLog(BaseDiskLog):
             self._replace_keyframe(batch.keyframe, StoredKeyframe(batch.keyframe.position, result.keyframe_bytes))
         if result.is_trimmed:
             self._deleted_seq = max(self._deleted_seq, batch.trim_seq)
-        for entry in batch.entries:
-            self._add_committed_window(entry.window)
+        for _ in batch.entries:
+            self._add_committed_window(self._waiting.pop_oldest())
         if not batch.entries:
             # Otherwise each of the windows has done this.
             self._trim()
@@ -310,7 +295,7 @@ class DiskLog(BaseDiskLog):
     def _end_stall(self) -> None:
         """Note a successful transaction. If it ends a stall, all windows that were appended until now are late."""
         if self.stall is not None:
-            self.late_through_seq = self._appended.seq
+            self.late_through_seq = self._waiting.end.seq
         self._stall_detector.note_progress()
         if self.write_error is not None:
             _logger.info("the log can be written again")
@@ -327,9 +312,7 @@ class DiskLog(BaseDiskLog):
             pending[pending.index(keyframe)] = stored
 
     def _add_committed_window(self, window: Window) -> None:
-        """Move the oldest waiting window to the head, where readers see it."""
-        self._waiting.popleft()
-        self._waiting_bytes -= window.memory_bytes
+        """Make ``window`` the head, where readers see it."""
         self._add_to_head(window)
         self._trim()
         try:
