@@ -23,10 +23,10 @@ class NoFreeSpace(Exception):
 class FreeSpace:
     """The free space for one database. All methods are called in the writer thread.
 
-    The space is *low* if the filesystem has too little. It is *short* if that would also be true after the database
-    has released its unused pages: then only trimming the log helps.
+    If the filesystem has too little space, the database first releases its unused pages. If these are too few, the log
+    has to be trimmed.
 
-    :ivar is_short: whether the space was short at the last check.
+    :ivar needs_trimming: at the last measurement, releasing all unused pages would not have freed enough.
     """
 
     def __init__(self, path: Path, min_free_bytes: int, monotonic: Callable[[], float]) -> None:
@@ -38,24 +38,24 @@ class FreeSpace:
         self._path = path
         self._min_free_bytes = min_free_bytes
         self._monotonic = monotonic
-        self._checked_s = float("-inf")
+        self._measured_s = float("-inf")
         self._free_bytes = 0
-        self.is_short = False
+        self.needs_trimming = False
 
     @property
     def is_low(self) -> bool:
-        """Whether the space was low at the last check."""
+        """Whether the filesystem had too little space at the last measurement."""
         return self._free_bytes < self._min_free_bytes
 
-    def check(self, connection: sqlite3.Connection) -> bool:
+    def measure_if_due(self, connection: sqlite3.Connection) -> bool:
         """Measure the space if it is low, or ``CHECK_EVERY_S`` has passed. Return whether it was measured now."""
         now_s = self._monotonic()
-        if not self.is_low and now_s - self._checked_s < CHECK_EVERY_S:
+        if not self.is_low and now_s - self._measured_s < CHECK_EVERY_S:
             return False
-        self._checked_s = now_s
+        self._measured_s = now_s
         filesystem = os.statvfs(self._path)
         self._free_bytes = filesystem.f_bavail * filesystem.f_frsize
-        self.is_short = self._free_bytes + self._unused_bytes(connection) < self._min_free_bytes
+        self.needs_trimming = self._free_bytes + self._unused_bytes(connection) < self._min_free_bytes
         return True
 
     def _unused_bytes(self, connection: sqlite3.Connection) -> int:
@@ -75,7 +75,7 @@ class FreeSpace:
             vacuum.fetchall()
 
     def make_error(self) -> NoFreeSpace:
-        """Return the error to raise if the space is short and nothing is left to trim."""
+        """Return the error to raise if the log needs trimming, but nothing is left to trim."""
         return NoFreeSpace(
             f"{self._free_bytes // _MIB} MiB are free on the filesystem of {self._path.parent}, but"
             f" {self._min_free_bytes // _MIB} MiB are required: free some disk space"

@@ -29,7 +29,7 @@ from vizd.eventlog.disk.reader import READER_THREADS, BlockCache
 from vizd.eventlog.disk.store import DamagedDatabase, Store
 from vizd.eventlog.disk.waiting import WaitingWindows
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
-from vizd.eventlog.disk.writer import LogWriter, WriteBatch, WriteResult
+from vizd.eventlog.disk.writer import LogWriter, Sealing, WriteBatch, WriteResult
 from vizd.eventlog.interfaces import ILog, IStalling, Stall
 from vizd.eventlog.keyframe import Keyframe, MultipartKeyframe
 from vizd.eventlog.segment import Segment, SegmentBoundaries
@@ -214,27 +214,27 @@ class DiskLog(BaseDiskLog):
 
     def _next_batch(self) -> WriteBatch | None:
         """Return the changes for the next transaction; ``None`` if the database is up to date."""
-        sealed_count = self._next_block_size() or 0
+        sealing = self._next_sealing()
         keyframe = self._unstored_keyframe()
         trim_seq = self.oldest.seq if self._has_rows_to_delete else 0
-        if not (self._waiting or sealed_count or keyframe or trim_seq):
+        if not (self._waiting or sealing or keyframe or trim_seq):
             return None
-        if sealed_count:
-            sealed_before = self.tail
-            # Commit no more windows than are sealed at the same time. Otherwise plain windows would fill the memory.
-            max_windows = sealed_count
-        else:
-            sealed_before = None
-            max_windows = MAX_BATCH_WINDOWS
+        # Commit no more windows than are sealed at the same time. Otherwise plain windows would fill the memory.
+        max_windows = len(sealing.windows) if sealing else MAX_BATCH_WINDOWS
         return WriteBatch(
             entries=self._waiting.oldest_entries(max_windows),
-            sealed=self._plain[:sealed_count],
-            sealed_before=sealed_before,
-            sealed_latest_before_ms=self._latest_sealed_ms(),
+            sealing=sealing,
             keyframe=keyframe,
             trim_seq=trim_seq,
             is_fully_trimmed=not trim_seq and len(self._segments) <= 1,
         )
+
+    def _next_sealing(self) -> Sealing | None:
+        """Return the oldest plain windows, if they fill a block."""
+        count = self._next_block_size()
+        if count is None:
+            return None
+        return Sealing(before=self.tail, latest_before_ms=self._latest_sealed_ms(), windows=self._plain[:count])
 
     @property
     def _has_rows_to_delete(self) -> bool:
@@ -280,15 +280,15 @@ class DiskLog(BaseDiskLog):
             self._add_block(result.header)
         if batch.keyframe is not None:
             self._replace_keyframe(batch.keyframe, StoredKeyframe(batch.keyframe.position, result.keyframe_bytes))
-        if result.is_trimmed:
+        if result.has_deleted_all:
             self._deleted_seq = max(self._deleted_seq, batch.trim_seq)
         for _ in batch.entries:
             self._add_committed_window(self._waiting.pop_oldest())
         if not batch.entries:
-            # Otherwise each of the windows has done this.
+            # ``_add_committed_window`` has not trimmed, but a new block or keyframe may allow it.
             self._trim()
         # Deleting the rows that are already trimmed may free enough space, so that is done first.
-        if result.is_short and result.is_trimmed and not self._has_rows_to_delete:
+        if result.needs_space and result.has_deleted_all and not self._has_rows_to_delete:
             self._trim_segment_early()
         self._write_next_batch()
 

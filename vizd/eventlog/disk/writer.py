@@ -1,4 +1,9 @@
-"""The writer thread's part of the log on disk: it writes all changes of a batch in one transaction."""
+"""Writes the changes of the log on disk to the database. This code runs in the writer thread.
+
+The reactor collects the changes in a ``WriteBatch``. ``LogWriter`` stores it in one transaction, and returns a
+``WriteResult``, with which the reactor updates the log in memory. Each new window first gets a row of its own. Later,
+the rows of consecutive windows are *sealed*: one row with a block replaces them.
+"""
 
 import sqlite3
 from collections.abc import Iterator, Mapping, Sequence
@@ -13,7 +18,7 @@ from vizd.eventlog.disk.rows import Row, add_checksum, decode_header, encode_row
 from vizd.eventlog.keyframe import MultipartKeyframe
 from vizd.eventlog.window import Position, Window
 
-__all__ = ["Entry", "LogWriter", "WriteBatch", "WriteResult"]
+__all__ = ["Entry", "LogWriter", "Sealing", "WriteBatch", "WriteResult"]
 
 MAX_TRIMMED_ROWS = 8
 """Blocks that one transaction deletes: about a megabyte, which takes 2 ms. A whole segment would delay the commit."""
@@ -40,22 +45,31 @@ class Entry:
 
 
 @dataclass(frozen=True, slots=True)
+class Sealing:
+    """Stored windows to combine into one block, which replaces their rows.
+
+    :ivar before: the position before the first window.
+    :ivar latest_before_ms: the latest end of all earlier windows.
+    """
+
+    before: Position
+    latest_before_ms: int
+    windows: Sequence[Window]
+
+
+@dataclass(frozen=True, slots=True)
 class WriteBatch:
     """The changes of one transaction.
 
     :ivar entries: windows to add.
-    :ivar sealed: windows to combine into one block, which replaces their rows.
-    :ivar sealed_before: the position before these windows; ``None`` if there are none.
-    :ivar sealed_latest_before_ms: the latest end of all windows before them.
+    :ivar sealing: a block to add.
     :ivar keyframe: a keyframe to add. All its pieces are made.
     :ivar trim_seq: windows up to this seq are deleted, up to ``MAX_TRIMMED_ROWS`` rows at a time; 0: none.
     :ivar is_fully_trimmed: nothing more can be trimmed, however little space is free.
     """
 
     entries: Sequence[Entry] = ()
-    sealed: Sequence[Window] = ()
-    sealed_before: Position | None = None
-    sealed_latest_before_ms: int = 0
+    sealing: Sealing | None = None
     keyframe: MultipartKeyframe | None = None
     trim_seq: int = 0
     is_fully_trimmed: bool = False
@@ -67,14 +81,14 @@ class WriteResult:
 
     :ivar header: of the new block; ``None`` if nothing was sealed.
     :ivar keyframe_bytes: the size of the keyframe, without parts that the next keyframe replaces.
-    :ivar is_trimmed: all rows up to ``trim_seq`` of the batch are deleted.
-    :ivar is_short: the free space was measured for this batch, and only trimming the log can make it sufficient.
+    :ivar has_deleted_all: all rows up to ``trim_seq`` of the batch are deleted.
+    :ivar needs_space: the free space was measured for this batch, and only trimming the log can make it sufficient.
     """
 
     header: BlockHeader | None
     keyframe_bytes: int
-    is_trimmed: bool
-    is_short: bool
+    has_deleted_all: bool
+    needs_space: bool
 
 
 class LogWriter:
@@ -102,34 +116,24 @@ class LogWriter:
         :raises OSError: the free space can't be measured.
         :raises NoFreeSpace: there is too little free space, and nothing is left to trim.
         """
-        was_checked = self._free_space.check(self._connection)
-        if self._free_space.is_short and batch.is_fully_trimmed:
+        was_measured = self._free_space.measure_if_due(self._connection)
+        if self._free_space.needs_trimming and batch.is_fully_trimmed:
             raise self._free_space.make_error()
 
-        # A window is stored as a block of one, so that there is only one format.
-        window_rows = [_compress(entry.before, [entry.window], entry.latest_before_ms) for entry in batch.entries]
-        block_row = None
-        if batch.sealed_before is not None:
-            block_row = _compress(batch.sealed_before, batch.sealed, batch.sealed_latest_before_ms)
-
-        keyframe_bytes = 0
         with self._transaction():
-            for row in window_rows:
-                self._insert(row, is_sealed=False)
-            if block_row is not None:
-                self._connection.execute(_DELETE_WINDOWS, (block_row.seq, batch.sealed[-1].seq))
-                self._insert(block_row, is_sealed=True)
-            if batch.keyframe is not None:
-                keyframe_bytes = self._write_keyframe(batch.keyframe)
-            is_trimmed = self._trim(batch.trim_seq)
+            for entry in batch.entries:
+                self._write_window(entry)
+            header = self._write_block(batch.sealing) if batch.sealing else None
+            keyframe_bytes = self._write_keyframe(batch.keyframe) if batch.keyframe else 0
+            has_deleted_all = self._trim(batch.trim_seq)
             self._free_space.release_pages(self._connection)
 
-        header = None
-        if block_row is not None:
-            # The header is decoded from the row, because the ``Block`` would keep its events in memory.
-            header = decode_header(block_row.seq, block_row.head)
-        is_short = was_checked and self._free_space.is_short
-        return WriteResult(header=header, keyframe_bytes=keyframe_bytes, is_trimmed=is_trimmed, is_short=is_short)
+        return WriteResult(
+            header=header,
+            keyframe_bytes=keyframe_bytes,
+            has_deleted_all=has_deleted_all,
+            needs_space=was_measured and self._free_space.needs_trimming,
+        )
 
     @contextmanager
     def _transaction(self) -> Iterator[None]:
@@ -142,6 +146,19 @@ class LogWriter:
             if self._connection.in_transaction:
                 self._connection.execute("ROLLBACK")
             raise
+
+    def _write_window(self, entry: Entry) -> None:
+        # A window is stored as a block of one, so that there is only one format.
+        row = _compress(entry.before, [entry.window], entry.latest_before_ms)
+        self._insert(row, is_sealed=False)
+
+    def _write_block(self, sealing: Sealing) -> BlockHeader:
+        """Replace the rows of some windows by one block, and return its header."""
+        row = _compress(sealing.before, sealing.windows, sealing.latest_before_ms)
+        self._connection.execute(_DELETE_WINDOWS, (row.seq, sealing.windows[-1].seq))
+        self._insert(row, is_sealed=True)
+        # The header is decoded from the row, because the ``Block`` would keep its events in memory.
+        return decode_header(row.seq, row.head)
 
     def _insert(self, row: Row, *, is_sealed: bool) -> None:
         self._connection.execute(_INSERT_BLOCK, (row.seq, is_sealed, row.head, row.rest, row.rare, row.whole))
