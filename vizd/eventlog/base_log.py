@@ -91,7 +91,13 @@ class _PartialBlock:
 
 
 class BaseLog:
-    """The methods of ``ILog`` that do not depend on where blocks are stored. ``ILog`` documents the public ones."""
+    """The methods of ``ILog`` that do not depend on where blocks are stored. ``ILog`` documents the public ones.
+
+    A subclass stores and reads the blocks, and decides when these steps happen:
+
+    - Append: ``_make_window``; when the window is durable, ``_add_to_head``, ``_trim`` and ``_notify_listeners``.
+    - Seal: ``_next_block_size`` says how many windows to compress; then ``_prepare_segment`` and ``_add_block``.
+    """
 
     peer_lag_s = 0.0
 
@@ -317,6 +323,12 @@ class BaseLog:
         self._headers.append(header)
         self.tail = header.after
 
+    def _replace_block(self, segment: Segment, index: int, header: BlockHeader) -> None:
+        """Replace ``segment.blocks[index]`` by another form of the same windows."""
+        segment.replace_block(index, header)
+        self._headers[self._block_index(header.after.seq)] = header
+        self._older_bytes = None
+
     def _latest_sealed_ms(self) -> int:
         """Return the latest end of all windows before the tail."""
         if self._headers:
@@ -461,6 +473,16 @@ class BaseLog:
             keyframe = segment.keyframe
             if keyframe is not None and keyframe.position.seq <= position.seq and not keyframe.has_failed:
                 yield keyframe
+
+    def _replace_keyframe(self, old: Keyframe, new: Keyframe) -> None:
+        """Replace a keyframe by another form of it, unless it has been trimmed."""
+        for segment in self._segments:
+            if segment.keyframe is old:
+                segment.keyframe = new
+                self._older_bytes = None
+        pending = self._boundaries.pending_keyframes
+        if old in pending:
+            pending[pending.index(old)] = new
 
     def _first_keyframe(self, position: Position) -> Keyframe:
         """Return the empty keyframe of the start of the log, for a ``position`` with no other keyframe before it.

@@ -31,7 +31,7 @@ from vizd.eventlog.disk.waiting import WaitingWindows
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
 from vizd.eventlog.disk.writer import LogWriter, Sealing, WriteBatch, WriteResult
 from vizd.eventlog.interfaces import ILog, IStalling, Stall
-from vizd.eventlog.keyframe import Keyframe, MultipartKeyframe
+from vizd.eventlog.keyframe import MultipartKeyframe
 from vizd.eventlog.segment import Segment, SegmentBoundaries
 from vizd.eventlog.stall_detector import StallDetector
 from vizd.eventlog.window import Window, WindowDraft, limit_marks
@@ -279,6 +279,7 @@ class DiskLog(BaseDiskLog):
             self._prepare_segment()
             self._add_block(result.header)
         if batch.keyframe is not None:
+            # This releases the memory of its pieces.
             self._replace_keyframe(batch.keyframe, StoredKeyframe(batch.keyframe.position, result.keyframe_bytes))
         if result.has_deleted_all:
             self._deleted_seq = max(self._deleted_seq, batch.trim_seq)
@@ -300,16 +301,6 @@ class DiskLog(BaseDiskLog):
         if self.write_error is not None:
             _logger.info("the log can be written again")
             self.write_error = None
-
-    def _replace_keyframe(self, keyframe: Keyframe, stored: StoredKeyframe) -> None:
-        """Release the pieces of ``keyframe``, because it is in the database now."""
-        for segment in self._segments:
-            if segment.keyframe is keyframe:
-                segment.keyframe = stored
-                self._older_bytes = None
-        pending = self._boundaries.pending_keyframes
-        if keyframe in pending:
-            pending[pending.index(keyframe)] = stored
 
     def _add_committed_window(self, window: Window) -> None:
         """Make ``window`` the head, where readers see it."""

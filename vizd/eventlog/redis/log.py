@@ -444,10 +444,7 @@ class RedisLog(MemoryLog):
             # It has been trimmed, like all earlier ones.
             self._unread.clear()
             return
-        block = self._block(header)
-        segment.replace_block(index, block)
-        self._older_bytes = None
-        self._headers[self._block_index(block.after.seq)] = block
+        self._replace_block(segment, index, self._block(header))
 
     # Keyframes.
 
