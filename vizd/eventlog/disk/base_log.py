@@ -46,11 +46,7 @@ class BaseDiskLog(BaseLog):
 
     def _restore_contents(self, contents: Contents) -> None:
         """Continue with the blocks, windows and keyframes that the database has."""
-        if contents.headers:
-            latest_before_ms = contents.headers[0].latest_before_ms
-        else:
-            latest_before_ms = contents.latest_before_ms
-        self._restore(_group_into_segments(contents), contents.windows, contents.before, latest_before_ms)
+        self._restore(_group_into_segments(contents), contents.windows, contents.tail, contents.trimmed_latest_ms)
         if self.head.seq:
             self._restore_boundaries(contents.keyframe_bytes)
 

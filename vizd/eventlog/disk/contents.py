@@ -56,8 +56,8 @@ class Contents:
     :ivar keyframe_bytes: the size of each keyframe, by the seq of the window before it.
     :ivar damaged: descriptions of the damaged data, for users.
     :ivar lost_end: the end of the log is unknown.
-    :ivar before: the position before ``windows``.
-    :ivar latest_before_ms: the latest end of all windows before ``windows``.
+    :ivar oldest: the position before the oldest stored window.
+    :ivar trimmed_latest_ms: the latest end of all windows before that position.
     """
 
     headers: list[BlockHeader] = field(default_factory=list)
@@ -65,13 +65,18 @@ class Contents:
     keyframe_bytes: dict[int, int] = field(default_factory=dict)
     damaged: list[str] = field(default_factory=list)
     lost_end: bool = False
-    before: Position = START
-    latest_before_ms: int = 0
+    oldest: Position = START
+    trimmed_latest_ms: int = 0
+
+    @property
+    def tail(self) -> Position:
+        """The position after the blocks, and before ``windows``."""
+        return self.headers[-1].after if self.headers else self.oldest
 
     @property
     def head(self) -> Position:
         """The position after the newest window."""
-        return self.windows[-1].position if self.windows else self.before
+        return self.windows[-1].position if self.windows else self.tail
 
 
 def read_contents(connection: sqlite3.Connection) -> Contents:
@@ -113,8 +118,8 @@ def _read_headers(connection: sqlite3.Connection, contents: Contents) -> set[int
         if not is_sealed and len(header) == 1:
             unsealed_seqs.add(seq)
     if headers:
-        contents.before = headers[-1].after
-        contents.latest_before_ms = headers[-1].latest_ms
+        contents.oldest = headers[0].before
+        contents.trimmed_latest_ms = headers[0].latest_before_ms
     return unsealed_seqs
 
 
@@ -128,9 +133,7 @@ def _restore_windows(connection: sqlite3.Connection, contents: Contents, unseale
             contents.damaged.append(str(why))
             break
         contents.windows.append(window)
-        header = contents.headers.pop()
-        contents.before = header.before
-        contents.latest_before_ms = header.latest_before_ms
+        contents.headers.pop()
     contents.windows.reverse()
 
 
