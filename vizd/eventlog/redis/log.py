@@ -5,7 +5,11 @@
                           other daemons ───────────────┘
 
 Redis assigns the position of a window. The window is at the head when it has been read back from the stream, like the
-windows of the other daemons, so the log is the same everywhere. Appending and reading share one connection.
+windows of the other daemons, so the log is the same everywhere.
+
+A ``ReconnectingConnection`` runs three tasks on one connection: ``_write_stream`` sends the waiting windows,
+``_read_stream`` adds the entries of the stream to the log in memory, and ``SentinelWatch.watch`` notices a failover.
+If Redis loses windows that this daemon has read, this log ends, and the daemon continues with a new one.
 """
 
 import time
@@ -344,48 +348,43 @@ class RedisLog(MemoryLog):
             _logger.error("entry {entry} of the stream is ignored: {why}", entry=entry_id, why=why)
             self._read_point.advance(entry_id, entry)
             return
-        self._check_sequence(stored.before)
+        if stored.before.seq != self.head.seq:
+            self._jump_to(stored.before)
 
-        is_own = stored.origin == self._origin
-        draft = None
-        if is_own:
+        if stored.origin == self._origin:
             self._read_point.advance(entry_id, entry, own_number=stored.number)
-            # The draft is still in memory, so it need not be decoded.
-            draft = self._waiting.remove_stored(stored.number)
+            window = self._add_own_window(stored)
         else:
             self._read_point.advance(entry_id, entry)
-        if draft is None:
-            draft = self._entry_decoder.decode_draft(stored)
-
-        window = stored.make_window(draft)
-        if is_own and stored.number <= self._last_stalled_number:
-            self.late_through_seq = window.seq
-        self._append_window(window)
+            window = stored.make_window(self._entry_decoder.decode_draft(stored))
+            self._append_window(window)
         self._trim_points.add_entry(window.end_ms, entry_id)
         self.nodes.fold(window, self._monotonic())
-        if is_own:
-            self._stall_detector.note_progress()
-            if not self._waiting:
-                self._waiters.finish_flush()
         self._offer_keyframe()
 
-    def _check_sequence(self, before: Position) -> None:
-        """Make sure that the next window of the stream follows the head. During ``catch_up``, skip a hole before it.
+    def _add_own_window(self, stored: StoredEntry) -> Window:
+        """Move a window of this daemon from the waiting ones to the head, and return it."""
+        # Usually its draft is still in memory, and need not be decoded.
+        draft = self._waiting.remove_stored(stored.number) or self._entry_decoder.decode_draft(stored)
+        window = stored.make_window(draft)
+        if stored.number <= self._last_stalled_number:
+            self.late_through_seq = window.seq
+        self._append_window(window)
+        self._stall_detector.note_progress()
+        if not self._waiting:
+            self._waiters.finish_flush()
+        return window
 
-        :param before: the position before that window.
-        :raises LogReplaced: the stream repeats seqs, or has a hole after clients may have received positions.
+    def _jump_to(self, position: Position) -> None:
+        """Continue at ``position`` instead of the head, as if all earlier windows had been trimmed.
+
+        :raises LogReplaced: the jump goes back, or ``catch_up`` is over, so that clients may have received positions.
         """
-        if before.seq == self.head.seq:
-            return
-        problem = f"window {before.seq + 1} follows window {self.head.seq} in Redis"
-        if before.seq < self.head.seq:
+        problem = f"window {position.seq + 1} follows window {self.head.seq} in Redis"
+        if position.seq < self.head.seq:
             raise LogReplaced(problem, lacking_epoch=self.epoch)
         if self._waiters.has_caught_up:
             raise LogReplaced(problem)
-        self._skip_missing_windows(before)
-
-    def _skip_missing_windows(self, position: Position) -> None:
-        """Continue at ``position``, as if all earlier windows had been trimmed."""
         if self.head.seq:
             _logger.error("Redis lacks windows {first} to {last}", first=self.head.seq + 1, last=position.seq)
         self._restore(segments=(), plain=[], before=position, latest_before_ms=position.end_ms or 0)
