@@ -11,7 +11,7 @@ publishers, and a facet has the properties of an event that filters test.
 
 import sys
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 import msgspec
@@ -28,9 +28,9 @@ from vizd.eventlog.window import (
     split_events,
 )
 from vizd.eventlog.zstd import compress, decompress
-from vizd.events.facet import Facet, FacetRow, Facets
+from vizd.events.facet import FacetRow, Facets
 
-__all__ = ["EntryDecoder", "StoredEntry", "pack_draft", "without_nodes"]
+__all__ = ["EntryDecoder", "StoredEntry", "pack_draft"]
 
 _logger = Logger("vizd.entry")
 
@@ -137,7 +137,7 @@ class EntryDecoder:
         try:
             return self._decode_content(stored)
         except Exception as why:
-            # An error of zstd or MessagePack, or a kind of event that only a newer daemon knows.
+            # The data is damaged, or has a kind of event that only a newer daemon knows. The log must go on.
             _logger.error(
                 "window {seq} of daemon {origin} can't be read and is treated as empty: {why}",
                 seq=stored.before.seq + 1,
@@ -155,23 +155,3 @@ class EntryDecoder:
             raise ValueError(f"{len(fragments)} events but {len(facets)} facets")
         marks = content.marks + [request.to_mark() for request in content.silences]
         return WindowDraft(stored.start_ms, length_ms=0, facets=facets, fragments=fragments, marks=marks)
-
-
-def without_nodes(draft: WindowDraft, nodes: Collection[int]) -> WindowDraft:
-    """Return ``draft`` without the marks and events of the streams of these nodes."""
-    marks: list[PublisherMark] = []
-    facets: list[Facet] = []
-    fragments: list[bytes] = []
-    start = 0
-    for mark in draft.marks:
-        end = start + mark.events
-        is_removed = mark.is_of_stream and mark.publisher.node in nodes
-        if not is_removed:
-            marks.append(mark)
-            facets += draft.facets[start:end]
-            fragments += draft.fragments[start:end]
-        start = end
-    # Events after the last mark belong to no stream.
-    facets += draft.facets[start:]
-    fragments += draft.fragments[start:]
-    return WindowDraft(draft.opened_ms, draft.length_ms, facets, fragments, marks)

@@ -8,6 +8,9 @@ other daemon contains the node, or Redis refuses the next append.
 
 If a node connects while Redis is unavailable, it is a *guest*: its events are shown but not stored. When Redis stores
 windows again, the node has to reconnect and sends all of these events again.
+
+``Claims`` has the nodes of this daemon. ``NodeOwners`` learns those of all daemons from the log. ``NodeTakeover`` owns
+both, and asks Redis for new claims.
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping
@@ -17,12 +20,12 @@ from typing import Any, NamedTuple
 from twisted.internet.defer import Deferred
 
 from vizd.eventlog.redis.connection import RedisConnection, RedisError
-from vizd.eventlog.redis.entry import without_nodes
 from vizd.eventlog.redis.scripts import ADOPT, CLAIM, LOG, MAX_NODES, NODES
 from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
+from vizd.events.facet import Facet
 from vizd.util.listening_time import ListeningTime
 
-__all__ = ["GUEST", "SILENT_AFTER_S", "Claim", "Claims", "NodeOwners", "NodeTakeover", "stream_nodes"]
+__all__ = ["GUEST", "SILENT_AFTER_S", "Claim", "Claims", "NodeOwners", "NodeTakeover", "stream_nodes", "without_nodes"]
 
 SILENT_AFTER_S = 5.0
 """A daemon appends at least one window a second. If there is none for this time, the daemon is dead or can't reach
@@ -37,6 +40,26 @@ MAX_DAEMONS = 1_024
 def stream_nodes(marks: Iterable[PublisherMark]) -> set[int]:
     """Return the nodes whose streams these marks describe. Appending such a mark needs the claim of its node."""
     return {mark.publisher.node for mark in marks if mark.is_of_stream}
+
+
+def without_nodes(draft: WindowDraft, nodes: Collection[int]) -> WindowDraft:
+    """Return ``draft`` without the marks and events of the streams of these nodes."""
+    marks: list[PublisherMark] = []
+    facets: list[Facet] = []
+    fragments: list[bytes] = []
+    start = 0
+    for mark in draft.marks:
+        end = start + mark.events
+        is_removed = mark.is_of_stream and mark.publisher.node in nodes
+        if not is_removed:
+            marks.append(mark)
+            facets += draft.facets[start:end]
+            fragments += draft.fragments[start:end]
+        start = end
+    # Events after the last mark belong to no stream.
+    facets += draft.facets[start:]
+    fragments += draft.fragments[start:]
+    return WindowDraft(draft.opened_ms, draft.length_ms, facets, fragments, marks)
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,8 +8,8 @@ from collections import deque
 from collections.abc import Collection, Mapping
 from functools import cached_property
 
-from vizd.eventlog.redis.entry import pack_draft, without_nodes
-from vizd.eventlog.redis.ownership import GUEST, stream_nodes
+from vizd.eventlog.redis.entry import pack_draft
+from vizd.eventlog.redis.ownership import GUEST, stream_nodes, without_nodes
 from vizd.eventlog.window import Window, WindowDraft
 
 __all__ = ["MAX_WAITING_BYTES", "PROVISIONAL_SEQ", "PendingWindow", "PendingWindows"]
