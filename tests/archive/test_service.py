@@ -117,7 +117,7 @@ class KeepingTests(ArchiveCase):
     def test_the_id_of_a_merged_incident_leads_to_the_other_one(self) -> None:
         path = self.outage(None)
         whole = self.cluster.folds.incidents.get(path.rpartition("/")[2])
-        self.archive._follow(replace(whole, id="merged.1", open=False, to_ms=whole.from_ms, part_of=whole.id))
+        self.archive._saver.follow(replace(whole, id="merged.1", open=False, to_ms=whole.from_ms, part_of=whole.id))
         self.pass_time(2)
         self.start(DAY_MS)
         self.assertIn(f"Merged into `{whole.id}`", self.report("/api/incidents/merged.1"))
@@ -156,7 +156,7 @@ class KeepingTests(ArchiveCase):
 
     def test_beyond_the_size_the_oldest_incident_is_deleted(self) -> None:
         old = self.outage(5)
-        self.archive._retention = replace(self.archive._retention, max_bytes=self.archive.catalog.size_bytes * 5 // 2)
+        self.patch(self.archive._saver, "_max_bytes", self.archive.catalog.size_bytes * 5 // 2)
         newer = [self.outage(5) for _ in range(2)]
         self.start(DAY_MS)
         self.assertEqual([self.served.get(f"{each}/file").status for each in (old, *newer)], [404, 200, 200])

@@ -31,7 +31,7 @@ from vizd.archive.catalog import NAME, PARTS, Entry, Usage
 from vizd.archive.lock import Lock
 from vizd.availability.record import Period
 
-__all__ = ["Directory"]
+__all__ = ["Directory", "describe_error"]
 
 _ENTRY = "entry.json.gz"
 _SUFFIXES = (_ENTRY, *(f"{part}.vizd" for part in PARTS))
@@ -144,7 +144,7 @@ class Directory:
         except FileNotFoundError:
             return []
         except OSError as error:
-            raise ValueError(f"{path} can't be read, {consequence}: {error.strerror}") from None
+            raise ValueError(f"{path} can't be read, {consequence}: {describe_error(error)}") from None
         except ValueError as error:
             raise ValueError(f"{path} is damaged, {consequence}: {error}") from None
 
@@ -246,6 +246,11 @@ class Directory:
         """Delete a file that was not committed, such as one of a daemon that was killed. It raises no error."""
         with suppress(OSError):
             (self.path / _TEMPORARY).unlink()
+
+
+def describe_error(error: Exception) -> str:
+    """Return the text of an error, for a message that already names the file: without the path of an ``OSError``."""
+    return getattr(error, "strerror", None) or str(error)
 
 
 def _read_json(path: Path, content_type: type[T]) -> T:
