@@ -6,7 +6,7 @@ from msgspec.structs import replace as with_fields
 from twisted.trial.unittest import SynchronousTestCase
 
 from vizd.archive.catalog import BEGIN, END, OUTAGES, Span, new_entry
-from vizd.archive.plan import Available, is_due, parts_to_keep, spans_to_write
+from vizd.archive.plan import LogExtent, is_due, parts_to_keep, spans_to_write
 from vizd.incidents.incident import Impact, Incident
 
 MINUTE = 60_000
@@ -24,8 +24,8 @@ OPEN = Incident(
 )
 
 
-def log_at(now_ms: int, reach_ms: int = 60 * MINUTE) -> Available:
-    return Available(now_ms - reach_ms, now_ms, reach_ms)
+def log_at(now_ms: int, reach_ms: int = 60 * MINUTE) -> LogExtent:
+    return LogExtent(now_ms - reach_ms, now_ms, reach_ms)
 
 
 class PlanTests(SynchronousTestCase):

@@ -1,6 +1,7 @@
-"""The list of the incidents in the archive: their names, which of them answer a request, and which are deleted.
+"""The list of the incidents in the archive. It is kept in memory, and uses no disk.
 
-It is kept in memory, and uses no disk. An id is unique only within one log, so an entry has a name of its own.
+Each saved incident has an ``Entry``. ``Catalog`` finds the entries for a request, and chooses those to delete. The id
+of an incident is unique only within one log, so an entry also has a *name*, which is unique in the archive.
 """
 
 import re
@@ -44,7 +45,7 @@ class Entry(msgspec.Struct, frozen=True):
     """An incident in the archive. Times are those of the log.
 
     :ivar name: matches ``NAME``. The names of its files start with it.
-    :ivar epoch: identifies the log in which the positions of its steps are valid.
+    :ivar epoch: identifies the log to which the positions in ``incident`` refer.
     :ivar incident: the version that was saved last.
     :ivar first_ms: when it was first saved.
     :ivar saved_ms: when it was last saved.
@@ -61,7 +62,7 @@ class Entry(msgspec.Struct, frozen=True):
     is_final: bool = False
 
     def is_of(self, incident: Incident) -> bool:
-        """Return whether this entry is of an incident. A later log can use the same id for one that starts later."""
+        """Return whether this is the entry of ``incident``, and not of an earlier one with its id, from another log."""
         return incident.id == self.incident.id and incident.from_ms <= self.first_ms
 
     @property
@@ -154,7 +155,7 @@ class Catalog:
     def between(self, from_ms: int | None, to_ms: int | None) -> list[tuple[Incident, Entry]]:
         """Return the incidents of a time range that the log does not have, each with its entry; the newest first.
 
-        If a newer incident has the same id, the name of the entry takes its place.
+        If a newer incident has the same id, the older one is returned with the name of its entry as its id.
         """
         found = []
         newer_ids = set()

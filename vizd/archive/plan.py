@@ -10,25 +10,25 @@ from dataclasses import dataclass
 from vizd.archive.catalog import BEGIN, END, OUTAGES, Entry, Span
 from vizd.incidents.incident import Incident
 
-__all__ = ["MAX_EVENTS", "Available", "is_due", "is_final", "parts_to_keep", "spans_to_write"]
+__all__ = ["MAX_EVENTS", "LogExtent", "is_due", "is_final", "parts_to_keep", "spans_to_write"]
 
 MAX_EVENTS = 1_000_000
 """The plan treats the log as if it kept about this many events at most, so that a file opens within seconds."""
 _MARGIN_MS = 60_000
 """The time before and after an incident that is kept. Its measurements are compared with the minute before it."""
 _MAX_LENGTH_MS = 600_000
-"""The length of the file of the start or of an outage. That of the end starts half of this before the end."""
+"""The most time that a file of the start or of an outage covers. The file of the end has the last half of this time."""
 _MIN_INTERVAL_MS = 10_000
 """The time between two saves of an open incident that is young, or whose outages have changed."""
 _MAX_INTERVAL_MS = 120_000
-"""The same for an old one. Between the two, an incident is saved whenever its age has tripled."""
+"""The longest time between two saves. Within these two limits, an incident is saved whenever its age has tripled."""
 _PAUSE_FACTOR = 4
-"""Those saves also wait this many times as long as the last ones took, so that many incidents do not occupy a core."""
+"""Periodic saves wait this many times as long as the last saves took, so that many incidents do not occupy a core."""
 
 
 @dataclass(frozen=True, slots=True)
-class Available:
-    """What the log has.
+class LogExtent:
+    """The time that the log covers.
 
     :ivar oldest_ms: the start of its oldest window.
     :ivar now_ms: the end of its newest window.
@@ -55,7 +55,7 @@ def _ended_ms(incident: Incident) -> int | None:
     return incident.to_ms or incident.headline.ended_ms
 
 
-def is_due(incident: Incident, entry: Entry, log: Available, last_work: Span) -> bool:
+def is_due(incident: Incident, entry: Entry, log: LogExtent, last_work: Span) -> bool:
     """Return whether an incident has to be saved again.
 
     :param last_work: from when to when the archive last saved incidents.
@@ -72,7 +72,7 @@ def is_due(incident: Incident, entry: Entry, log: Available, last_work: Span) ->
     return log.now_ms - entry.saved_ms >= _interval_ms(incident, entry, log)
 
 
-def _interval_ms(incident: Incident, entry: Entry, log: Available) -> int:
+def _interval_ms(incident: Incident, entry: Entry, log: LogExtent) -> int:
     """Return the time from the last save of an incident to the next one."""
     if incident.impact.outages != entry.incident.impact.outages:
         interval_ms = _MIN_INTERVAL_MS
@@ -83,7 +83,7 @@ def _interval_ms(incident: Incident, entry: Entry, log: Available) -> int:
     return min(interval_ms, log.reach_ms // 4)
 
 
-def is_final(incident: Incident, log: Available) -> bool:
+def is_final(incident: Incident, log: LogExtent) -> bool:
     """Return whether an incident that is saved now does not have to be saved again."""
     if incident.open:
         return False
@@ -91,12 +91,12 @@ def is_final(incident: Incident, log: Available) -> bool:
     return has_whole_margin or bool(incident.part_of)
 
 
-def spans_to_write(incident: Incident, entry: Entry, log: Available, *, is_stopping: bool = False) -> dict[str, Span]:
+def spans_to_write(incident: Incident, entry: Entry, log: LogExtent, *, is_stopping: bool = False) -> dict[str, Span]:
     """Return the files to write now, by part. They replace those of the entry.
 
-    :param is_stopping: the daemon stops, so the present is the last that may be known of an open incident.
+    :param is_stopping: the daemon stops, so an open incident gets a file of the end that reaches the present.
     """
-    # The incident that it was merged into has these events.
+    # The events of a merged incident are saved with the incident that contains it.
     if incident.part_of:
         return {}
     # No file of the incident goes beyond these times.
@@ -119,7 +119,7 @@ def spans_to_write(incident: Incident, entry: Entry, log: Available, *, is_stopp
     return spans
 
 
-def _span_of_begin(whole: Span, saved: Span | None, log: Available) -> dict[str, Span]:
+def _span_of_begin(whole: Span, saved: Span | None, log: LogExtent) -> dict[str, Span]:
     """Return the file that has to be written for the start of an incident, by its part; nothing if none has to.
 
     :param whole: the incident with its margins.
@@ -136,10 +136,14 @@ def _span_of_begin(whole: Span, saved: Span | None, log: Available) -> dict[str,
 
 
 def _span_of_outage(
-    outage: tuple[int, int | None], parts: dict[str, Span], log: Available, until_ms: int
+    outage: tuple[int, int | None], parts: dict[str, Span], log: LogExtent, until_ms: int
 ) -> dict[str, Span]:
     """Return the file that has to be written for an outage, by its part; nothing if none has to.
 
+    The last file that contains the start of the outage is extended if possible. If it covers too little of the outage,
+    or there is no such file, the outage gets a new one.
+
+    :param outage: its start and its end; ``None`` while it lasts.
     :param parts: the files that exist or are about to be written.
     :param until_ms: no file of the incident goes beyond this time.
     """
@@ -149,7 +153,7 @@ def _span_of_outage(
     to_ms = until_ms
     if ended_ms is not None:
         to_ms = min(to_ms, ended_ms + log.margin_ms)
-    # A file that reaches this time has enough of it. Otherwise a long outage at the start would be saved twice.
+    # A file need only cover the outage up to this time. Otherwise a long outage at the start would be saved twice.
     enough_ms = min(to_ms, started_ms + log.max_length_ms // 4)
 
     # The file of the end does not count: it is replaced if the problems return.

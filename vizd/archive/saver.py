@@ -17,7 +17,7 @@ from twisted.logger import Logger
 from vizd.archive.catalog import END, Catalog, Entry, Span, Usage, new_entry
 from vizd.archive.directory import Directory, describe_error
 from vizd.archive.expiry import Expiry
-from vizd.archive.plan import MAX_EVENTS, Available, is_due, is_final, parts_to_keep, spans_to_write
+from vizd.archive.plan import MAX_EVENTS, LogExtent, is_due, is_final, parts_to_keep, spans_to_write
 from vizd.eventlog.interfaces import ILog
 from vizd.incidents.fold import Incidents
 from vizd.incidents.incident import Incident
@@ -128,10 +128,10 @@ class IncidentSaver:
             return self._now_ms >= pending.due_ms
         if pending.entry is None:
             return True
-        return is_due(pending.incident, pending.entry, self._available(), self._last_work)
+        return is_due(pending.incident, pending.entry, self._log_extent(), self._last_work)
 
-    def _available(self) -> Available:
-        """Return what the log has now, for the plan."""
+    def _log_extent(self) -> LogExtent:
+        """Return the time that the log covers now, for the plan."""
         log = self._log
         now_ms = self._now_ms
         minute_ago = log.position_before_ms(now_ms - _MINUTE_MS)
@@ -140,7 +140,7 @@ class IncidentSaver:
         reach_ms = min(self._history_ms, minutes_in_file * _MINUTE_MS)
         if log.is_trimmed_by_size:
             reach_ms = min(reach_ms, log.retention_ms)
-        return Available(oldest_ms=log.oldest_start_ms or now_ms, now_ms=now_ms, reach_ms=reach_ms)
+        return LogExtent(oldest_ms=log.oldest_start_ms or now_ms, now_ms=now_ms, reach_ms=reach_ms)
 
     # While another daemon writes to the directory.
 
@@ -151,7 +151,7 @@ class IncidentSaver:
 
     def drop_final(self) -> None:
         """Stop following the incidents that the other daemon has saved for the last time, or will never save."""
-        log = self._available()
+        log = self._log_extent()
         for pending in list(self._pending.values()):
             incident = pending.incident
             has_left_log = not incident.open and (incident.to_ms or 0) + log.reach_ms < log.now_ms
@@ -204,7 +204,7 @@ class IncidentSaver:
         # It stays due until the whole save has succeeded.
         pending.due_ms = _AT_ONCE
         incident = self._incidents.get(pending.incident.id) or pending.incident
-        log = self._available()
+        log = self._log_extent()
         entry = pending.entry or new_entry(incident, self._log.epoch, log.now_ms)
         entry = replace(entry, incident=incident, epoch=self._log.epoch, saved_ms=log.now_ms, is_final=False)
         for part, span in spans_to_write(incident, entry, log, is_stopping=is_stopping).items():
