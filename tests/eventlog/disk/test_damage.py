@@ -8,6 +8,7 @@ from contextlib import closing
 from pathlib import Path
 
 from twisted.internet.task import Clock
+from twisted.logger import capturedLogs, formatEvent
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.eventlog import killed_store
@@ -195,6 +196,19 @@ class SingleDamageTests(DamageCase):
         self.change("UPDATE keyframes SET pieces = x'00' WHERE seq = ? AND part = 'state'", keyframe.position.seq)
         log = self.open()
         self.assertLess(now(log.read_keyframe(self.head)).position.seq, keyframe.position.seq)
+        now(log.close())
+
+    def test_damage_that_a_restart_skips_is_logged(self) -> None:
+        self.change("UPDATE blocks SET whole = x'00' WHERE seq = ?", WINDOWS)
+        log = self.open()
+        with closing(sqlite3.connect(self.file)) as connection:
+            connection.execute("DROP TABLE keyframes")
+        with capturedLogs() as lines, log.open_restored_history() as restored:
+            self.assertEqual(list(restored.pieces_by_keyframe("state")), [])
+            self.assertNotIn(WINDOWS, [window.seq for window in restored.windows()])
+        keyframes_line, block_line = map(formatEvent, lines)
+        self.assertIn("the part state of all keyframes is left out", keyframes_line)
+        self.assertIn(f"history is damaged: row {WINDOWS}, whole", block_line)
         now(log.close())
 
     def test_a_repair_keeps_the_keyframes(self) -> None:

@@ -12,7 +12,7 @@ from tests.support.eventlog.drafts import mark
 from tests.support.eventlog.redis import Logs, lose_newest, reactor
 from tests.support.eventlog.state_machine import ALIVE, FSYNC, HEAT, Wanted
 from vizd.eventlog.block import FacetTable
-from vizd.eventlog.redis import unread_blocks
+from vizd.eventlog.redis import keyframes, unread_blocks
 from vizd.eventlog.redis.connector import Connector
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry
 from vizd.eventlog.redis.keyframes import read_names
@@ -157,6 +157,12 @@ class UnreadTests(Logs):
             await self.opened(server.url, nodes=())
         self.assertGreater(self.beginning.position.seq, 500)
         self.assertIn("is ignored: it is not a keyframe", "\n".join(map(formatEvent, lines)))
+
+    async def test_a_keyframe_that_is_too_large_to_store_is_logged(self) -> None:
+        self.patch(keyframes, "MAX_BYTES", 0)
+        with capturedLogs() as lines:
+            await self.write_history(self.redis().url)
+        self.assertIn("can't store a keyframe: it is larger than 0 MiB", map(formatEvent, lines))
 
     async def test_if_the_newest_windows_are_lost_earlier_keyframes_are_used(self) -> None:
         server = self.redis()

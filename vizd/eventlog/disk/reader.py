@@ -80,12 +80,15 @@ class Reader:
         return check_and_decode(pieces, seq, part, _decode_pieces)
 
     def keyframe_seqs(self, part: str, max_seq: int) -> list[int]:
-        """Return the seqs up to ``max_seq`` of the keyframes with this part, in order; none if they can't be read."""
+        """Return the seqs up to ``max_seq`` of the keyframes with this part, in order.
+
+        :raises Damaged: SQLite can't read them.
+        """
         query = "SELECT seq FROM keyframes WHERE part = ? AND seq <= ? ORDER BY seq"
         try:
             return [seq for (seq,) in self._connection.execute(query, (part, max_seq))]
-        except SQLITE_ERRORS:
-            return []
+        except SQLITE_ERRORS as why:
+            raise Damaged(f"list of keyframes: {why}") from None
 
     def _fetch_row(self, query: str, seq: int, *parameters: str) -> tuple[bytes | None, ...] | None:
         """Return the row of a query whose first parameter is ``seq``; ``None`` if there is none.

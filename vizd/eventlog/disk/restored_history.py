@@ -6,6 +6,8 @@ folds restore the keyframe and then process the later windows, before anything i
 
 from collections.abc import Iterator, Sequence
 
+from twisted.logger import Logger
+
 from vizd.eventlog.block import BlockHeader
 from vizd.eventlog.disk.contents import LostBlocks
 from vizd.eventlog.disk.reader import Reader
@@ -15,6 +17,8 @@ from vizd.eventlog.window import Position, Window
 from vizd.eventlog.zstd import decompress
 
 __all__ = ["RestoredHistory"]
+
+_logger = Logger("vizd.log")
 
 
 class RestoredHistory:
@@ -41,7 +45,11 @@ class RestoredHistory:
 
     def pieces_by_keyframe(self, part: str) -> Iterator[Iterator[bytes]]:
         """Return the pieces of this part for each keyframe that still has it, from the oldest to the newest."""
-        seqs = self._reader.keyframe_seqs(part, self.position.seq)
+        try:
+            seqs = self._reader.keyframe_seqs(part, self.position.seq)
+        except Damaged as why:
+            _logger.error("the part {part} of all keyframes is left out: {why}", part=part, why=why)
+            seqs = []
         return (self._pieces(seq, part) for seq in seqs)
 
     def _pieces(self, seq: int, part: str) -> Iterator[bytes]:
@@ -65,7 +73,8 @@ class RestoredHistory:
             return
         try:
             loaded = self._reader.read_block(header, "whole")
-        except Damaged:
+        except Damaged as why:
+            _logger.error("history is damaged: {why}", why=why)
             return
         if loaded is None:
             return

@@ -196,6 +196,7 @@ class KeyframeUploader:
             if age_ms < self._interval_ms:
                 return newest
         if max(len(state_blob), len(folds_blob)) > MAX_BYTES:
+            _logger.warn("can't store a keyframe: it is larger than {limit} MiB", limit=MAX_BYTES >> 20)
             return keyframe.position
 
         name = KeyframeName(self._epoch, keyframe.position)
