@@ -7,6 +7,9 @@
 
 The header of a block has the bounds and counts of each window, and says which facets occur. It is small, is not
 compressed, and stays in memory wherever the block is stored. So a reader skips windows without decompressing anything.
+
+A ``Block`` is a ``BlockHeader`` with the marks and one or two ``PackedEvents``, each of which holds events and their
+facets. A reader decompresses these through ``UnpackedEvents``.
 """
 
 import itertools

@@ -83,11 +83,11 @@ def compile_writer(kind: Kind) -> Callable[[int, Facets], WriteEvent]:
     """
     namespace: dict[str, Any] = {
         "kind": kind,
-        "not_u8": _u8_error,
+        "u8_error": _u8_error,
         "f32_text": f32_text,
         "f64_text": f64_text,
-        "string": _string_json,
-        "reason": _reason_json,
+        "string_json": _string_json,
+        "reason_json": _reason_json,
     }
     code = compile(writer_source(kind), f"<events of {kind}>", "exec")
     exec(code, namespace)  # noqa: S102 -- generated from the catalogue only
@@ -106,8 +106,8 @@ _FORMATTERS = {
     "f32": "f32_text({value})",
     "f64": "f64_text({value})",
     "bool": "'true' if {value} else 'false'",
-    "string": "string({path!r}, {value})",
-    "reason": "reason({path!r}, {value})",
+    "string": "string_json({path!r}, {value})",
+    "reason": "reason_json({path!r}, {value})",
 }
 """The expression that converts a value to JSON, by its type. Integers need none."""
 
@@ -137,7 +137,10 @@ def writer_source(kind: Kind) -> str:
 
 
 def _read_field(kind: Kind, field: Field, number: int) -> _FieldCode:
-    """:param number: the index of the field, which makes the names of its variables unique."""
+    """Return the code that reads a field from the protobuf message, and checks it.
+
+    :param number: the index of the field, which makes the names of its variables unique.
+    """
     value = f"value_{number}"
     if field in kind.fields:
         path = f"{kind.type.oneof_field}.{kind.proto_name}.{field.proto_name}"
@@ -148,7 +151,7 @@ def _read_field(kind: Kind, field: Field, number: int) -> _FieldCode:
 
     # Protobuf has no integers of 8 bits.
     if field.value_type == "u8":
-        check = f"if {value} > 255: raise not_u8({path!r}, {value})"
+        check = f"if {value} > 255: raise u8_error({path!r}, {value})"
         return _FieldCode([read, check], value)
     if field.value_type in _FORMATTERS:
         text = f"text_{number}"
