@@ -362,7 +362,7 @@ class BrokenConnectionTests(Logs):
         log.append(big)
         log.append(big)
         self.assertFalse(log.can_append)
-        self.assertGreater(log._waiting._size_bytes, MAX_WAITING_BYTES)
+        self.assertGreater(log._pending._size_bytes, MAX_WAITING_BYTES)
         proxy.heal()
         await self.until(lambda: log.can_append)
         self.assertEqual(log.late_through_seq, log.head.seq)

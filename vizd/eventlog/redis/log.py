@@ -120,7 +120,7 @@ class RedisLog(MemoryLog):
             stream_limits=self._stream_limits,
             on_stored=lambda: self._connection.clear_error("append"),
         )
-        self._waiting = self._stream_writer.pending
+        self._pending = self._stream_writer.pending
         self._trim_points = starting_point.trim_points
         self._stall_detector = StallDetector(self._monotonic, "Redis is slow")
         self._last_stalled_number = 0
@@ -187,7 +187,7 @@ class RedisLog(MemoryLog):
         await self._waiters.when_connected
 
     async def flush(self) -> None:
-        if self._waiting and self._connection.error is None:
+        if self._pending and self._connection.error is None:
             await self._waiters.when_flushed()
 
     async def close(self) -> None:
@@ -233,24 +233,24 @@ class RedisLog(MemoryLog):
 
     @property
     def stall(self) -> Stall | None:
-        return self._stall_detector.current_stall(self._connection.error, is_waiting=bool(self._waiting))
+        return self._stall_detector.current_stall(self._connection.error, is_waiting=bool(self._pending))
 
     @property
     def waiting_count(self) -> int:
-        return len(self._waiting)
+        return len(self._pending)
 
     def waiting_window_after(self, seq: int) -> Window | None:
         """Return a waiting window. Its seq is above all seqs of the log, because its position is not known yet."""
         if self.stall is None:
             return None
-        return self._waiting.window_after(seq)
+        return self._pending.window_after(seq)
 
     def listen_stalled(self, listener: Callable[[], None]) -> None:
         self._stall_detector.listen(listener)
 
     def _notify_if_stalled(self) -> None:
         if self.stall is not None:
-            self._last_stalled_number = self._waiting.last_number
+            self._last_stalled_number = self._pending.last_number
             self._stall_detector.notify_listeners()
 
     def _handle_error(self) -> None:
@@ -261,11 +261,11 @@ class RedisLog(MemoryLog):
 
     @property
     def can_append(self) -> bool:  # type: ignore[override]  # A constant in ``MemoryLog``.
-        return self._waiting.can_append
+        return self._pending.can_append
 
     def append(self, draft: WindowDraft) -> None:
         """Append ``draft``. Events and marks of nodes that do not belong to this daemon are left out."""
-        if not self._waiting:
+        if not self._pending:
             self._stall_detector.note_progress()
         self._stream_writer.append_draft(limit_marks(draft))
         self._notify_if_stalled()
@@ -365,13 +365,13 @@ class RedisLog(MemoryLog):
     def _add_own_window(self, stored: StoredEntry) -> Window:
         """Move a window of this daemon from the waiting ones to the head, and return it."""
         # Usually its draft is still in memory, and need not be decoded.
-        draft = self._waiting.remove_stored(stored.number) or self._entry_decoder.decode_draft(stored)
+        draft = self._pending.remove_stored(stored.number) or self._entry_decoder.decode_draft(stored)
         window = stored.make_window(draft)
         if stored.number <= self._last_stalled_number:
             self.late_through_seq = window.seq
         self._append_window(window)
         self._stall_detector.note_progress()
-        if not self._waiting:
+        if not self._pending:
             self._waiters.finish_flush()
         return window
 
