@@ -171,6 +171,17 @@ class SingleDamageTests(DamageCase):
         self.assertEqual((gaps, len(windows)), ([], WINDOWS))
         now(log.close())
 
+    def test_keyframes_after_a_missing_end_are_deleted_and_the_epoch_changes(self) -> None:
+        with closing(sqlite3.connect(self.file)) as connection:
+            connection.execute("DELETE FROM blocks WHERE seq > 4")
+            connection.commit()
+        log = self.open()
+        self.assertNotEqual(log.epoch, self.epoch)
+        for number in range(log.head.seq, WINDOWS):
+            log.append(numbered_draft(number))
+        self.assertEqual((log.write_error, log.head), (None, self.head))
+        now(log.close())
+
     def test_a_missing_row_is_a_gap(self) -> None:
         self.change("DELETE FROM blocks WHERE seq = 4")
         log = self.open()

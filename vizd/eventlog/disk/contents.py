@@ -4,7 +4,7 @@ This is a small part of the database. Damaged data is left out and reported:
 
 - Blocks with damaged headers become a gap. Its size follows from the neighbouring blocks.
 - If one of the newest windows is damaged, it remains a block, as do the windows before it. Its readers receive a gap.
-- If the last rows are damaged, the end of the log is unknown, and ``lost_end`` is set.
+- If the last rows are damaged or missing, the end of the log is unknown, and ``lost_end`` is set.
 """
 
 import sqlite3
@@ -89,6 +89,10 @@ def read_contents(connection: sqlite3.Connection) -> Contents:
     _restore_windows(connection, contents, unsealed_seqs)
     sizes = connection.execute("SELECT seq, total(length(pieces)) FROM keyframes GROUP BY seq ORDER BY seq")
     contents.keyframe_bytes = {seq: int(size_bytes) for seq, size_bytes in sizes}
+    # A repair can keep a keyframe although it has lost the windows before it.
+    if connection.execute("SELECT 1 FROM keyframes WHERE seq > ?", (contents.head.seq,)).fetchone():
+        contents.damaged.append(f"the windows after {contents.head.seq} are missing")
+        contents.lost_end = True
     return contents
 
 
