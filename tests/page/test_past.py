@@ -85,6 +85,8 @@ class PastTests(PageTestCase):
         page.press(" ")
         page.wait_for("it is held", lambda: page.mode == "past")
         instant_ms = self.instant_ms(page)
+        # The page estimates the daemon's clock, and can be ahead by half the time of a ping.
+        page.wait_for("that time has passed", lambda: time.time() * 1_000 > instant_ms)
         self.tell(self.nodes[0], elected(1, 1, term=3))
         self.assertTrue(page.leads("2", shard=1))
         self.assertEqual(self.instant_ms(page), instant_ms)
