@@ -15,6 +15,7 @@ from twisted.internet.task import LoopingCall
 from twisted.web.server import Request
 
 from vizd.archive.catalog import Entry, Span
+from vizd.archive.directory import describe_error
 from vizd.archive.service import Archive
 from vizd.incident_file.chunks import MAX_FILE_BYTES
 from vizd.web.admission import Refused
@@ -143,6 +144,6 @@ class OpenedFiles(Service):
 def report_unreadable(archive: Archive, entry: Entry, part: str, why: Exception) -> Refused:
     """Report that a file can't be read, and return the refusal of the request for it."""
     # The full text of an ``OSError`` has the path, which is not for clients.
-    reason = getattr(why, "strerror", None) or why
+    reason = describe_error(why)
     archive.report_error(f"{archive.directory.part_path(entry.name, part)} can't be read: {reason}")
     return Refused(410, "gone", f"the archived events of {entry.incident.id} can't be read: {reason}")
