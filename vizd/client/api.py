@@ -339,6 +339,7 @@ def _shows_lack_of_reports(error: DaemonError) -> bool:
     """Return whether a report was refused because the daemon has no such endpoint, and not for an unknown incident."""
     # Both are a 404. But only for an unknown path does the daemon list its paths, such as /api/stats.
     lists_paths = error.status == HTTPStatus.NOT_FOUND and "/api/stats" in str(error)
+    # If the list has the path of reports, the daemon is new enough, and the id has made the path invalid.
     return lists_paths and "{id}/report" not in str(error)
 
 

@@ -114,7 +114,10 @@ class SendBuffer:
 
     @property
     def sendable(self) -> int:
-        """The number of events that ``take`` can return now. Limits in bytes can make it return fewer, but not 0."""
+        """The number of events that can be sent now.
+
+        ``take`` can return fewer, but not 0: its batch ends at a limit in bytes, and after the restated events.
+        """
         ready = len(self._to_resend)
         if self.waiting:
             # Entries compare by their ordinals, so this is the oldest one.
@@ -239,7 +242,10 @@ class SendBuffer:
         self._count_dropped(event_class)
 
     def _drop_one(self) -> None:
-        """Drop the oldest waiting event of the least important class."""
+        """Drop the oldest waiting event of the least important class.
+
+        A buffer that is too full always has such an event, because the unacked events alone are within the limits.
+        """
         for event_class in _DROP_ORDER:
             entries = self._waiting[event_class]
             if entries:

@@ -31,14 +31,14 @@ from vizd.wire.vizd_pb2 import (
 
 __all__ = ["FORCE_ADVICE", "ListingNotOffered", "conflict_message", "request_connected_nodes", "request_node"]
 
-METHOD = f"{SERVICE}/ListConnectedNodes"
+LIST_METHOD = f"{SERVICE}/ListConnectedNodes"
 DESCRIBE_METHOD = f"{SERVICE}/DescribeNode"
 FORCE_ADVICE = ": use another daemon, or --force"
 """The ``advice`` of a ``conflict_message``, for a tool that refuses to publish."""
 MAX_NAMES = 5
 """An error message names this many nodes, and counts the others."""
 _NOT_OFFERED = (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.PERMISSION_DENIED)
-"""The statuses with which an older daemon, or a proxy that passes on only ``Publish``, refuses this method."""
+"""The statuses with which an older daemon, or a proxy that passes on only ``Publish``, refuses ``LIST_METHOD``."""
 
 
 class ListingNotOffered(Exception):
@@ -62,7 +62,7 @@ def request_connected_nodes(
     try:
         response = call_daemon(
             target,
-            METHOD,
+            LIST_METHOD,
             ListConnectedNodesRequest(),
             ListConnectedNodesResponse,
             token=token,
@@ -133,5 +133,6 @@ def _printable(name: str) -> str:
 
 
 # The names of version 0.1.0, which also had ``request_forget`` in this module.
+METHOD = LIST_METHOD
 NotListed = ListingNotOffered
 __all__ += ["NotListed", "request_forget"]

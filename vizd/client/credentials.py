@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 __all__ = ["Token", "bearer_authorization", "first_token", "read_authorities", "tls_credentials"]
 
 Token = str | Callable[[], str]
-"""A token, or a function that returns it. The function is called for each connection, so a token file can change."""
+"""A token, or a function that returns it for each request or stream, so that a token file can change."""
 
 
 def bearer_authorization(token: Token | None) -> str | None:

@@ -186,7 +186,11 @@ class Follower(ABC):
         return connection
 
     async def _send_changes_since(self, requested: Subscription, *, was_paused: bool) -> None:
-        """Bring a new connection up to date, which was opened with this subscription and this state of the pause."""
+        """Send the changes that other tasks have made while the connection was being opened.
+
+        :param requested: the subscription in the query of the connection.
+        :param was_paused: whether that query has asked for a paused stream.
+        """
         wanted = self.subscription.wanted
         if wanted != requested:
             await self._send_change(self.subscription.set_filter(wanted.nodes, wanted.types, wanted.shards))

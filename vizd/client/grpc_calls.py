@@ -110,12 +110,13 @@ def call_daemon(
     with _open_channel(target, credentials) as channel:
         call = channel.unary_unary(method, type(request).SerializeToString, response_type.FromString)
         pending = call.future(request, timeout=TIMEOUT_S, metadata=metadata)
+        # The deadline of the call ends this loop at the latest: ``result`` then raises ``RpcError``.
         while True:
             try:
                 return pending.result(timeout=_POLL_S)
             except grpc.FutureTimeoutError:
                 if is_cancelled():
-                    # Only the check that a tool makes before it publishes can be cancelled.
+                    # The text is for the only call that can be cancelled: a tool's check before it publishes.
                     raise DaemonError("stopped before a stream was open") from None
 
 

@@ -103,8 +103,8 @@ class Publisher:
         :param timing: the intervals and time limits of the streams; ``None``: the defaults of ``StreamTiming``.
         :param backoff: the delays before reconnects; ``None``: the defaults of ``Reconnect``.
         :param now_ms: the node's clock, in milliseconds since the Unix epoch.
-        :param cleared: awaited on the event loop of the thread before each message, including heartbeats. The node
-            sends nothing until it returns. For watchers, and for simulations of nodes that hang.
+        :param cleared: awaited on the event loop of the thread before each batch, and before each heartbeat of an
+            idle stream. The stream is silent until it returns. For watchers, and for simulations of nodes that hang.
         :param log: receives lines about connections and about rejected events.
         :raises ValueError: ``target`` is a URL, the name is empty, the number is out of range, or a limit is not
             positive.
@@ -220,7 +220,7 @@ class Publisher:
     @property
     def stats(self) -> PublisherStats:
         """The current counters and the last error."""
-        # It is read once, because the publisher's thread can replace it.
+        # ``_stream`` is read only once, because the publisher's thread can replace it at any time.
         stream = self._stream
         rejected = self._rejected_on_earlier_streams
         if stream is not None:
@@ -270,7 +270,7 @@ class Publisher:
         flushed = await self.wait_flushed(timeout_s)
         self._closing = True
         if self._task is not None:
-            # An open stream gets the chance to end in order. A connection attempt, or a delay, is just cancelled.
+            # An open stream gets the chance to end normally. A connection attempt, or a delay, is just cancelled.
             if self._stream is not None and self._connected:
                 self._stream.close()
                 await asyncio.wait([self._task], timeout=END_OF_STREAM_TIMEOUT_S)

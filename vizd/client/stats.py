@@ -11,6 +11,9 @@ __all__ = ["Counts", "PublisherStats"]
 class Counts:
     """Each emitted event is in one state: emitted = acked + in_flight + waiting + dropped_total.
 
+    If the publisher continues an ``incarnation``, ``sent`` and ``acked`` also count the events that the daemon had
+    stored before. The sum is then larger than ``emitted`` by that number.
+
     :ivar emitted: all events that were passed to the publisher, and the restated ones.
     :ivar restated: events sent again at the daemon's request. Each of them counts as emitted again.
     :ivar dropped: events dropped before they were sent, by class.

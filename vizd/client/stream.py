@@ -103,7 +103,8 @@ class PublishStream:
         :param channel: a ``grpc.aio.Channel``.
         :param now_ms: the node's clock, in milliseconds since the Unix epoch.
         :param metadata: the metadata of the call, such as a token.
-        :param cleared: is awaited before each message after ``Hello``. It can hold the stream silent.
+        :param cleared: is awaited before each batch, and before each heartbeat of an idle stream. It can keep the
+            stream silent.
         """
         self.rejected = 0
         self._outbox = outbox
@@ -292,7 +293,7 @@ class PublishStream:
             wake.clear()
             sendable = self._outbox.sendable
             if sendable:
-                # It is computed only once, so that a late wake-up does not move the batch to the next window.
+                # The time is computed only once, so that a late wake-up does not move the batch to the next window.
                 if batch_due_s is None:
                     batch_due_s = self._batch_due_s(written_s, loop.time())
                 due_s = batch_due_s
