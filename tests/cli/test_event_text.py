@@ -8,7 +8,7 @@ from tests.support.events.decoded import event_json
 from tools.samples import sample
 from vizd.cli.event_text import TYPE_LABELS, event_text, subject_text, with_known_nodes
 from vizd.cli.shard_text import shard_text
-from vizd.cli.times import duration_text
+from vizd.cli.times import two_units_text
 from vizd.client.timestamps import clock
 from vizd.events.catalogue import KINDS
 
@@ -75,7 +75,7 @@ class EventTextTests(SynchronousTestCase):
 class TimeTextTests(SynchronousTestCase):
     def test_a_duration_has_its_two_largest_units(self) -> None:
         self.assertEqual(
-            [duration_text(seconds * 1_000) for seconds in (59, 85, 7_530, 86_400, 3 * 86_400 - 1)],
+            [two_units_text(seconds * 1_000) for seconds in (59, 85, 7_530, 86_400, 3 * 86_400 - 1)],
             ["59 s", "1 min 25 s", "2 h 5 min", "1 d", "2 d 23 h"],
         )
 

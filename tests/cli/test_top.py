@@ -25,7 +25,7 @@ from tests.support.search import given
 from vizd.cli.shard_text import shard_text
 from vizd.cli.top.model import MAX_FINDINGS, Model
 from vizd.cli.top.rates import RATES_KEPT_S
-from vizd.cli.top.screen import KEYS, draw
+from vizd.cli.top.screen import KEYS, View, draw
 from vizd.cli.top.verdict import verdict_of
 from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, IncidentUpdate, Summary, Windows
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SWIM_KIND_CONFIRM, RaftEvt, SwimEvt, VizEvent
@@ -230,7 +230,7 @@ class ScreenTests(SynchronousTestCase):
         model.process_message(IncidentUpdate(**incident(steps=[step(f"{NAME} → " * 30)] * findings)), NOW_MS)
         for number in range(findings):
             model.process_message(finding(number), NOW_MS)
-        lines = draw(model, NOW_MS, width, height, url="http://x", scroll=scroll, has_unicode=has_unicode)
+        lines = draw(model, NOW_MS, width, height, View(url="http://x", scroll=scroll, has_unicode=has_unicode))
         self.assertLessEqual(len(lines), height)
         for line in lines:
             self.assertLessEqual(line.cell_len, width)
@@ -242,7 +242,7 @@ class ScreenTests(SynchronousTestCase):
         model = Model()
         model.update_statuses(cluster(*statuses))
         model.update_coverage({"nodes": [{"node": 9, "name": "gone", "connected": False, "lost": []}]})
-        return "\n".join(line.plain for line in draw(model, NOW_MS, 100, 40))
+        return "\n".join(line.plain for line in draw(model, NOW_MS, 100, 40, View()))
 
     def test_members_are_shown_by_label_and_verdict_and_shards_by_writes(self) -> None:
         stopped = {"writes": "no", "writes_detail": "Too few replicas."}
@@ -307,7 +307,7 @@ class ScreenTests(SynchronousTestCase):
 
     def test_each_common_size_has_the_advice_impact_and_steps_of_the_incident(self) -> None:
         for size in ((80, 24), (200, 60)):
-            text = "\n".join(line.plain for line in draw(self.outage(), NOW_MS, *size))
+            text = "\n".join(line.plain for line in draw(self.outage(), NOW_MS, *size, View()))
             for expected in (
                 "$ vizctl forget 'node 2'", "40 shards have 1 of 2 replicas.", "7 shards took no writes for up to 2 s.",
                 "22:13:20.1 Node 2 stopped.", "!  two leaders: s30",
@@ -316,7 +316,7 @@ class ScreenTests(SynchronousTestCase):
             self.assertEqual("elections" in text, size == (200, 60))
 
     def test_a_large_screen_has_the_words_and_units_of_the_page_and_the_worst_shards_first(self) -> None:
-        lines = draw(self.outage(), NOW_MS, 200, 30, url="http://x")
+        lines = draw(self.outage(), NOW_MS, 200, 30, View(url="http://x"))
         text = "\n".join(" ".join(line.plain[83:].split()) for line in lines)
         self.assertIn(
             "node state leads fsync p99 write pressure requests failed mean latency compacts lost\n"
@@ -339,7 +339,7 @@ class ScreenTests(SynchronousTestCase):
         model.update_statuses(cluster(node_is(3) | {"verdict": "up", "watched": True}))
         rates = {"requests": [120], "requests_failed": [0], "writes_unanswered": [4], "writes_not_leader": [0]}
         model.update_measures({"nodes": [{"node": 3, **rates}]})
-        text = "\n".join(" ".join(line.plain.split()) for line in draw(model, NOW_MS, 100, 30))
+        text = "\n".join(" ".join(line.plain.split()) for line in draw(model, NOW_MS, 100, 30, View()))
         self.assertRegex(text, r"failed writes unanswered mean latency.*\n.* 120/s 0/s 4/s ")
 
     def test_nodes_with_the_same_name_or_the_same_beginning_differ(self) -> None:
@@ -355,7 +355,7 @@ class ScreenTests(SynchronousTestCase):
             batch(event("Shard", {"shard": 4, "kind": "Plan"}), snapshot=True, truncated=True), NOW_MS
         )
         model.process_message(batch(event("Shard", {"shard": 5, "kind": "Plan"}), provisional=True), NOW_MS)
-        text = "\n".join(line.plain for line in draw(model, NOW_MS, 160, 40))
+        text = "\n".join(line.plain for line in draw(model, NOW_MS, 160, 40, View()))
         self.assertIn("1,200 events lost by nodes  the state is not complete", text)
         self.assertRegex(text, "(?m)moving: s4 Plan$")
 
@@ -363,7 +363,7 @@ class ScreenTests(SynchronousTestCase):
         model = Model()
         model.update_statuses(cluster(*map(node_is, range(10_000)), *(shard_is(each, each) for each in range(10_000))))
         with timed("top", time.process_time):
-            lines = draw(model, NOW_MS, 200, 50)
+            lines = draw(model, NOW_MS, 200, 50, View())
         self.assertLessEqual(len(lines), 50)
 
 

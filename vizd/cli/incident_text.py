@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from vizd.cli.text import join_sentences, quantity_text
-from vizd.cli.times import DATE, TIME_OF_DAY, duration_text
+from vizd.cli.times import DATE, TIME_OF_DAY, two_units_text
 from vizd.client.incidents import Impact, Incident
 from vizd.client.timestamps import time_text
 
@@ -54,8 +54,8 @@ def _state_text(incident: Incident, now_ms: int) -> str:
     if incident["open"] and is_over(incident):
         return "over"
     if incident["to_ms"] is None:
-        return f"open for {duration_text(now_ms - incident['from_ms'])}"
-    return f"ended after {duration_text(incident['to_ms'] - incident['from_ms'])}"
+        return f"open for {two_units_text(now_ms - incident['from_ms'])}"
+    return f"ended after {two_units_text(incident['to_ms'] - incident['from_ms'])}"
 
 
 def detail_lines(incident: Incident) -> list[str]:
@@ -113,8 +113,8 @@ def impact_texts(impact: Impact) -> Iterator[str]:
         else:
             yield f"{shards} probably took no writes for {duration}."
     elif at_risk_ms:
-        # The count has only further shards, so all that were at risk are among those that also took no writes.
-        yield f"Writes were also at risk for {duration_text(at_risk_ms)}."
+        # ``unknown_shards`` leaves out the shards that ``shards`` counts. So each shard at risk also took no writes.
+        yield f"Writes were also at risk for {two_units_text(at_risk_ms)}."
 
     if impact["may_have_lost_data"]:
         yield "Writes may be lost."
@@ -123,8 +123,8 @@ def impact_texts(impact: Impact) -> Iterator[str]:
 def _shards_duration_text(shard_count: int, duration_ms: int) -> str:
     """Return for how long shards were affected. For several, this is an upper bound: some may have recovered sooner."""
     if shard_count == 1:
-        return duration_text(duration_ms)
-    return f"up to {duration_text(duration_ms)}"
+        return two_units_text(duration_ms)
+    return f"up to {two_units_text(duration_ms)}"
 
 
 def silence_text(silence: Mapping[str, Any]) -> str:

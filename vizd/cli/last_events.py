@@ -49,7 +49,10 @@ async def _search_last_events(api: Api, query: Mapping[str, Any], count: int) ->
 
 
 async def _read_last_events(api: Api, query: Mapping[str, Any], count: int) -> deque[HistoryItem]:
-    """Read a history, and return its last items with at most ``count`` events. The totals count only these."""
+    """Read a history, and return its last items with at most ``count`` events. The totals count only these.
+
+    :param count: at least 1, so that the newest item is always kept.
+    """
     kept = deque[HistoryItem]()
     kept_events = 0
     async with aclosing(api.history(**query)) as items:

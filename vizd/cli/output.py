@@ -21,7 +21,7 @@ from vizd.cli.event_text import TYPE_LABELS, event_class_of, event_text, subject
 from vizd.cli.incident_text import DETAIL_INDENT, SEVERITY_WIDTH
 from vizd.cli.spreadsheet import csv_line, event_row, gap_row
 from vizd.cli.text import escape_unprintable, wrap
-from vizd.cli.times import TIME_OF_DAY, DaemonClock, span_text
+from vizd.cli.times import TIME_OF_DAY, DaemonClock, with_span
 from vizd.client.messages import Disconnected
 from vizd.client.timestamps import time_text
 from vizd.events.catalogue import EventClass
@@ -191,10 +191,9 @@ class Output:
         """Warn if the answer says that its time range is outside the daemon's history."""
         outside = answer.get("outside")
         if outside:
-            # Both texts start with a space.
-            requested = span_text(outside["from_ms"], outside["to_ms"])
-            stored = span_text(outside["stored_from_ms"], outside["stored_to_ms"])
-            self.print_warning(f"the time{requested} is outside the daemon's history, which is{stored}")
+            requested = with_span("the time", outside["from_ms"], outside["to_ms"])
+            warning = f"{requested} is outside the daemon's history, which is"
+            self.print_warning(with_span(warning, outside["stored_from_ms"], outside["stored_to_ms"]))
 
     def print_disconnected(self, message: Disconnected) -> None:
         """Report a lost connection."""

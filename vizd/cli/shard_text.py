@@ -14,7 +14,7 @@ from rich.text import Text
 from vizd.cli.event_text import NameOf
 from vizd.cli.table_text import UNKNOWN, count_text, ms_text, name_order, percent_text, table_lines
 from vizd.cli.text import escape_unprintable
-from vizd.cli.times import duration_text
+from vizd.cli.times import two_units_text
 from vizd.client.incidents import Incident
 
 __all__ = [
@@ -112,8 +112,8 @@ def _shards_in(subject: Mapping[str, Any]) -> Sequence[int]:
 
 def measured_spans_text(answer: Mapping[str, Any]) -> str:
     """Return the spans that an answer of ``/api/shards`` covers, such as ``elections of 10 min, storage of 1 min``."""
-    elections = duration_text(answer["to_ms"] - answer["elections_from_ms"])
-    storage = duration_text(answer["to_ms"] - answer["from_ms"])
+    elections = two_units_text(answer["to_ms"] - answer["elections_from_ms"])
+    storage = two_units_text(answer["to_ms"] - answer["from_ms"])
     return f"elections of {elections}, storage of {storage}"
 
 

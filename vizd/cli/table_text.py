@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from rich.cells import cell_len
 
 from vizd.cli.text import escape_unprintable
-from vizd.cli.times import duration_text
+from vizd.cli.times import two_units_text
 
 __all__ = [
     "UNKNOWN",
@@ -48,7 +48,7 @@ def ms_text(ms: float | None) -> str:
         return UNKNOWN
     if ms < _MAX_EXACT_MS:
         return f"{ms:,.0f} ms"
-    return duration_text(ms)
+    return two_units_text(ms)
 
 
 def percent_text(ratio: float | None) -> str:

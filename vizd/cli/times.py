@@ -11,7 +11,7 @@ from vizd.client.messages import Connected
 from vizd.client.timestamps import MAX_MS, time_text
 from vizd.util.time_units import DAY_MS
 
-__all__ = ["DATE", "TIME_TYPE", "TIME_OF_DAY", "UNITS_MS", "DaemonClock", "Time", "duration_text", "span_text"]
+__all__ = ["DATE", "TIME_TYPE", "TIME_OF_DAY", "UNITS_MS", "DaemonClock", "Time", "two_units_text", "with_span"]
 
 # The parts of a ``time_text`` such as 2026-01-31T12:00:00.000Z.
 DATE = slice(0, 10)
@@ -114,13 +114,10 @@ def _parse_time(text: str) -> Time:
     """
     if text == "now":
         return Time("ago", 0)
-    if _UNIX_TIME_FORM.fullmatch(text):
-        number = int(text)
-        if number in _UNIX_SECONDS:
-            return Time("fixed", number * 1_000)
-        if number <= MAX_MS:
-            return Time("fixed", number)
-        # A larger number is no valid time, unless one of the forms below fits it.
+    if _UNIX_TIME_FORM.fullmatch(text) and (number := int(text)) <= MAX_MS:
+        # A small number is a Unix time too, as in ``--from 0``. So 1851 and 20260131 are in January 1970. A user who
+        # meant 18:51 or a date sees that year in the time range that ``history`` and ``incidents`` print.
+        return Time("fixed", number * 1_000 if number in _UNIX_SECONDS else number)
     if match := _AGO_FORM.fullmatch(text):
         return Time("ago", round(float(match["amount"]) * UNITS_MS[match["unit"]]))
     if match := _OF_DAY_FORM.fullmatch(text):
@@ -133,9 +130,8 @@ def _parse_time(text: str) -> Time:
     return Time("fixed", round(moment.timestamp() * 1_000))
 
 
-def span_text(from_ms: int | None, to_ms: int | None) -> str:
-    """Return `` from A to B`` with its leading space, to be appended to a sentence. A ``None`` omits its half."""
-    text = ""
+def with_span(text: str, from_ms: int | None, to_ms: int | None) -> str:
+    """Return ``text``, followed by ``from A to B``. A time that is ``None`` is left out with its word."""
     if from_ms is not None:
         text += f" from {time_text(from_ms)}"
     if to_ms is not None:
@@ -143,8 +139,8 @@ def span_text(from_ms: int | None, to_ms: int | None) -> str:
     return text
 
 
-def duration_text(ms: float) -> str:
-    """Return a duration in at most two units, rounded down: ``4 s``, ``1 min 25 s``, ``2 h 5 min``."""
+def two_units_text(ms: float) -> str:
+    """Return a duration in its two largest units, rounded down: ``4 s``, ``25 min 10 s``, ``2 h 5 min``."""
     total_seconds = max(0, int(ms // 1_000))
     total_minutes, seconds = divmod(total_seconds, 60)
     total_hours, minutes = divmod(total_minutes, 60)

@@ -9,7 +9,7 @@ from vizd.cli.lookup import resolve_span
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output, print_start_of_csv
 from vizd.cli.running import run_to_end
-from vizd.cli.times import DATE, TIME_TYPE, Time, duration_text, span_text
+from vizd.cli.times import DATE, TIME_TYPE, Time, two_units_text, with_span
 from vizd.client.timestamps import time_text
 
 __all__ = ["availability"]
@@ -69,12 +69,13 @@ def _row(name: str, times: Mapping[str, Any]) -> list[str]:
 
 
 def _total_text(total: Mapping[str, Any]) -> str:
-    span = span_text(total["from_ms"], total["to_ms"])
     if total["share"] is None:
-        return f"The daemon could judge no time{span}."
-    share = _share_text(total["share"])
-    judged = _duration_cell(total["judged_ms"])
-    return f"All shards took writes in {share} of the {judged} that the daemon could judge{span}."
+        text = "The daemon could judge no time"
+    else:
+        share = _share_text(total["share"])
+        judged = _duration_cell(total["judged_ms"])
+        text = f"All shards took writes in {share} of the {judged} that the daemon could judge"
+    return with_span(text, total["from_ms"], total["to_ms"]) + "."
 
 
 def _share_text(share: float | None) -> str:
@@ -90,9 +91,9 @@ def _share_text(share: float | None) -> str:
 
 
 def _duration_cell(duration_ms: int) -> str:
-    """Return ``-`` for no time at all, and ``< 1 s`` for a short time, which ``duration_text`` would show as 0 s."""
+    """Return ``-`` for no time at all, and ``< 1 s`` for a short time, which would be rounded down to 0 s."""
     if not duration_ms:
         return "-"
     if duration_ms < 1_000:
         return "< 1 s"
-    return duration_text(duration_ms)
+    return two_units_text(duration_ms)

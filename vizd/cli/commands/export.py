@@ -5,6 +5,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 from typing import BinaryIO
 
@@ -35,29 +36,6 @@ class _CountedFile:
         self.size_bytes += self._file.write(data)
 
 
-class _Progress:
-    """Passes the progress of an export on to its bar, and remembers it for an error message.
-
-    :ivar reached_ms: the time that the export has reached; 0 before its first report.
-    """
-
-    def __init__(self) -> None:
-        self.reached_ms = 0
-        self._update_bar: UpdateProgress | None = None
-        self._end_ms = 0
-
-    def attach_bar(self, update_bar: UpdateProgress, end_ms: int) -> None:
-        """Show further reports on this bar, which is full at ``end_ms``."""
-        self._update_bar = update_bar
-        self._end_ms = end_ms
-
-    def report(self, at_ms: int, start_ms: int) -> None:
-        """Note that the export, which has started at ``start_ms``, has reached ``at_ms``."""
-        self.reached_ms = at_ms
-        if self._update_bar is not None:
-            self._update_bar(at_ms, start_ms, self._end_ms)
-
-
 async def export_file(
     options: CommonOptions, name: str, *, start: Time | None, end: Time | None, incident_id: str | None, force: bool
 ) -> None:
@@ -70,7 +48,14 @@ async def export_file(
     :raises ValueError: an option is invalid.
     """
     is_stream = False
-    progress = _Progress()
+    reached_ms = 0
+
+    def show_progress(update_bar: UpdateProgress, end_ms: int, at_ms: int, start_ms: int) -> None:
+        """Move the bar to ``at_ms``, and remember that time for an error message."""
+        nonlocal reached_ms
+        reached_ms = at_ms
+        update_bar(at_ms, start_ms, end_ms)
+
     try:
         # Even this check can raise ``OSError``: for a name that is too long, or a directory that the user may not read.
         is_stream = _is_stream(name)
@@ -79,18 +64,18 @@ async def export_file(
             file = _CountedFile(opened)
             async with options.api() as api:
                 from_ms, to_ms = await resolve_span(api, start, end)
-                progress.attach_bar(update_bar, await _end_of_bar_ms(api, to_ms))
+                progress = partial(show_progress, update_bar, await _end_of_bar_ms(api, to_ms))
                 if incident_id is None:
-                    exported = await export(api, file, from_ms=from_ms, to_ms=to_ms, progress=progress.report)
+                    exported = await export(api, file, from_ms=from_ms, to_ms=to_ms, progress=progress)
                 else:
-                    exported = await download(api, incident_id, file, progress.report)
+                    exported = await download(api, incident_id, file, progress)
     except FileExistsError as error:
         exit_with_error(str(error))
     except BrokenPipeError:
         # The reader of the pipe has ended. ``run_to_end`` then exits without a message.
         raise
     except OSError as error:
-        exit_with_error(_write_error_text(name, error, progress.reached_ms, is_deleted=not is_stream))
+        exit_with_error(_write_error_text(name, error, reached_ms, is_deleted=not is_stream))
     _print_result(Output(options.is_json), exported, file.size_bytes)
 
 

@@ -14,7 +14,7 @@ from vizd.cli.lookup import daemon_now_ms
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
-from vizd.cli.times import duration_text
+from vizd.cli.times import two_units_text
 from vizd.client.messages import Connected, Disconnected, FindingUpdate
 from vizd.client.subscription import Subscription
 from vizd.client.timestamps import time_text
@@ -80,7 +80,7 @@ def _finding_line(finding: Mapping[str, Any], now_ms: int) -> str:
     caveat = "" if finding["conclusive"] else " (some events are missing)"
     start = time_text(finding["first_ms"])
     if finding["open"]:
-        times = f"for {duration_text(now_ms - finding['first_ms'])}, since {start}"
+        times = f"for {two_units_text(now_ms - finding['first_ms'])}, since {start}"
     else:
         times = f"closed, from {start} to {time_text(finding['last_ms'])}"
     return f"{severity}{finding['detail']}{caveat} [{finding['rule']}, {times}]"

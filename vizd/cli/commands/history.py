@@ -22,7 +22,7 @@ from vizd.cli.progress import progress_bar
 from vizd.cli.running import STDOUT_FD, run_to_end
 from vizd.cli.spreadsheet import EVENT_COLUMNS
 from vizd.cli.text import quantity_text
-from vizd.cli.times import TIME_TYPE, Time, span_text
+from vizd.cli.times import TIME_TYPE, Time, with_span
 from vizd.client.api import Api
 from vizd.client.subscription import Subscription
 
@@ -99,7 +99,7 @@ async def _print_past(
             items = api.history(**query, limit=limit)
         async with aclosing(items):
             totals = await _print_items(output, api, items, from_ms, to_ms)
-    _print_totals(output, totals, span_text(from_ms, to_ms))
+    _print_totals(output, totals, from_ms, to_ms)
 
 
 async def _print_items(
@@ -136,11 +136,11 @@ def _is_output_a_file() -> bool:
     return stat.S_ISREG(os.fstat(STDOUT_FD).st_mode)
 
 
-def _print_totals(output: Output, totals: HistoryItem, span: str) -> None:
-    """Print the last item of a history. ``span`` is the ``span_text`` of its time range."""
+def _print_totals(output: Output, totals: HistoryItem, from_ms: int | None, to_ms: int | None) -> None:
+    """Print the last item of a history, with the time range that was requested."""
     if output.is_json:
         output.print_json(totals)
-    text = quantity_text(totals["total_events"], "event") + span
+    text = with_span(quantity_text(totals["total_events"], "event"), from_ms, to_ms)
     if totals["next_from"] is not None:
         text += f"; continue with --from {totals['next_from']}"
     output.print_message(text)

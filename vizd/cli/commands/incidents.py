@@ -12,7 +12,7 @@ from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
 from vizd.cli.spreadsheet import INCIDENT_COLUMNS, incident_row
 from vizd.cli.text import join_sentences
-from vizd.cli.times import TIME_TYPE, Time, span_text
+from vizd.cli.times import TIME_TYPE, Time, with_span
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.incidents import ClusterSummary, Incident
@@ -87,7 +87,7 @@ async def _print_incidents(
     count = len(answer["incidents"])
     has_range = from_ms is not None or to_ms is not None
     if has_range or count == 0:
-        output.print_message(_count_text(count) + span_text(from_ms, to_ms))
+        output.print_message(with_span(_count_text(count), from_ms, to_ms))
     # A range outside the daemon's history needs no warning if the archive has answered for it.
     if not any(incident["archived"] for incident in answer["incidents"]):
         output.warn_if_outside_history(answer)

@@ -5,7 +5,7 @@ It has its own module because it loads gRPC, which is slow.
 
 import concurrent.futures
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import asdict
 from functools import partial
@@ -22,7 +22,7 @@ from vizd.cli.output import Output
 from vizd.cli.progress import UpdateProgress, progress_bar
 from vizd.cli.running import INTERRUPTED, exit_with_error
 from vizd.cli.text import file_name_text, quantity_text
-from vizd.cli.times import duration_text
+from vizd.cli.times import two_units_text
 from vizd.client.connected_nodes import ListingNotOffered, conflict_message, request_connected_nodes
 from vizd.client.credentials import Token
 from vizd.client.errors import DaemonError
@@ -37,17 +37,21 @@ _MAX_WAIT_S = 0.2
 
 
 class _CheckedIncident(IncidentReader):
-    """Reads an incident file, and refuses the items of nodes that are connected: a replay would replace such a node.
+    """Reads an incident file, and refuses the items of nodes that are connected: a replay would replace such a node."""
 
-    :ivar connected: the names of the nodes that are connected to the daemon, by number. The owner sets it before the
-        items are read. While it is empty, no item is refused.
-    """
+    def __init__(self, file: BinaryIO, target: str, protected_nodes: Callable[[], dict[int, str]]) -> None:
+        """Check the start of the file, and then ask which nodes are connected.
 
-    def __init__(self, file: BinaryIO, target: str) -> None:
-        """:param target: the daemon's gRPC port, for the error message."""
+        In this order, a wrong file is reported even if there is no daemon.
+
+        :param target: the daemon's gRPC port, for the error message.
+        :param protected_nodes: returns the names of the connected nodes that must not be replaced, by number.
+        :raises NotAnIncident: the file is not an incident file, or has another version.
+        """
         super().__init__(file)
+        self.check()
         self._target = target
-        self.connected: dict[int, str] = {}
+        self._connected = protected_nodes()
 
     def items(self) -> Iterator[Item]:
         """Yield the items of the file, as ``IncidentReader`` does.
@@ -65,7 +69,7 @@ class _CheckedIncident(IncidentReader):
             yield kind, item
 
     def _refuse_connected(self, nodes: set[int]) -> None:
-        conflict = conflict_message(self._target, self.connected, nodes)
+        conflict = conflict_message(self._target, self._connected, nodes)
         if conflict is not None:
             raise CannotReplay(conflict)
 
@@ -92,12 +96,12 @@ def replay_file(
     with _exit_on_errors(name):
         token = grpc_token(options, publish_token_file)
         credentials = grpc_credentials(options)
+
+        def protected_nodes() -> dict[int, str]:
+            return {} if force else _connected_nodes(options, target, token, credentials)
+
         with open_source(name) as source:
-            incident = _CheckedIncident(source, target)
-            # The file is checked before the daemon is asked, so that a wrong file is reported even without a daemon.
-            incident.check()
-            if not force:
-                incident.connected = _connected_nodes(options, target, token, credentials)
+            incident = _CheckedIncident(source, target, protected_nodes)
             with progress_bar() as update_bar:
                 replay = Replay(
                     incident,
@@ -192,7 +196,7 @@ def _print_result(output: Output, result: ReplayResult, incident: IncidentReader
     output.print_message(text)
     # Less than a second would be printed as "0 s".
     if speed is not None and result.behind_s >= 1:
-        output.print_message(f"the speed could not be kept: up to {duration_text(result.behind_s * 1_000)} late")
+        output.print_message(f"the speed could not be kept: up to {two_units_text(result.behind_s * 1_000)} late")
     if result.skipped:
         skipped = quantity_text(result.skipped, "event")
         output.print_message(f"skipped: {skipped} of a type or kind that this version does not know")

@@ -8,7 +8,7 @@ import click
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
-from vizd.cli.times import duration_text
+from vizd.cli.times import two_units_text
 
 __all__ = ["stats"]
 
@@ -44,11 +44,11 @@ def _daemon_rows(answer: Mapping[str, Any]) -> list[tuple[str, str]]:
     """Return the name and the value of each row about the daemon. The fields ``buffer_*`` describe its log."""
     problems = ", ".join(f"{answer['ingest'][name]:,} {name}" for name in _INGEST_PROBLEMS)
     content = f"{answer['buffer_events']:,} events in {answer['buffer_size']:,} windows"
-    retention = duration_text(answer["retention_ms"])
+    retention = two_units_text(answer["retention_ms"])
     size_mib = answer["buffer_bytes"] / _MIB
     return [
         ("version", answer["version"]),
-        ("uptime", duration_text(answer["uptime_ms"])),
+        ("uptime", two_units_text(answer["uptime_ms"])),
         ("events", f"{answer['total_events_received']:,} stored; {problems}"),
         ("history", f"{content}, {retention}, {size_mib:,.1f} MiB"),
         ("clients", f"{answer['connected_clients']:,}; {answer['total_events_sent']:,} events sent"),

@@ -24,7 +24,7 @@ from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, 
 
 __all__ = ["Model"]
 
-# These limits bound the memory, whatever a server sends. What exceeds them is not shown.
+# The model keeps at most this many of each, so that a faulty server can't add them without end. Others are not shown.
 MAX_NODES = 10_000
 MAX_SHARDS = 100_000
 MAX_FINDINGS = 1_000
@@ -32,6 +32,8 @@ MAX_INCIDENTS = 1_000
 
 MAX_WAITING = 100
 """The most messages that wait for statuses. If another one arrives, the oldest is shown without waiting further."""
+_MAX_WAITING_STATUSES = MAX_SHARDS
+"""The most statuses that wait for a summary: one change of each shard. Beyond that, the oldest are shown at once."""
 
 Status = Mapping[str, Any]
 """An item of ``/api/cluster``, about a node or a shard."""
@@ -45,7 +47,7 @@ class Model:
     :ivar change: the daemon's number for the last change in the newest answer of ``/api/cluster``. The next request
         asks for the changes after it; ``None``: for all statuses.
     :ivar moves: for each shard that is moving, the kind of its last event, such as ``SnapshotStart``.
-    :ivar summary: the newest summary of the daemon; ``None``: it has sent none on this connection.
+    :ivar summary: the summary that is shown; a newer one may be waiting. ``None``: there is none from this connection.
     :ivar findings: the open findings, by id.
     :ivar incidents: the open incidents, by id.
     :ivar shard_measurements: the newest answer of ``/api/shards``; ``None`` if there is none.
@@ -220,7 +222,7 @@ class Model:
 
     def update_statuses(self, cluster: Mapping[str, Any]) -> None:
         """Process an answer of ``/api/cluster``. A status that is newer than the summary waits for a later call."""
-        # The first answer is shown at once, because there are no older statuses to show in its place.
+        # The first answer of a connection is shown at once, because it replaces all earlier statuses.
         is_first = self.change is None
         if is_first:
             self._forget_statuses()
@@ -228,7 +230,7 @@ class Model:
         waiting = self._waiting_statuses
         waiting.extend(cluster["statuses"])
         while waiting:
-            is_overfull = len(waiting) > MAX_SHARDS
+            is_overfull = len(waiting) > _MAX_WAITING_STATUSES
             if not (is_first or self._is_counted(waiting[0]) or is_overfull):
                 break
             status = waiting.popleft()

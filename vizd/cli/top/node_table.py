@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from rich.text import Text
 
 from vizd.cli.table_text import UNKNOWN, count_text, ms_text, name_order, percent_text, rate_text, table_lines
-from vizd.cli.times import duration_text
+from vizd.cli.times import two_units_text
 from vizd.cli.top.model import Model
 from vizd.cli.top.node_row import NodeRow
 from vizd.cli.top.sections import heading
@@ -42,7 +42,7 @@ _DROPPED_FIRST = (
 _STATE_RANKS = {"dead": 0, "unreachable": 1, "partitioned": 2, "left": 4}
 """The order of the nodes that have a problem, by their ``state_word``. The lowest rank is first."""
 _OTHER_STATE_RANK = 3
-"""Any other problem, such as ``no data``, still comes before a node that has left in order."""
+"""Any other problem, such as ``no data``, still comes before a node that has left the cluster on purpose."""
 _MIN_LABEL_WIDTH = 12
 """A label is shortened to a third of the table's width, but never to fewer characters than this."""
 
@@ -112,7 +112,7 @@ def _state_cell(node: NodeRow, now_ms: int) -> str:
     if age_ms < 1_000:
         return node.state_word
     # Of "3 min 25 s", only the first two words are kept.
-    amount, unit, *_ = duration_text(age_ms).split()
+    amount, unit, *_ = two_units_text(age_ms).split()
     return f"{node.state_word}, {amount} {unit}"
 
 

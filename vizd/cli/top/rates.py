@@ -41,6 +41,7 @@ class EventRates:
             # A newer daemon can have further types.
             if count and key in _TYPE_NAMES:
                 counts[_TYPE_NAMES[key]] += count
+        # The current second stays, so the queue never becomes empty.
         while self._seconds[0].unix_s < now_s - RATES_KEPT_S:
             self._seconds.popleft()
 

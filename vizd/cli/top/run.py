@@ -12,7 +12,7 @@ from vizd.cli.options import CommonOptions
 from vizd.cli.times import DaemonClock
 from vizd.cli.top.model import Model
 from vizd.cli.top.node_row import STEP_MS, TIMELINE_MS
-from vizd.cli.top.screen import draw, is_large
+from vizd.cli.top.screen import View, draw, is_large
 from vizd.cli.top.terminal import LiveTerminal
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
@@ -68,18 +68,14 @@ class Top:
         """Return the current screen."""
         moment = self._paused_moment or _Moment(self.model, self.clock.now_ms())
         width, height = self._size
-        lines = draw(
-            moment.model,
-            moment.at_ms,
-            width,
-            height,
+        view = View(
             url=self._options.url,
             scroll=self._scroll,
             is_paused=self._paused_moment is not None,
             has_unicode=self._has_unicode,
             is_live=self._is_live,
         )
-        return Group(*lines)
+        return Group(*draw(moment.model, moment.at_ms, width, height, view))
 
     @property
     def _size(self) -> tuple[int, int]:

@@ -15,7 +15,7 @@ from vizd.cli.top import sections
 from vizd.cli.top.model import Model
 from vizd.cli.top.node_table import node_lines
 
-__all__ = ["KEYS", "draw", "is_large"]
+__all__ = ["KEYS", "View", "draw", "is_large"]
 
 KEYS = "q quit   p pause   up/down scroll"
 _MIN_HEIGHT_WITH_KEYS = 5
@@ -31,6 +31,23 @@ _PRINTED_TABLE_LINES = 22
 """The lines of the table of shards in a printed screen, whose height sets no limit: a heading, 20 rows and a note."""
 _MIN_SECTION_LINES = 2
 """A heading is of no use without a line below it."""
+
+
+class View(NamedTuple):
+    """How the model is shown.
+
+    :ivar url: the daemon's URL.
+    :ivar scroll: the number of nodes to skip.
+    :ivar is_paused: whether the line about the connection says ``paused`` instead of ``live``.
+    :ivar has_unicode: whether characters other than ASCII can be used.
+    :ivar is_live: whether the screen is redrawn, and not printed. Its last line then lists the keys.
+    """
+
+    url: str = ""
+    scroll: int = 0
+    is_paused: bool = False
+    has_unicode: bool = True
+    is_live: bool = True
 
 
 class _Priority(IntEnum):
@@ -65,47 +82,21 @@ def is_large(width: int, height: int) -> bool:
     return width >= _WIDE and height >= _TALL
 
 
-def draw(
-    model: Model,
-    now_ms: int,
-    width: int,
-    height: int,
-    *,
-    url: str = "",
-    scroll: int = 0,
-    is_paused: bool = False,
-    has_unicode: bool = True,
-    is_live: bool = True,
-) -> list[Text]:
+def draw(model: Model, now_ms: int, width: int, height: int, view: View) -> list[Text]:
     """Return the lines of the screen: at most ``height``, each at most ``width`` wide.
 
     :param now_ms: the daemon's time, from which ages and event rates are computed.
-    :param url: the daemon's URL.
-    :param scroll: the number of nodes to skip.
-    :param is_paused: whether the line about the connection says ``paused`` instead of ``live``.
-    :param has_unicode: whether characters other than ASCII can be used.
-    :param is_live: whether the screen is redrawn, and not printed. Its last line then lists the keys.
     """
     width = max(1, width)
     height = max(1, height)
-    has_key_line = is_live and height >= _MIN_HEIGHT_WITH_KEYS
+    has_key_line = view.is_live and height >= _MIN_HEIGHT_WITH_KEYS
     content_height = height - 1 if has_key_line else height
 
     # A long verdict is cut at a third of the screen, to leave room for the sections below it.
     lines = sections.verdict_lines(model, width, max_lines=max(1, height // 3))
-    lines.append(sections.connection_line(model, now_ms, url, is_paused))
+    lines.append(sections.connection_line(model, now_ms, view.url, view.is_paused))
     lines += sections.silence_lines(model, width)
-    lines += _body(
-        model,
-        now_ms,
-        width,
-        room=content_height - len(lines),
-        url=url,
-        scroll=scroll,
-        has_unicode=has_unicode,
-        has_table=is_large(width, height),
-        is_live=is_live,
-    )
+    lines += _body(model, now_ms, width, view, room=content_height - len(lines), has_table=is_large(width, height))
     del lines[content_height:]
     if has_key_line:
         lines += [Text() for _ in range(content_height - len(lines))]
@@ -113,30 +104,19 @@ def draw(
 
     for line in lines:
         # The sentences of the daemon can have these two characters.
-        if not has_unicode:
+        if not view.has_unicode:
             line.plain = line.plain.replace("→", "->").replace("…", "...")
         line.truncate(width)
     return lines
 
 
-def _body(
-    model: Model,
-    now_ms: int,
-    width: int,
-    *,
-    room: int,
-    url: str,
-    scroll: int,
-    has_unicode: bool,
-    has_table: bool,
-    is_live: bool,
-) -> list[Text]:
+def _body(model: Model, now_ms: int, width: int, view: View, *, room: int, has_table: bool) -> list[Text]:
     """Return the sections below the top lines, in at most ``room`` lines.
 
     They form three groups: the urgent ones, those about the cluster, and the background. One column has them in this
     order. With two columns, the cluster is on the right.
 
-    :param has_table: whether to include the table of shards. The other options are those of ``draw``.
+    :param has_table: whether to include the table of shards.
     """
     has_two_columns = width >= _WIDE and bool(model.incidents or model.findings)
     left_width = width
@@ -146,18 +126,18 @@ def _body(
         right_width = width - left_width - len(_COLUMN_GAP)
 
     urgent = _urgent_sections(model, left_width)
-    nodes = node_lines(model, now_ms, right_width, scroll=scroll, max_rows=room)
-    watched = sections.watched_lines(model, right_width, url)
+    nodes = node_lines(model, now_ms, right_width, scroll=view.scroll, max_rows=room)
+    watched = sections.watched_lines(model, right_width, view.url)
     shards = sections.shard_lines(model, right_width, with_leaders=not has_table)
     cluster = [
         _Section(nodes, wanted=7, priority=_Priority.NODES),
         _Section(watched, wanted=3, priority=_Priority.EXTRAS),
         _Section(shards, wanted=3, priority=_Priority.DETAILS),
     ]
-    background = _background_sections(model, now_ms, left_width, has_unicode=has_unicode)
+    background = _background_sections(model, now_ms, left_width, has_unicode=view.has_unicode)
     if has_table:
         neighbours = cluster if has_two_columns else urgent + cluster + background
-        table_room = _room_beside(neighbours, room) if is_live else _PRINTED_TABLE_LINES
+        table_room = _room_beside(neighbours, room) if view.is_live else _PRINTED_TABLE_LINES
         table = sections.shard_table_lines(model, right_width, table_room)
         cluster.append(_Section(table, wanted=len(table), priority=_Priority.EXTRAS))
 

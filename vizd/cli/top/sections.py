@@ -15,7 +15,7 @@ from vizd.cli.incident_text import impact_texts, silence_text
 from vizd.cli.shard_text import WRITES_TEXTS, ShardTable, measured_spans_text, shard_problems, writes_of
 from vizd.cli.table_text import watched_note
 from vizd.cli.text import escape_unprintable, wrap
-from vizd.cli.times import TIME_OF_DAY, duration_text
+from vizd.cli.times import TIME_OF_DAY, two_units_text
 from vizd.cli.top.model import Model
 from vizd.cli.top.verdict import verdict_of
 from vizd.client.incidents import Impact
@@ -204,7 +204,7 @@ def finding_lines(model: Model, now_ms: int, width: int) -> list[Text]:
     limit = _MAX_FINDINGS_BESIDE_INCIDENT if model.incidents else _MAX_FINDINGS
     lines = []
     for finding in findings[:limit]:
-        age = duration_text(now_ms - finding.first_ms)
+        age = two_units_text(now_ms - finding.first_ms)
         bullet = f"{_symbol(finding.severity)} {age:>6} "
         caveat = "" if finding.conclusive else " (some events are missing)"
         lines += _item(bullet, finding.detail + caveat, width, _STYLES.get(finding.severity, ""))

@@ -83,7 +83,7 @@ def _missing_data_text(model: Model) -> str | None:
     if not model.nodes:
         return "No node has published anything yet."
     labels = model.labels
-    # A node that has left the cluster in order is not expected to send data.
+    # A node that has left the cluster on purpose is not expected to send data.
     absent = [labels[node.number] for node in model.nodes.values() if node.is_disconnected and node.state != "left"]
     if absent:
         return f"No findings, but there is no data from {_join_names(absent)}."
