@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 from twisted.internet import reactor
 from twisted.internet.defer import Deferred, ensureDeferred
-from twisted.internet.task import deferLater
+from twisted.internet.task import Clock, deferLater
 from twisted.internet.testing import StringTransport
 from twisted.trial.unittest import TestCase
 from websockets.server import ServerProtocol
@@ -543,3 +543,20 @@ class TwistedTests(Cases, TestCase):
         self.assertIn(
             "shutting down", str(self.failureResultOf(ensureDeferred(client.receive()), ConnectionEnded).value)
         )
+
+    def test_reading_earlier_messages_does_not_delay_the_end_after_an_invalid_one(self) -> None:
+        client, server, transport = WebSocket("ws://127.0.0.1/ws/events", {}), ServerProtocol(), StringTransport()
+        clock = Clock()
+        client.callLater = clock.callLater
+        client.makeConnection(transport)
+        server.receive_data(transport.value())
+        server.send_response(server.accept(*server.events_received()))
+        for _ in range(MAX_WAITING_MESSAGES):
+            server.send_text(b"valid")
+        server.send_text(b"\xff")
+        transport.loseWriteConnection = lambda: None
+        client.dataReceived(b"".join(server.data_to_send()))
+        for _ in range(MAX_WAITING_MESSAGES):
+            self.assertEqual(self.successResultOf(ensureDeferred(client.receive())), "valid")
+        clock.advance(CLOSE_WITHIN_S)
+        self.assertTrue(transport.disconnected)

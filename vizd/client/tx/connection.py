@@ -190,7 +190,9 @@ class WebSocket(Protocol, TimeoutMixin):
         is_half_empty = len(self._messages) == MAX_WAITING_MESSAGES // 2
         if is_half_empty and not self._is_lost:
             self.transport.resumeProducing()
-            self.setTimeout(SILENCE_S)
+            # After an invalid message, the shorter ``CLOSE_WITHIN_S`` is already running.
+            if not self._is_closing:
+                self.setTimeout(SILENCE_S)
         return message
 
     async def send(self, message: bytes) -> None:
