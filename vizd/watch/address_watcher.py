@@ -5,8 +5,8 @@ restarted. While that port answers, the HTTP port is asked for Raft terms and fo
 ``PortLoop`` of its own, and a ``NodeReporter`` publishes the answers on the node's *stand-in*: a stream to the daemon
 with the node's name and number.
 
-A node is accepted at an address only if it passes the ``NodeCheck``, and does not answer at another address. The
-``Roster`` records which address has which node.
+A node is accepted at an address only if it passes the checks of ``vizd.watch.node_check``, and does not answer at
+another address. The ``Roster`` records which address has which node.
 """
 
 import asyncio
@@ -18,7 +18,7 @@ from vizd.client.publisher import Publisher
 from vizd.watch.address import NodeAddress
 from vizd.watch.answers import View, WrongAnswer
 from vizd.watch.daemon_link import DaemonLink
-from vizd.watch.node_check import NodeCheck
+from vizd.watch.node_check import NodeCheck, check_cluster
 from vizd.watch.node_reporter import NodeReporter
 from vizd.watch.port_loop import INTERVAL_S, PortLoop, WatchedElsewhere
 from vizd.watch.probe import NoAnswer, Probe, Refused
@@ -66,6 +66,7 @@ class AddressWatcher:
     :ivar is_spare: whether this is the unused IPv6 address of an entry that also has one of IPv4. Both are shown as the
         entry, so only the other one reports troubles.
     :ivar answered_at_s: when its node last answered, by ``time.monotonic``; at first, when the watch started.
+    :ivar node_check: asks this address for its views. The other watchers compare their new nodes with what it finds.
     """
 
     def __init__(self, entry: NodeAddress, ip: str, stream: Publisher, link: DaemonLink, roster: Roster) -> None:
@@ -82,7 +83,7 @@ class AddressWatcher:
         self._stream = stream
         self._roster = roster
         self._probe = Probe(self.address, host_name=entry.host)
-        self._node_check = NodeCheck(self._probe)
+        self.node_check = NodeCheck(self._probe)
         self._answering = asyncio.Event()
         """Set while the gRPC port answers. Otherwise the stand-in sends nothing, not even heartbeats."""
 
@@ -144,10 +145,10 @@ class AddressWatcher:
         # The stand-in falls silent as soon as an answer is late, and not only when the question times out.
         overdue = asyncio.get_running_loop().call_later(INTERVAL_S, self._answering.clear)
         try:
-            view = await self._node_check.ask_view()
+            view = await self.node_check.ask_view()
             is_known_node = self._process is not None and self._process.view.name == view.name
             # Behind a load balancer, the known node is only one of several that answer.
-            if not is_known_node or self._node_check.is_load_balancer:
+            if not is_known_node or self.node_check.is_load_balancer:
                 await self._check_new_node(view)
                 self._take_node(view.name)
         except WrongAnswer:
@@ -177,9 +178,9 @@ class AddressWatcher:
         if not self.is_listed:
             raise WrongAnswer(f"is no longer an address of {self._entry.host}")
         self._check_name_is_free(view.name)
-        await self._node_check.check_no_load_balancer(view.name)
-        others = [watcher._node_check for watcher in self._roster.watchers if watcher is not self]
-        await NodeCheck.check_cluster(view, self._former_name, others)
+        await self.node_check.check_no_load_balancer(view.name)
+        others = [watcher.node_check for watcher in self._roster.watchers if watcher is not self]
+        await check_cluster(view, self._former_name, others)
         # Another address can have taken the name during the waits.
         self._check_name_is_free(view.name)
 

@@ -15,7 +15,7 @@ from vizd.watch.clusters import is_foreign
 from vizd.watch.port_loop import INTERVAL_S
 from vizd.watch.probe import NoAnswer, Probe
 
-__all__ = ["NodeCheck"]
+__all__ = ["NodeCheck", "check_cluster"]
 
 _CONFIRMATIONS = 4
 """When a new node answers, the address is asked up to this many more times. A load balancer that chooses among three
@@ -25,14 +25,16 @@ _LOAD_BALANCER_S = 60.0
 
 
 class NodeCheck:
-    """Asks one address for its views, and keeps what its own checks and those of the other addresses need."""
+    """Finds out what is behind one address: a single node or a load balancer, and of which cluster.
+
+    :ivar cluster_names: the names in the newest result of ``ask_view``, also if its node was not accepted. It is empty
+        until the address has answered.
+    """
 
     def __init__(self, probe: Probe) -> None:
+        self.cluster_names: set[str] = set()
         self._probe = probe
         self._was_asked = asyncio.Event()
-        """Set when the first question has ended, with or without an answer."""
-        self._cluster_names: set[str] = set()
-        """The names in the newest view, also if its node is not accepted."""
         self._load_balancer_until_s = 0.0
         """By ``time.monotonic``."""
 
@@ -50,8 +52,12 @@ class NodeCheck:
             view = await self._probe.view()
         finally:
             self._was_asked.set()
-        self._cluster_names = view.names
+        self.cluster_names = view.names
         return view
+
+    async def wait_until_asked(self) -> None:
+        """Wait until the first call of ``ask_view`` has ended, with or without an answer."""
+        await self._was_asked.wait()
 
     async def check_no_load_balancer(self, name: str) -> None:
         """Ask again several times, and check that the node with this name is always the one that answers.
@@ -71,19 +77,19 @@ class NodeCheck:
         if self.is_load_balancer:
             raise WrongAnswer("leads to several nodes, as a load balancer does: list each node, or a name that has all")
 
-    @staticmethod
-    async def check_cluster(view: View, former_name: str | None, others: Sequence["NodeCheck"]) -> None:
-        """Check that the node which has sent ``view`` belongs to the same cluster as those at the other addresses.
 
-        :param former_name: the name of the node that had its address before; ``None`` if none is known.
-        :param others: one for each other watched address.
-        :raises WrongAnswer: it belongs to another cluster.
-        """
-        # At the start, wait briefly for the others. Otherwise the first answer would decide which cluster is meant.
-        with suppress(TimeoutError):
-            async with asyncio.timeout(INTERVAL_S):
-                for other in others:
-                    await other._was_asked.wait()
-        name_lists = [other._cluster_names for other in others if other._cluster_names]
-        if is_foreign(view, former_name, name_lists):
-            raise WrongAnswer("has a node of another cluster: none of the watched nodes knows it")
+async def check_cluster(view: View, former_name: str | None, others: Sequence[NodeCheck]) -> None:
+    """Check that the node which has sent ``view`` belongs to the same cluster as those at the other addresses.
+
+    :param former_name: the name of the node that had its address before; ``None`` if none is known.
+    :param others: one for each other watched address.
+    :raises WrongAnswer: the node belongs to another cluster.
+    """
+    # At the start, wait briefly for the others. Otherwise the first answer would decide which cluster is meant.
+    with suppress(TimeoutError):
+        async with asyncio.timeout(INTERVAL_S):
+            for other in others:
+                await other.wait_until_asked()
+    other_clusters = [other.cluster_names for other in others if other.cluster_names]
+    if is_foreign(view, former_name, other_clusters):
+        raise WrongAnswer("has a node of another cluster: none of the watched nodes knows it")
