@@ -31,8 +31,8 @@ _SAVE_FIRST_S = 0.5
 most this time."""
 _STOP_S = 0.5
 """At the stop, answers are awaited for this time. A message without one is sent again after the restart."""
-_SAVE_S = 2
-"""After that, the store gets this time to save the state and to release the lease."""
+_HAND_OVER_S = 2
+"""At the stop, the store gets this further time to save the state and to release the lease."""
 _CATCH_UP_S = 10
 """A daemon that takes over has this time to read the incidents of the former sender from the log."""
 
@@ -90,7 +90,7 @@ class Dispatcher(Generic[R]):
         self._end_lost_at_s: float | None = None
         """When the incidents that the log does not have are ended as lost; ``None`` after that."""
         self._last_warning = ""
-        """It is not logged again until a save has succeeded."""
+        """The text that ``_warn_once`` has logged last. A successful save clears it."""
         self._is_stopped = False
         self._deliveries: dict[str, Deferred[None]] = {}
         """The newest delivery to each receiver, by its key."""
@@ -106,7 +106,7 @@ class Dispatcher(Generic[R]):
         try:
             await self._acquire()
         except Exception as error:
-            # These are the errors of Redis. Only a daemon that uses it imports their class.
+            # The errors of Redis can't be named here, because only a daemon that uses Redis imports its library.
             self._warn_once(f"no notifications about incidents are sent at the moment: {error}")
             return
         self.ticked_s = self._monotonic()
@@ -201,6 +201,7 @@ class Dispatcher(Generic[R]):
                 await self._store.save(schedule.encode())
                 self._last_warning = ""
             except Exception as error:
+                # ``encode`` has cleared the flag. Set it again, so that the next save is not skipped.
                 schedule.has_changed = True
                 self._warn_once(f"the sent notifications can't be recorded, so some may be repeated: {error}")
 
@@ -214,7 +215,7 @@ class Dispatcher(Generic[R]):
         """Store what has been sent, and let another daemon send. Answers are awaited only for ``_STOP_S``."""
         self._is_stopped = True
         await self._wait_for(DeferredList(list(self._deliveries.values())), _STOP_S)
-        await self._wait_for(ensureDeferred(self._hand_over()), _SAVE_S)
+        await self._wait_for(ensureDeferred(self._hand_over()), _HAND_OVER_S)
 
     async def _hand_over(self) -> None:
         await self._save()

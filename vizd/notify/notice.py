@@ -91,6 +91,7 @@ class Notice(msgspec.Struct):
 
     :ivar level: its highest severity so far, as a result of ``level_of``; or ``ENDED``.
     :ivar lines: the body of a message about it.
+    :ivar outage: its shards without writes, with the number that receivers are told.
     :ivar is_ending: its problems are over.
     :ivar is_lost: it has ended because the log does not have it any more.
     :ivar has_timed_out: it has ended because a node was away for too long, and not by a recovery.
@@ -131,7 +132,7 @@ class Notice(msgspec.Struct):
 
     def alert_key(self, cluster_name: str | None) -> str:
         """Return the key of an alert for the present stake. Each daemon makes the same one."""
-        # The end is no new alert.
+        # ``ENDED`` is no severity, and has no key of its own. It gets that of the highest severity.
         level = min(self.level, CRITICAL)
         identity = [cluster_name, self.id, self.from_ms, level, self.outage.stops, self.may_have_lost_data]
         digest = hashlib.sha256(msgspec.json.encode(identity)).hexdigest()

@@ -91,8 +91,8 @@ class Outbox:
         concerns_users = is_outage or stake.may_have_lost_data
         is_planned = bool(notice.nodes) and situation.silenced_nodes.issuperset(notice.nodes) and not concerns_users
         # Problems that were over when a silence ended must not wake anybody while their incident waits to end.
-        was_over_in_time = knowledge.is_muted and notice.is_ending
-        is_muted = situation.is_silenced or is_planned or was_over_in_time
+        was_over_within_silence = knowledge.is_muted and notice.is_ending
+        is_muted = situation.is_silenced or is_planned or was_over_within_silence
         if is_muted != knowledge.is_muted:
             knowledge.is_muted = is_muted
             self._on_change()
@@ -128,7 +128,7 @@ class Outbox:
         """Process the result of the message of ``take``.
 
         :param retry_after_s: the pause that the receiver has asked for.
-        :raises ValueError: ``take`` has returned none.
+        :raises ValueError: no message is on its way.
         """
         message = self._sending
         if message is None:
@@ -182,6 +182,7 @@ class Outbox:
         knowledge = self._knowledge(notice)
         known = knowledge.confirmed
         if notice.level == ENDED:
+            # A pager learns of the end from ``_take_closing``. The alerts of a lost incident stay open.
             is_closed_instead = self._receiver.is_pager and not notice.is_lost
             if known.level == ENDED or is_closed_instead:
                 return None

@@ -11,9 +11,9 @@ import msgspec
 __all__ = ["MAX_RETRY_AFTER_S", "MAX_RETRY_S", "QUOTAS", "Pace", "Urgency"]
 
 _FIRST_RETRY_S = 1
-"""The delay after the first failure."""
+"""The delay after the first failure. It doubles with each further failure."""
 MAX_RETRY_S = 50
-"""It doubles with each further failure, up to this. So a receiver that works again is up to date within a minute."""
+"""The longest delay after a failure. So a receiver that works again gets its next attempt within a minute."""
 MAX_RETRY_AFTER_S = 600
 """A receiver may ask for a pause of this length. A longer one may be a mistake, and would hide an outage."""
 
@@ -41,7 +41,7 @@ QUOTAS = {
     Urgency.CRITICAL: Quota(burst=1, refill_s=300),
     Urgency.OUTAGE: Quota(burst=5, refill_s=300),
 }
-"""By the lowest urgency that may use them.
+"""The quotas of each receiver, by the lowest urgency that may use them.
 
 The last two are reserves. So warnings and ends can't delay the message about a critical incident, and other critical
 incidents can't delay the message about a stop of writes. The reserves refill slowly, so that a long series of incidents

@@ -52,7 +52,10 @@ class Receiver:
     """
 
     def __init__(self, url: str, line: int, cluster_name: str) -> None:
-        """:raises ValueError: Apprise does not accept the URL."""
+        """
+        :param cluster_name: is needed only for ``alert_key_v1``.
+        :raises ValueError: Apprise does not accept the URL.
+        """
         plugin = _load_plugin(url)
         if plugin is None:
             raise ValueError(
@@ -70,6 +73,7 @@ class Receiver:
         self._logged_in_plugin: Any = None
         """A plugin that is kept for the next message, because it has a session."""
         self._is_slow = False
+        """Whether an answer has ever timed out."""
         # A URL with an action of its own says what each message does, so the end is a message like the others.
         has_own_action = self._parameters.get("action", "map").lower() != "map" or "status" in self._parameters
         self.is_pager = self._pager is not None and not has_own_action
@@ -87,7 +91,7 @@ class Receiver:
         return self.fixed_alert or old_alert_key(_load_plugin(self._url), title, self._cluster_name)
 
     def send(self, message: Message) -> str | None:
-        """Send a message, and wait for the answer. Return why it has failed; ``None`` if it was sent."""
+        """Send a message as ``attempt`` does, but return only why it has failed; ``None`` if it has not."""
         return self.attempt(message).error
 
     def attempt(self, message: Message) -> Attempt:

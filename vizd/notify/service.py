@@ -80,6 +80,7 @@ class Notifier(Service):
         self._monotonic = monotonic
         self._wall_ms = wall_ms
         self._threads: dict[Receiver, Thread] = {}
+        """The thread of each message that is being sent, or that has timed out and may still be running."""
         self._locks = {receiver: DeferredLock() for receiver in receivers}
         self._stale_alarm = StaleAlarm(socket.gethostname())
         create_dispatcher = partial(
@@ -195,6 +196,7 @@ class Notifier(Service):
     def _report_dropped(self, receiver: Receiver, count: int) -> None:
         self.counts[_count_key(receiver, "dropped")] += count
         name = str(receiver)
+        # With ``about``, the rate of these lines is limited for each receiver separately.
         _logger.error("gave up sending {count} incidents to {receiver}", count=count, receiver=name, about=name)
 
     async def _send(self, receiver: Receiver, message: Message) -> Attempt:

@@ -84,12 +84,13 @@ NOTHING = Stake()
 
 
 class Outage(msgspec.Struct):
-    """The shards of an incident that take no writes. Bad news counts at once, and good news when it has lasted.
+    """The shards of an incident that take no writes. A first stop counts at once, and a recovery when it has lasted.
 
-    :ivar shards: the number that receivers are told. It changes when the real one has doubled, or halved.
+    :ivar shards: the number that receivers are told. It follows the real one at a reported stop, and when that has
+        doubled or halved.
     :ivar stops: how often a stop or a doubling was reported. Each time, receivers are alerted.
     :ivar current: the real number.
-    :ivar series: the number of stops that have followed each other closely.
+    :ivar series: the number of stops that have followed each other closely. A partial recovery also counts as one.
     :ivar longest_s: the length of the longest finished stop of the series.
     :ivar began_s: when the newest stop started.
     :ivar ended_s: when ``current`` last fell to 0.
@@ -168,7 +169,7 @@ class Outage(msgspec.Struct):
         wait_s = LONG_RECOVERY_S if self.keeps_stopping or is_ending else _RECOVERY_S
         if now_s - self.lower_s < wait_s:
             return False
-        # An outage that grows and shrinks is a loop too.
+        # A partial recovery continues the series, so that an outage that keeps growing and shrinking counts as a loop.
         if self.current:
             self.series += 1
         self.shards = self.current

@@ -25,8 +25,8 @@ class StaleAlarm:
     def __init__(self, host: str) -> None:
         self._host = host
         self._incident: Incident | None = None
-        self._current_since_ms: int | None = None
-        """Since when the log stores events again."""
+        self._storing_since_ms: int | None = None
+        """While the incident waits for its end: since when the log stores events again."""
 
     def resume(self, incident_id: str) -> None:
         """Continue the incident that an earlier daemon has left open. Its id ends with the time of its start."""
@@ -36,7 +36,7 @@ class StaleAlarm:
 
     @property
     def incidents(self) -> list[Incident]:
-        """The open incident in a list, or an empty one."""
+        """A list with the open incident; empty if there is none."""
         return [] if self._incident is None else [self._incident]
 
     def check(self, staleness: Staleness | None, now_ms: int) -> Incident | None:
@@ -46,7 +46,7 @@ class StaleAlarm:
         """
         if staleness is None:
             return self._check_end(now_ms)
-        self._current_since_ms = None
+        self._storing_since_ms = None
         if self._incident is None:
             if staleness.duration_ms < _OPENS_AFTER_MS:
                 return None
@@ -59,17 +59,17 @@ class StaleAlarm:
         """Return the last version of the incident, if the log has stored events again for long enough."""
         if self._incident is None:
             return None
-        if self._current_since_ms is None:
-            self._current_since_ms = now_ms
-        if now_ms - self._current_since_ms < _ENDS_AFTER_MS:
+        if self._storing_since_ms is None:
+            self._storing_since_ms = now_ms
+        if now_ms - self._storing_since_ms < _ENDS_AFTER_MS:
             return None
         ended = replace(
             self._incident,
             title=f"The daemon on {self._host} stores events again.",
             rest="Incidents of the time between may be missing.",
             open=False,
-            to_ms=max(self._current_since_ms, self._incident.from_ms),
-            headline=Headline(ended_ms=self._current_since_ms),
+            to_ms=max(self._storing_since_ms, self._incident.from_ms),
+            headline=Headline(ended_ms=self._storing_since_ms),
             advice=(),
         )
         self._incident = None

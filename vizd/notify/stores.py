@@ -1,7 +1,7 @@
 """The places in which the notifier keeps what the receivers have got: memory, a file, or Redis.
 
-A store also decides which daemon sends. Daemons that share a log in Redis take turns with a lease, so that each message
-is sent once. With the other stores, this daemon is always the sender.
+A store also decides which daemon sends. Daemons that share a log in Redis take turns with a lease, so that only one of
+them sends at a time. With the other stores, this daemon is always the sender.
 """
 
 import os
@@ -109,7 +109,7 @@ class MemoryStore(Store):
 class Memory:
     """What a process keeps when its daemon is replaced because Redis has lost the log.
 
-    :ivar origin: identifies this process as the holder of the lease, so the next daemon continues that.
+    :ivar origin: identifies this process as the holder of the lease, so that its next daemon keeps the lease.
     :ivar incidents: what was sent about the incidents of the log.
     :ivar staleness: what was sent about a log that stores nothing.
     """
@@ -155,7 +155,7 @@ class RedisStore(Store):
     def __init__(self, connection: Callable[[], Any], memory: Memory) -> None:
         """
         :param connection: returns the ``RedisConnection`` of the log.
-        :param memory: has a copy of the state while this daemon sends. So it outlasts a Redis that restarts empty.
+        :param memory: has a copy of the state while this daemon sends, for the case that Redis restarts empty.
         """
         self._copy = memory.incidents
         self._connection = connection
