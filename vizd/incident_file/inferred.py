@@ -111,10 +111,11 @@ class InferredWindows:
     def __init__(self, coverage: FileCoverage) -> None:
         self.skipped = 0
         self._names = {node.node: node.name for node in coverage.nodes}
-        self._quiet_nodes = [node.node for node in coverage.nodes if not node.received]
+        self._nodes_without_events = [node.node for node in coverage.nodes if not node.received]
         self._changes = deque(_stream_changes(coverage))
-        """Those that no window has yet."""
+        """The changes of streams that no window has yet."""
         self._covered_to_ms = max((span.to_ms for node in coverage.nodes for span in node.disconnected), default=0)
+        """The daemon has run at least until this time."""
         self._facets = Facets()
         self._decoders: dict[int, Decoder] = {}
         self._introduced_nodes: set[int] = set()
@@ -132,7 +133,8 @@ class InferredWindows:
         """
         # All publishers are registered before the first mark is made, because a mark says whether one is a watcher.
         publishing_nodes = [event["node"] for event in state if self._register_publisher(event)]
-        marks = [mark for node in (*self._quiet_nodes, *publishing_nodes) for mark in self._introduce(node)]
+        nodes = [*self._nodes_without_events, *publishing_nodes]
+        marks = [mark for node in nodes for mark in self._introduce(node)]
         draft = self._window(from_ms - 1, from_ms, reversed(state), restated=True)
         return replace(draft, marks=[*marks, *draft.marks])
 
@@ -151,6 +153,7 @@ class InferredWindows:
 
     def _empty_windows_until(self, to_ms: int) -> Iterator[WindowDraft]:
         """Yield windows as a daemon without events makes them: one a second, and one for each change of a stream."""
+        # Each call of ``_window`` moves ``_end_ms`` forward, and takes the changes up to the start of its window.
         while self._end_ms < to_ms:
             next_change_ms = self._changes[0].at_ms if self._changes else to_ms
             quiet_end_ms = min(self._end_ms + WindowBuilder.QUIET_MS, to_ms)

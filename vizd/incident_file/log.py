@@ -334,7 +334,10 @@ class FileLog(BaseLog):
         return Page(gap, page.windows, page.position)
 
     def _try_block(self, page: _GrowingPage, block: int, stop_seq: int, wanted: _Wanted) -> Position | None:
-        """Do the same as ``_read_block``. If windows are missing or damaged, return where reading can go on."""
+        """Add the wanted windows of a block to a page.
+
+        :return: ``None``; or, if windows are missing or damaged, the position at which reading can go on.
+        """
         header = self._headers[block]
         are_windows_missing = page.position.seq < header.before.seq
         if are_windows_missing:
@@ -374,6 +377,7 @@ def _summary_of(header: BlockHeader, index: int) -> StoredSummary:
 def _gap_page(start: Position, unreadable_until: Position, stop: Position, header: BlockHeader) -> Page:
     """Return a page that only has the gap for windows that are missing before a block, or damaged in it."""
     end = stop if stop.seq < unreadable_until.seq else unreadable_until
+    # Missing windows last until the block starts. Any other gap ends with its last window.
     to_ms = header.starts[0] if end == header.before else end.end_ms
     return Page(Gap.between(start, end, to_ms, "corrupt"), [], end)
 

@@ -1,6 +1,9 @@
 """Reads incident files: their undamaged items, and one sentence for each problem.
 
 Damage is no error. A file may be all that is left of an outage, so whatever can be read of it is used.
+
+An event in a file names its publisher only by a number. ``is_of_watcher`` tells from the content whether that was a
+watcher or a node.
 """
 
 import math

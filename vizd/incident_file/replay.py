@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 
 import grpc
 
-from vizd.client.address import Token
+from vizd.client.credentials import Token
 from vizd.client.publisher import Publisher
 from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread
@@ -77,7 +77,10 @@ class ReplayResult:
 
 
 class Replay:
-    """One replay of one incident."""
+    """One replay of one incident.
+
+    :ivar result: what has been published so far. It is complete when the future of ``start`` has ended.
+    """
 
     def __init__(
         self,
@@ -234,10 +237,12 @@ class Replay:
         except ValueError:
             self.result.skipped += 1
             return None
+        # A time can't be negative, and the daemon would replace 0 with its own time.
         event.ts_ms = max(1, event.ts_ms + self._shift_ms)
         if not is_of_watcher(item):
             return int(item["node"]), event
-        # As a node, the watcher would become a member of the cluster. So a node reports its requests itself.
+        # The watcher gets no stream, because it would become a member of the cluster. So each node reports its
+        # requests itself, and the watcher's troubles are left out.
         if event.HasField("requests"):
             return event.requests.node, event
         return None
