@@ -6,8 +6,8 @@ step makes the scheduled calls that are due, and collects the events that the pa
 These events are far fewer than the requested rate. *Readings*, such as fsyncs, make up the rest: the cluster earns
 *credit* as time passes, each event costs some, and a reading is added whenever the credit suffices for one.
 
-The same seed and start time give the same events, whatever the number and size of the time steps. There is no clock
-and no I/O here; ``runner`` adds both.
+The same seed and start time give the same events, however the time is divided into steps of up to ``MAX_STEP_MS``.
+There is no clock and no I/O here; ``runner`` adds both.
 """
 
 from collections.abc import Mapping, Set
@@ -162,7 +162,7 @@ class SimulatedCluster:
         initial state: each node alive, and the leader of each shard.
 
         :param to_ms: the new time, in milliseconds since the Unix epoch. If it is more than ``MAX_STEP_MS`` ahead, the
-            excess is skipped first, without events. If it is not ahead, nothing happens.
+            excess is skipped first, without events. If it is not ahead, no time passes.
         """
         scheduler = self._scheduler
         idle_ms = to_ms - scheduler.now_ms - MAX_STEP_MS

@@ -10,8 +10,7 @@ from typing import NoReturn
 
 import grpc
 
-from vizd.client.address import Token
-from vizd.client.credentials import first_token, tls_credentials
+from vizd.client.credentials import Token, first_token, tls_credentials
 from vizd.sim.cluster import MAX_NODES, MAX_RATE, MAX_SHARDS, MIN_RATE
 from vizd.sim.model.real_nodes.reporting import default_rate
 from vizd.sim.scenarios import DEFAULT_SCENARIO, SCENARIOS, possible_scenarios

@@ -13,7 +13,7 @@ from functools import partial
 
 import grpc
 
-from vizd.client.address import Token
+from vizd.client.credentials import Token
 from vizd.client.publisher import Publisher
 from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread

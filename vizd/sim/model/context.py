@@ -66,7 +66,7 @@ class Pace:
             """Return the interval at which an occurrence with so many events uses ``share`` of the rate."""
             return events * 1000 / (share * rate)
 
-        # Each interval is the one that looks natural, or a longer one that keeps to its share of the rate.
+        # In each ``max``, the first interval looks natural to a viewer, and the second limits the number of events.
         return cls(
             cycle_ms=max(30_000 / engines, interval_ms(_CYCLE_EVENTS, share=0.25)),
             election_ms=max(20, interval_ms(_ELECTION_EVENTS, share=0.15)),

@@ -87,7 +87,7 @@ class StorageEngine:
     :ivar is_busy: whether it is flushing, compacting, or under too many writes.
     :ivar is_behind: whether its compactions are far behind its writes.
     :ivar is_open: whether it is running, provided that its node is up.
-    :cvar compactor_type: a subclass may use another one.
+    :cvar compactor_type: the class of its compactor. A subclass may name another one.
     """
 
     compactor_type: type[Compactor] = Compactor
@@ -342,6 +342,7 @@ class StorageEngine:
         """Add a file to the ``files`` in L0, raise the pressure, and repeat this while the engine is behind."""
         if not self.is_behind:
             return
+        # The events about a file may be as frequent as those about stalls, which keep to their share of the rate.
         step_ms = max(_PILE_UP_MS, _PILE_UP_EVENTS * self._context.pace.stall_ms)
         self._set_pressure(min(_MAX_BACKLOG_PRESSURE, self._pressure + _BACKLOG_PRESSURE_STEP))
         if files < _MAX_L0_FILES:

@@ -106,7 +106,7 @@ class Membership:
         """Restart ``node`` in an orderly way: it gives up its shards, reports that it leaves, and returns later."""
 
         def depart() -> None:
-            # Another fault has hit the node during the handover.
+            # The cut-off of the handover has just ended. So a node that is still silent has another fault.
             if node in self._silent_nodes:
                 return
             observers = [other for other in self._nodes if other != node and self._reaches(other, node)]
@@ -114,7 +114,7 @@ class Membership:
             away_ms = self._context.rng.uniform(*_DEPARTED_MS)
             self._end_process(node, away_ms, then=lambda: None, crashed=False)
 
-        # While the node is cut off, its shards elect other leaders.
+        # While the node is cut off, its shards elect other leaders. The end of that is scheduled before ``depart``.
         self._add_for(self._cut_off_nodes, {node}, _HANDOVER_MS)
         self._context.scheduler.after(_HANDOVER_MS, depart)
 

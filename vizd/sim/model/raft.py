@@ -240,8 +240,8 @@ class RaftGroup:
         scheduler = self._context.scheduler
         majority = self.majority
         is_contended = scheduler.now_ms < self._contended_until_ms and len(majority) > 1
-        # It has become unreachable, or has lost its majority, since it asked for votes.
         if candidate not in majority:
+            # The candidate has become unreachable, or has lost its majority, since it asked for votes.
             self._start_election(candidate)
         elif is_contended:
             self._report_vote(candidate, voter=candidate)

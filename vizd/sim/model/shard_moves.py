@@ -62,7 +62,9 @@ class ShardMoves:
         """The shards whose move is planned, and not cut over yet."""
 
     def start_move(self, *, with_leadership: bool = False, torn: bool = False) -> None:
-        """Start to move a random shard that takes writes and is not moving. Do nothing during a network partition.
+        """Start to move a random shard that takes writes, and is neither moving nor behind.
+
+        Nothing happens if there is no such shard, or during a network partition.
 
         :param with_leadership: move the replica of the leader, or only the leadership if all nodes have a replica.
         :param torn: cut over before the snapshot is done, and repeat the move later.

@@ -17,7 +17,7 @@ _LARGEST_MINORITY = 20
 _CATCH_UP_MS = 6_000
 """The time in which a restarted node flushes what it has missed."""
 _MIN_TRANSFER_INTERVAL_MS = 200
-"""Then it gets its leaderships back, one at a time."""
+"""The shortest time between two transfers with which a restarted node gets its leaderships back."""
 _CRASHES = 5
 _QUICK_RESTART_MS = 500
 _CRASH_INTERVAL_MS = 6_000

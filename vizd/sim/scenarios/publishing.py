@@ -31,8 +31,9 @@ def _pause_uplink(cluster: ScenarioCluster, for_ms: float) -> None:
 
 def _shorten_buffers(cluster: ScenarioCluster) -> None:
     node_count = len(cluster.nodes)
-    # At the start each node reports at once which shards it leads, and the buffer has to hold that.
-    min_events = _SHORT_BUFFER_MIN_EVENTS + 2 * len(cluster.groups) // node_count
+    # At the start each node reports at once which shards it leads. The buffer has room for twice the average number.
+    room_for_leaders = 2 * len(cluster.groups) // node_count
+    min_events = _SHORT_BUFFER_MIN_EVENTS + room_for_leaders
     buffered_events = round(_SHORT_BUFFER_S * cluster.rate / node_count)
     for uplink in cluster.uplinks.values():
         uplink.max_buffered_events = max(min_events, buffered_events)

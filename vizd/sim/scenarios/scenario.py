@@ -68,7 +68,7 @@ class ScenarioCluster:
         """
         if not self.has_open_engine:
             raise LookupError("no running node has an open engine")
-        # Usually most engines run, so drawing again is faster than listing them.
+        # The loop ends, because at least one engine runs. Usually most do, so drawing is faster than listing them.
         while True:
             group = self.random_group()
             node = self.context.rng.choice(group.replicas)

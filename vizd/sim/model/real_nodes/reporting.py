@@ -16,7 +16,7 @@ from vizd.wire.vizd_pb2 import VizEvent
 __all__ = ["default_rate", "is_reported_by_real_nodes", "node_number", "pace_of_real_nodes", "raft_server_number"]
 
 _RATE_AT_REST = 25 / 3
-"""The events per second of one idle node."""
+"""The events per second of one idle node: 25 in a cluster of three."""
 _COMPACTION_KINDS = {"start", "finish", "bandit_selection", "bandit_reward"}
 """The kinds of Compaction events that real nodes report."""
 _READINGS_SHARE = 0.9
@@ -33,7 +33,9 @@ def default_rate(nodes: int) -> int:
 def pace_of_real_nodes(engines: int, shards: int, rate: int) -> Pace:
     """Return a pace with fewer flushes and stalls than ``Pace.for_cluster``, which leaves the readings their share."""
     pace = Pace.for_cluster(engines, shards, rate)
-    slowness = _PLANNED_OTHER_SHARE / (1 - _READINGS_SHARE)
+    # The intervals grow by the factor by which the share of the other events has to shrink.
+    real_other_share = 1 - _READINGS_SHARE
+    slowness = _PLANNED_OTHER_SHARE / real_other_share
     return replace(pace, cycle_ms=slowness * pace.cycle_ms, stall_ms=slowness * pace.stall_ms)
 
 
