@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 from typing import Any
 
+from cryptography.hazmat.primitives.asymmetric import rsa
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -56,6 +57,21 @@ class RenewalTests(SynchronousTestCase):
         shutil.copy(cert, self.cert)
         self.clock.advance(CHECK_S)
         self.assertEqual(self.grpc.cert, first)
+        shutil.copy(key, self.key)
+        self.clock.advance(CHECK_S)
+        self.assertEqual(self.grpc.cert, certificates_pem(cert))
+
+    def test_a_key_that_openssl_refuses_does_not_prevent_later_renewals(self) -> None:
+        self.start()
+        first = self.grpc.cert
+        short_key = rsa.generate_private_key(public_exponent=65_537, key_size=1_024)  # noqa: S505 -- to be refused
+        cert, key = self.authority.signed("localhost", key=short_key)
+        shutil.copy(cert, self.cert)
+        shutil.copy(key, self.key)
+        self.clock.advance(CHECK_S)
+        self.assertEqual(self.grpc.cert, first)
+        cert, key = self.authority.signed("localhost")
+        shutil.copy(cert, self.cert)
         shutil.copy(key, self.key)
         self.clock.advance(CHECK_S)
         self.assertEqual(self.grpc.cert, certificates_pem(cert))
