@@ -2,6 +2,8 @@
 
 A proxy appends the address of its own client to ``X-Forwarded-For`` or ``Forwarded``. What a client has sent in these
 headers comes before it. So they are read from the end, for as long as the address is that of a trusted proxy.
+
+The scheme has no such protection: if the proxy does not set one, the client can.
 """
 
 import ipaddress
@@ -38,7 +40,8 @@ class Client:
 
     :ivar address: its IP address.
     :ivar is_proxied: whether a trusted proxy has reported the address.
-    :ivar scheme: ``http`` or ``https``, as the client has sent the request; ``None``: no trusted proxy has reported it.
+    :ivar scheme: ``http`` or ``https``, if a request through a trusted proxy names one. The client may have chosen it,
+        so it is only a hint for messages to that client, and must not decide about access.
     """
 
     address: str
@@ -73,8 +76,8 @@ def is_trusted_proxy(trusted: Collection[Network], peer: str) -> bool:
 def find_client(trusted: Collection[Network], peer: str, headers: Callable[[str], Sequence[str]]) -> Client:
     """Return the client of a request.
 
-    If both headers are present and name different clients, a client has probably sent one of them, and the result is
-    the proxy itself.
+    If ``X-Forwarded-For`` and ``Forwarded`` name different clients, a client has probably sent one of them, and the
+    result has the address of the proxy itself.
 
     :param trusted: the addresses of the proxies.
     :param peer: the address that the request comes from.
@@ -88,16 +91,23 @@ def find_client(trusted: Collection[Network], peer: str, headers: Callable[[str]
     elements = list(islice(_last_elements(headers("forwarded")), MAX_PROXIES))
     forwarded = [element.get("for", "") for element in elements]
     x_forwarded_for = _last_entries(headers("x-forwarded-for"))
-    schemes = _last_entries(headers("x-forwarded-proto"))
-    if not schemes:
-        schemes = [element["proto"] for element in elements if "proto" in element]
+    x_forwarded_proto = _last_entries(headers("x-forwarded-proto"))
 
     clients = {_follow_proxies(proxy, chain, trusted) for chain in (x_forwarded_for, forwarded) if chain}
     client = clients.pop() if len(clients) == 1 else proxy
-    scheme = None
-    if schemes and schemes[0].lower() in ("http", "https"):
-        scheme = schemes[0].lower()
-    return Client(str(client), is_proxied=client != proxy, scheme=scheme)
+    return Client(str(client), is_proxied=client != proxy, scheme=_nearest_scheme(x_forwarded_proto, elements))
+
+
+def _nearest_scheme(x_forwarded_proto: Sequence[str], elements: Sequence[dict[str, str]]) -> str | None:
+    """Return the nearest scheme in ``X-Forwarded-Proto``, or else in ``Forwarded``; ``None`` unless it is HTTP(S).
+
+    The scheme is only a hint. So unlike the address, it may come from any entry, and the two headers need not agree.
+    """
+    schemes = x_forwarded_proto or [element["proto"] for element in elements if "proto" in element]
+    if not schemes:
+        return None
+    scheme = schemes[0].lower()
+    return scheme if scheme in ("http", "https") else None
 
 
 def _follow_proxies(proxy: Address, chain: Sequence[str], trusted: Collection[Network]) -> Address:
@@ -145,15 +155,18 @@ def _last_elements(lines: Sequence[str]) -> Iterator[dict[str, str]]:
         reversed_text = line[::-1][:chars_left]
         is_truncated = len(reversed_text) < len(line)
         offset = 0
-        while offset < len(line):
+        has_more = True
+        while has_more:
             match = _REVERSED_ELEMENT.match(reversed_text, offset)
             # In a truncated line, only a comma proves that the element is complete.
             if match is None or (is_truncated and not match["comma"]):
                 yield {}
                 return
-            offset = match.end()
             if match["element"].strip():
                 yield _parse_parameters(match["element"])
+            # A match ends after a comma, or at the end of the text.
+            has_more = bool(match["comma"])
+            offset = match.end()
         chars_left -= len(reversed_text)
 
 
