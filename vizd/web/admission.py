@@ -58,7 +58,7 @@ def is_loopback(host_header: str | None) -> bool:
 
 @dataclass(slots=True, eq=False)
 class Admission:
-    """The access rules, and how many requests were refused.
+    """Decides whether an HTTP request is accepted. Each ``check_`` method applies one rule, and raises ``Refused``.
 
     :ivar interfaces: the addresses that the daemon listens on.
     :ivar hosts: the allowed hosts besides loopback and ``interfaces``, in lower case.
@@ -66,6 +66,9 @@ class Admission:
     :ivar tokens: the valid tokens; ``None``: no token is needed.
     :ivar trusted_proxies: the addresses of proxies that report the addresses of their clients.
     :ivar refusals: the number of refused requests, by ``Refused.code``. Whoever sends a refusal counts it here.
+    :ivar failed_tokens: limits the invalid tokens of each client.
+    :ivar request_rates: limits the requests of each client.
+    :ivar loopback_request_rates: replaces ``request_rates`` where ``LOOPBACK_FACTOR`` applies.
     """
 
     interfaces: Sequence[str] = ()
@@ -110,12 +113,12 @@ class Admission:
         listens_on_all_addresses = not _WILDCARDS.isdisjoint(self.interfaces)
         return listens_on_all_addresses and _is_address(host)
 
-    def check_rate(self, peer: str) -> None:
-        """Count a request from the address ``peer``, and check its rate.
+    def check_rate(self, client: str) -> None:
+        """Count a request of the client with this address, and check its rate.
 
         :raises Refused: 429.
         """
-        network = client_network(peer)
+        network = client_network(client)
         may_be_local_proxy = network in LOOPBACK_NAMES and not self.trusted_proxies
         rates = self.loopback_request_rates if may_be_local_proxy else self.request_rates
         if not rates.try_acquire(network):
@@ -123,10 +126,11 @@ class Admission:
                 429, "rate", "too many requests from this address: send fewer a second", rates.retry_after_s()
             )
 
-    def check_token(self, authorizations: Sequence[str], peer: str) -> None:
-        """Check the token of a request from the address ``peer``.
+    def check_token(self, authorizations: Sequence[str], client: str) -> None:
+        """Check the token of a request.
 
         :param authorizations: the tokens of the request, each as ``Bearer TOKEN``. There must be exactly one.
+        :param client: the address under which an invalid token is counted.
         :raises Refused: 401, or 429 if the address has sent too many invalid tokens.
         """
         if self.tokens is None:
@@ -135,7 +139,7 @@ class Admission:
             return
         # A request without a token guesses nothing, so it does not count as a failure.
         if authorizations:
-            is_within_limit = self.failed_tokens.record_failure(peer)
+            is_within_limit = self.failed_tokens.record_failure(client)
             if not is_within_limit:
                 text = "too many invalid tokens from this address"
                 raise Refused(429, "wrong_tokens", text, self.failed_tokens.retry_after_s())
@@ -157,7 +161,7 @@ class Admission:
         """Check the Origin header.
 
         :param origin: its value; ``None``: the request has none, as those of programs, and is allowed.
-        :param peer: the address that the request comes from.
+        :param peer: the address that the connection comes from. Behind a proxy it is that of the proxy, not the client.
         :raises Refused: 403.
         """
         if origin is None:

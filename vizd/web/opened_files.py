@@ -26,9 +26,9 @@ __all__ = ["OpenedFiles", "ServedFile", "report_unreadable"]
 _MAX_FILES = 16
 """With more opened files, the least recently used one is closed."""
 _MAX_BYTES = 128 * 1024 * 1024
-"""The same limit for their size in memory. About six of the largest files fit."""
+"""The same limit for their size in memory. About six of the largest files that the archive writes fit."""
 _IDLE_S = 120
-"""A file without requests and WebSockets is closed after one to two times this long."""
+"""The time between two checks. A check closes the files that have no WebSocket, and no request since the last one."""
 
 
 class ServedFile(Protocol):

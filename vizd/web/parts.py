@@ -44,7 +44,7 @@ OUTSIDE = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DaemonParts:
-    """Each endpoint receives this object, and reads what it needs.
+    """What the endpoints answer from: one log with its folds and readers, and the status of the daemon that serves it.
 
     The fields from ``coverage`` to ``availability`` are folds: what the daemon has computed from the log.
 

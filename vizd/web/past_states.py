@@ -101,7 +101,7 @@ class PastStates:
             page = await self._log.read_page(projection.position, position, lambda _: True, PAGE_LIMITS)
             if page.gap and page.gap.reason == "trimmed":
                 raise LookupError(f"window {position.seq} has been trimmed")
-            # Any other gap is damage, which stays. The state goes on without those windows.
+            # Any other gap is damage, so the state goes on without those windows. Such a page has no others.
             if page.gap:
                 projection.skip_unreadable(page.position)
             for window in page.windows:

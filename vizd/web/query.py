@@ -148,9 +148,9 @@ class Query:
 
         # Older versions read every number as milliseconds. A request that they accepted must not become an error, so
         # its range is empty if only the conversion of seconds has put `from` after `to`.
-        is_from_in_seconds = self[_FROM_AS_GIVEN] != from_ms
-        is_to_in_ms = self[_TO_AS_GIVEN] == to_ms
-        if is_from_in_seconds and is_to_in_ms and from_ms // 1_000 <= to_ms:
+        given_from = self[_FROM_AS_GIVEN] or 0
+        given_to = self[_TO_AS_GIVEN] or 0
+        if given_from <= given_to:
             return from_ms, from_ms
         raise ValueError(f"from: {from_ms} is after to, {to_ms}: use a from that is not after to")
 

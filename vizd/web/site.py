@@ -41,6 +41,8 @@ _PASSWORD_SCHEMES = ("basic ", "digest ", "negotiate ", "ntlm ")
 """An ``Authorization`` header that starts with one of these is meant for a proxy."""
 _HSTS = b"max-age=86400"
 """How long a browser insists on TLS. Only a day, because this applies to all ports of a host, also those without it."""
+_PREFLIGHT_MAX_AGE_S = 600
+"""How long a browser reuses the answer to a preflight request. By default, it would ask again after 5 s."""
 
 _logger = Logger("vizd.site")
 """For refusals, which are the same for all endpoints."""
@@ -67,7 +69,7 @@ def send_body(request: Request, content_type: bytes, body: bytes) -> bytes:
 
 
 def peer_address(request: Request) -> str:
-    """Return the IP address that ``request`` comes from: that of its client, or of the last proxy."""
+    """Return the IP address that ``request`` comes from: that of its client, or of the nearest proxy."""
     # The address of a Unix socket has no host.
     return str(getattr(request.getClientAddress(), "host", ""))
 
@@ -162,7 +164,7 @@ class Endpoint(Resource):
             raise Refused(400, "host", f"the request has {len(hosts)} Host headers: send one, as RFC 9112 requires")
         host = hosts[0]
         self._admission.check_host(host)
-        # Before the other checks, so that a page of an allowed origin can show their refusals.
+        # Before the remaining checks, so that a page of an allowed origin can show their refusals.
         self._check_origin(request, host)
         if request.isSecure() and not is_loopback(host):
             request.setHeader(b"Strict-Transport-Security", _HSTS)
@@ -191,7 +193,7 @@ class Endpoint(Resource):
         request.setHeader(b"Allow", _METHODS)
         request.setHeader(b"Access-Control-Allow-Methods", _METHODS)
         request.setHeader(b"Access-Control-Allow-Headers", b"authorization, accept")
-        request.setHeader(b"Access-Control-Max-Age", b"600")
+        request.setHeader(b"Access-Control-Max-Age", b"%d" % _PREFLIGHT_MAX_AGE_S)
         # A body, even an empty one, would add a Content-Length, which a 204 must not have.
         request.finish()
         return NOT_DONE_YET

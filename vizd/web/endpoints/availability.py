@@ -79,7 +79,7 @@ class AvailabilityEndpoint(ApiEndpoint):
         return min(from_ms, to_ms), to_ms
 
     def _present_ms(self) -> int:
-        """Return the latest end of a range: the end of the log, or the clock if the daemon is stale or has no log yet.
+        """Return the latest end of a range: the end of the log, or now if the log is empty or the daemon is stale.
 
         Time after the end of the log counts as not known. That is right only for a stale daemon; any other is about to
         store its next window.

@@ -114,7 +114,10 @@ class ExportEndpoint(_DownloadEndpoint):
 
 
 class IncidentFileEndpoint(_DownloadEndpoint):
-    """Sends the file of an incident: from the log, or from the archive if the log lacks it or a part is requested."""
+    """Sends the file of an incident: from the log, or from the archive if the log lacks it or a part is requested.
+
+    An incident that is not in the archive has no parts. Its whole file is sent, even if a part is requested.
+    """
 
     operation = Operation(
         path="/api/incidents/{id}/file",

@@ -56,6 +56,8 @@ __all__ = [
 _FINDINGS_PER_SLICE = 20
 _SHARDS_PER_SLICE = 500
 
+_INCLUSIVE_TO = instant("to")
+"""Not ``TO``, whose description excludes the end of the range: an incident that starts at this time is listed."""
 _OPEN = flag("open", "true: only open incidents")
 ID = Parameter("id", FORMATS[Format.INCIDENT_ID], "the `id` of an incident", str)
 
@@ -104,7 +106,7 @@ class IncidentsEndpoint(SlicedEndpoint):
         path="/api/incidents",
         name="incidents",
         summary="What has happened in the cluster: findings that belong together, and a summary",
-        parameters=(FROM, instant("to"), AT, _OPEN),
+        parameters=(FROM, _INCLUSIVE_TO, AT, _OPEN),
         schemas={
             "Incidents": object_with(
                 {"summary": ref("ClusterSummary"), "incidents": array(ref("Incident"))}, STALE | OUTSIDE

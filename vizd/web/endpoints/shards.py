@@ -93,8 +93,10 @@ class ShardsEndpoint(PacedEndpoint):
         now_ms = self.parts.now_ms()
         at_ms = now_ms if requested_ms is None else min(requested_ms, now_ms)
         is_present = at_ms == now_ms
-        # An empty log refuses no time, and no log refuses the present.
-        oldest_ms = min(self.parts.log.oldest_start_ms or at_ms, now_ms)
+        # An empty log counts as starting at the requested time, so that the request is answered.
+        log_start_ms = self.parts.log.oldest_start_ms or at_ms
+        # A request for the present is answered even if the clock was set back to before the log.
+        oldest_ms = min(log_start_ms, now_ms)
 
         if at_ms < oldest_ms:
             raise Refused(410, "gone", f"at: the log no longer contains this time: the oldest is {oldest_ms}")

@@ -16,7 +16,7 @@ from vizd.stream.budget.conflated_stream import ConflatedStreams
 __all__ = ["BudgetWaker"]
 
 CHECK_EVERY_S = 0.1
-"""A shorter time would send waiting events sooner, but wake all clients more often. This one is longer than a window
+"""A shorter time would send waiting events sooner, but wake all clients more often. This time is longer than a window
 of the default length, so a busy log has grown at each check."""
 
 

@@ -106,8 +106,8 @@ class _ProtocolSocket:
     def resumeProducing(self) -> None:
         """The buffer of the transport is empty.
 
-        The dashboard is told only after the reactor has polled the sockets. It would fill the socket again at once,
-        which stops the reading, and the messages of the client would never be read.
+        The dashboard is told only after the reactor has polled the sockets. Otherwise it would fill the socket again at
+        once, which stops the reading, and the messages of the client would never be read.
         """
         self._is_full = False
         self.set_reading(is_reading=True)

@@ -72,8 +72,8 @@ class ClientReads:
         """Read what ``cursor`` needs when the scheduler allows it."""
         try:
             await self._read_scheduler.schedule_read(_urgency_of(cursor))
-            # Another client may have read the same data meanwhile. The session then sends it now, so that this turn
-            # can serve the cursor's next request.
+            # The request is gone if another client has read the same data meanwhile. ``on_read`` then sends that data,
+            # after which the cursor may have a new request for this turn.
             if not cursor.next_request():
                 self._on_read()
             request = cursor.next_request()

@@ -20,7 +20,7 @@ __all__ = ["DaemonServices"]
 
 @dataclass(frozen=True, slots=True)
 class DaemonServices:
-    """Each ``Dashboard`` receives this object, and uses what it needs.
+    """One log, and what its WebSocket clients share so that the work for a window is not repeated for each of them.
 
     :ivar frames: the encoded frames that clients share.
     :ivar conflated_streams: the streams that clients with a budget share.
