@@ -335,7 +335,7 @@ class Vizd(MultiService):
             from vizd.daemon.node_handover import NodeHandover
 
             node_handover = NodeHandover(shared.log, shared.folds, self._coalescer.tick, self._reactor)
-            # During a stall, this daemon does not know which nodes publish to the others.
+            # During a stall, this daemon does not know which nodes publish to the others, so it refuses to answer.
             describe_members = queries.list_members
         ingest = IngestService(
             registry=self._registry,
@@ -432,7 +432,7 @@ class Vizd(MultiService):
         return HttpService(factory, config.interface, config.port, self._reactor)
 
     def _left_by_nodes(self, select_limit: int) -> float:
-        """Return what the nodes leave of a limit of the select reactor; infinity with any other reactor."""
+        """Return a connection limit of the select reactor, less the streams of nodes; infinity with other reactors."""
         if not uses_select(self._reactor):
             return math.inf
         return select_limit - len(self._registry.streams)

@@ -18,7 +18,7 @@ from vizd.eventlog.interfaces import ILog, as_stalling
 from vizd.messages.incidents import Stale
 from vizd.verdicts.phrases import duration_text
 
-__all__ = ["STALE_AFTER_CHECKS", "Staleness", "StalenessMonitor"]
+__all__ = ["Staleness", "StalenessMonitor"]
 
 _logger = Logger("vizd.staleness")
 

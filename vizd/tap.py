@@ -94,7 +94,7 @@ class Options(UsageOptions):
             _report_check_and_exit(self.config)
         twistd = self.parent
         if twistd is not None and twistd.get("nodaemon") and not _has_pid_file_option(sys.argv):
-            # In the foreground, write no PID file: the directory can be read-only, or have that of another daemon.
+            # In the foreground, write no PID file: the directory can be read-only, or shared with another daemon.
             twistd["pidfile"] = ""
 
 
@@ -125,7 +125,7 @@ def makeService(options: Options, reactor: Any = None) -> IService:
     _import_used_modules(config)
     if reactor is None:
         reactor = running_reactor
-        # By default its timers use the wall clock, and stop for as long as that was set back.
+        # By default its timers use the wall clock. If that were set back by an hour, none would fire for an hour.
         reactor.seconds = time.monotonic
     sys.excepthook = partial(_print_error_and_exit, with_trace=config.log_level == "debug")
     _log_variables()

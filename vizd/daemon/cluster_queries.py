@@ -52,12 +52,13 @@ class ClusterQueries:
     def describe_members(self) -> list[ClusterMember]:
         """Return the members for a watcher. During a stall, bring them up to date from the open streams.
 
-        Without an answer, a watcher could publish for no node, and the log would later show an outage. This is only
-        right if no other daemon writes to the log, because the streams of that daemon are not known here.
+        A watcher that gets no answer can't publish for any node, and the log would later show an outage.
+
+        Use this method only if no other daemon writes to the log: the streams of another daemon are not known here.
         """
         if self.current_stall() is None:
             return self._stored_members()
-        unstored_ms = max(0, self.wall_ms() - self.folds.cluster.time.now_ms)
+        since_last_window_ms = max(0, self.wall_ms() - self.folds.cluster.time.now_ms)
         members = []
         for member in self._stored_members():
             stream = self.registry.streams.get(member.publisher.node)
@@ -65,7 +66,7 @@ class ClusterQueries:
                 members.append(ClusterMember(stream.known.publisher, member.label, is_talking=True, heard_ms_ago=0))
             # A member without a talking stream is left out if it has never published.
             elif member.heard_ms_ago is not None:
-                heard_ms_ago = member.heard_ms_ago + unstored_ms
+                heard_ms_ago = member.heard_ms_ago + since_last_window_ms
                 members.append(replace(member, is_talking=False, heard_ms_ago=heard_ms_ago))
         return members
 

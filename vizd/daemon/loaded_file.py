@@ -80,6 +80,7 @@ def load_path(name: str) -> LoadedFile:
             try:
                 next(steps)
             except StopIteration as done:
+                # The generator has ended, and this is its result.
                 loaded: LoadedFile = done.value
                 return loaded
 
@@ -97,7 +98,7 @@ def load(file: BinaryIO, max_bytes: int = MAX_FILE_BYTES) -> Steps[LoadedFile]:
         try:
             return (yield from _load_with_folds(content, content.header))
         except (ValueError, LookupError, TypeError, OverflowError) as error:
-            # The last three come from values that no daemon writes.
+            # Errors other than ``ValueError`` come from values that no daemon writes.
             content.reader.report(f"the verdicts of the daemon cannot be read ({error})")
     return (yield from _load_without_folds(content))
 

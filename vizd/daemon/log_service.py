@@ -81,8 +81,8 @@ def _restore_folds(folds: Folds, log: "DiskLog", max_age_ms: int) -> None:
         has_keyframe = history.position.seq > 0
         if has_keyframe:
             folds.restore(history.position, history.newest_pieces, history.pieces_by_keyframe)
-        # The log was trimmed to its present start at this time, so only later windows may trim the folds to it. If
-        # the folds forgot the past earlier than before the restart, a finding could close and open again as a new one.
+        # The folds must not be trimmed earlier than they were before the restart: a finding could close, and open again
+        # as a new one. So only the windows after the log's last trim tell the folds where the log now starts.
         trimmed_at_ms = (log.oldest.end_ms or 0) + max_age_ms
         for window in history.windows():
             oldest_ms = log.oldest_start_ms if window.end_ms > trimmed_at_ms else None

@@ -19,7 +19,7 @@ from vizd.eventlog.window import Window
 __all__ = ["RELEASE_BYTES", "MemoryRelease", "find_malloc_trim"]
 
 SEAL_INTERVAL_S = 0.02
-"""Compressing a block takes about 3 ms, so this uses a sixth of the reactor's time until the rest is compressed."""
+"""Compressing a block takes about 3 ms, so with this pause it uses about an eighth of the reactor's time."""
 RELEASE_BYTES = 16 << 20
 """Memory is returned in pieces of about this size. One takes about 3 ms, in which no event is sent."""
 LAST_RELEASE_BYTES = 1 << 20

@@ -6,13 +6,14 @@ that they have disconnected.
 """
 
 from collections.abc import Callable, Iterable
-from typing import Any
+from typing import Any, NoReturn
 
 from twisted.application.service import Service
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.internet.defer import TimeoutError as DeferredTimeout
 from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
+from twisted.python.failure import Failure
 
 from vizd.daemon.log_service import disconnect_mark, stored_publishers
 from vizd.eventlog.redis.connection import RedisError
@@ -77,7 +78,8 @@ class NodeHandover:
         return list(stored_publishers(self._folds, publisher.node))
 
     @staticmethod
-    def _raise_timeout(failure: Any) -> Any:
+    def _raise_timeout(failure: Failure) -> NoReturn:
+        """Turn a timeout or a cancellation into a ``CallError``. Any other failure is raised as it is."""
         failure.trap(DeferredTimeout, CancelledError)
         raise CallError("UNAVAILABLE", f"received no answer about this node from Redis within {CLAIM_TIMEOUT_S:g} s")
 
