@@ -64,7 +64,7 @@ class RenewalTests(SynchronousTestCase):
     def test_a_key_that_openssl_refuses_does_not_prevent_later_renewals(self) -> None:
         self.start()
         first = self.grpc.cert
-        short_key = rsa.generate_private_key(public_exponent=65_537, key_size=1_024)  # noqa: S505 -- to be refused
+        short_key = rsa.generate_private_key(public_exponent=65_537, key_size=1_024)
         cert, key = self.authority.signed("localhost", key=short_key)
         shutil.copy(cert, self.cert)
         shutil.copy(key, self.key)
