@@ -140,7 +140,10 @@ class Rule:
 
     The following attributes decide how the problems of a rule become incidents:
 
-    :cvar precedence: its problems explain those of rules with a higher number, and so give an incident its name.
+    :cvar precedence: its problems explain those of rules with a higher number, and so give an incident its name. Only
+        the order matters, and causes come before their effects. 1 to 9: data may be lost. 10 to 19: nodes fail or are
+        away. 20 to 29: their storage is slow or fails. 30 to 39: leaders change often. 40 to 49: writes fail. Rules
+        with the default come last.
     :cvar is_absence: its problems are nodes that are away. The incident takes its title from their verdicts.
     :cvar absence_kinds: the kinds of ``Absence`` for which its advice fits.
     :cvar is_sign_of_partition: a partition explains its problems, whatever the precedence.

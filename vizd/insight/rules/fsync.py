@@ -12,7 +12,8 @@ __all__ = ["FsyncStopped", "SlowFsync"]
 _MAX_READ_S = 10
 """If the log has paused, only this many seconds before its next window are checked, which limits the work."""
 _MAX_PAUSE_MS = 5_000
-"""A case without a finding lapses after this time without a slow fsync. So a single slow fsync opens no finding."""
+"""A case without a finding lapses after this time without a slow fsync. The default of ``after_s`` is longer, so that a
+single slow fsync opens no finding by default."""
 _LAPSES_AFTER_MS = 60_000
 """A finding closes if the node has no fsync at all for this time. So it outlasts a short pause of the writes."""
 
@@ -51,7 +52,7 @@ class FsyncStopped(NodeRule):
     closes_when = "It reports an fsync; or it is not up any more."
     limitations = "The rule finds nothing if the fsyncs of all nodes have stopped."
     inputs = ("Wal.Fsync",)
-    # By this time, a node that sends nothing at all no longer counts as up, and so gets no finding from this rule.
+    # After 7 s, a node that sends nothing at all no longer counts as up, and so gets no finding from this rule.
     thresholds = (after_s(7),)
 
     def process_second(self) -> None:

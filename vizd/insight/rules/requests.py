@@ -30,7 +30,8 @@ _STEADY_MS = 30_000
 _PERCENT_STEP = 10
 """For the same reason, a share is rounded down to a multiple of this, unless the result would be 0."""
 _MAX_PAUSE_MS = 4_000
-"""A case without a finding lapses after this time without failures. So a single failed request opens no finding."""
+"""A case without a finding lapses after this time without failures, or later if its node is slow. The default of
+``after_s`` is longer, so that a single failed request opens no finding by default."""
 _REPORT_MARGIN_MS = 2_000
 """The next report of a slow node may be this much later than its last interval suggests."""
 _LAPSES_AFTER_MS = 60_000
@@ -58,6 +59,17 @@ class _Counts(NamedTuple):
         return 100 * self.failed // self.answered
 
 
+def _waiting_time_ms(failed: int, interval_ms: int) -> int:
+    """Return how long a case without a finding waits for further failures, after ``failed`` in ``interval_ms``."""
+    interval_s = interval_ms / 1_000
+    are_failures_rare = failed < interval_s
+    if are_failures_rare:
+        return _MAX_PAUSE_MS
+    # At least one request per second fails. The case has to last until the next report, even if the node is slow.
+    next_report_ms = interval_ms + _REPORT_MARGIN_MS
+    return max(_MAX_PAUSE_MS, next_report_ms)
+
+
 class _StatedShare(NamedTuple):
     """The percentage in the sentences about a node, and when it was last taken from a measurement."""
 
@@ -68,7 +80,8 @@ class _StatedShare(NamedTuple):
 class _Shares:
     """The share of failed requests that the sentences state for each node.
 
-    A stated share rises slowly, so that the sentence does not flicker. It falls at once, so that "at least" stays true.
+    A higher share is stated only after ``_STEADY_MS``, and a lower one at once. The rules call ``update`` only when
+    they report their condition. So while the share is below their limit, an open finding keeps the last one above it.
     """
 
     def __init__(self, rule: Rule) -> None:
@@ -263,19 +276,11 @@ class RequestsFailing(NodeRule):
             detail = f"Requests fail on {name}: {share} of the {counts.operations}."
             # No values, because ``wording`` would present the percentage as a share of all requests.
             values = {}
-        lapses_after_ms = self._lapses_after_ms(event, counts)
+        if self.cases.is_problem(subject):
+            lapses_after_ms = _LAPSES_AFTER_MS
+        else:
+            lapses_after_ms = _waiting_time_ms(counts.failed, event.data["interval_ms"])
         self.cases.report_condition(subject, detail, values=values, lapses_after_ms=lapses_after_ms)
-
-    def _lapses_after_ms(self, event: Event, counts: _Counts) -> int:
-        """Return how long the case of a node lasts after this report, unless further failures are reported."""
-        if self.cases.is_problem({"node": event.subject_node}):
-            return _LAPSES_AFTER_MS
-        interval_ms = event.data["interval_ms"]
-        has_failure_per_second = counts.failed * 1_000 >= interval_ms
-        # A slow node reports rarely. If its failures are frequent, the case has to last until its next report.
-        if has_failure_per_second:
-            return max(_MAX_PAUSE_MS, interval_ms + _REPORT_MARGIN_MS)
-        return _MAX_PAUSE_MS
 
     def _count(self, event: Event, operations: _Operations | None = None) -> _Counts:
         """Count the requests of a report: all of them, or only its writes or its reads."""

@@ -156,21 +156,21 @@ class _TimeAtRisk(NamedTuple):
 
     Short times at risk add up, because nodes that crash after each start never fail for long.
 
-    :ivar waited_ms: the collected time at ``changed_ms``.
+    :ivar collected_ms: the collected time at ``changed_ms``.
     :ivar changed_ms: when the status of the shard last changed.
     :ivar is_at_risk: the shard has been at risk since ``changed_ms``.
     """
 
-    waited_ms: int
+    collected_ms: int
     changed_ms: int
     is_at_risk: bool
 
-    def waited_until(self, now_ms: int) -> int:
+    def collected_until(self, now_ms: int) -> int:
         """Return the collected time at a later instant. Each second without a risk subtracts half a second."""
         passed_ms = now_ms - self.changed_ms
         if self.is_at_risk:
-            return self.waited_ms + passed_ms
-        return max(0, self.waited_ms - passed_ms // 2)
+            return self.collected_ms + passed_ms
+        return max(0, self.collected_ms - passed_ms // 2)
 
 
 class ShardAtRisk(Rule):
@@ -214,23 +214,23 @@ class ShardAtRisk(Rule):
         before = self._times.get(status.shard)
         if before is None and not status.at_risk:
             return 0
-        waited_ms = before.waited_until(now_ms) if before else 0
+        collected_ms = before.collected_until(now_ms) if before else 0
         # After an outage the time starts from zero. Late suspicions would otherwise open another finding at once.
         if not status.at_risk and self.cases.is_problem({"shard": status.shard}):
-            waited_ms = 0
-        if waited_ms or status.at_risk:
-            self._times.set_newest(status.shard, _TimeAtRisk(waited_ms, now_ms, status.at_risk))
+            collected_ms = 0
+        if collected_ms or status.at_risk:
+            self._times.set_newest(status.shard, _TimeAtRisk(collected_ms, now_ms, status.at_risk))
         else:
             del self._times[status.shard]
-        return waited_ms
+        return collected_ms
 
     def process_shard_status(self, status: ShardStatus) -> None:
         subject = {"shard": status.shard}
-        waited_ms = self._update_time(status)
+        collected_ms = self._update_time(status)
         if status.at_risk:
             risk = "may fail to take writes" if status.writes_reason == "failing" else "probably takes no writes"
             detail = f"Shard {status.shard} {risk}. {status.writes_detail}"
-            self.cases.report_condition(subject, detail, since_ms=self.cluster.time.now_ms - waited_ms)
+            self.cases.report_condition(subject, detail, since_ms=self.cluster.time.now_ms - collected_ms)
             return
         # As in ``_ShardRule``, this saves the work for thousands of shards without a case.
         if not self.cases:

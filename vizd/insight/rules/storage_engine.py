@@ -84,7 +84,7 @@ class StallWithoutCompaction(NodeRule):
         self._running: Subjects[_Engine, dict[int, int]] = self.create_subjects(
             "running", tuple[_Engine, dict[int, int]]
         )
-        """The levels of each engine that have a compaction, with the time of its last event. There are at most 256."""
+        """When each running compaction was last reported: by engine, then by level, of which there are at most 256."""
         self._failing: Subjects[_Engine, set[int]] = self.create_subjects("failing", tuple[_Engine, set[int]])
         """The levels whose last compaction has failed. The next compaction counts only once it makes progress."""
         self._flushed_ms: Subjects[_Engine, int] = self.create_subjects("flushed_ms", tuple[_Engine, int])

@@ -47,7 +47,7 @@ class _Shard(msgspec.Struct, array_like=True):
 
     @property
     def newest_election(self) -> _Report | None:
-        """The first report of the election in the highest term."""
+        """The election in the highest term, as its first reporter has last reported it; ``None`` before the first."""
         return next(iter(self.elections.values()), None)
 
 
