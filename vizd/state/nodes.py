@@ -53,7 +53,8 @@ class Nodes:
     def fold_mark(self, mark: PublisherMark, now_ms: int | None = None) -> None:
         """Process the next mark of the log.
 
-        :param now_ms: the time of the log. It becomes ``Node.away_ms`` if the mark is a disconnect.
+        :param now_ms: the time of the log. It becomes ``Node.away_ms`` if the mark is a disconnect. With ``None``,
+            ``trim`` keeps the disconnected node.
         """
         publisher = mark.publisher
         known = self.get(publisher.node)

@@ -29,7 +29,7 @@ PIECE_ROWS = 256
 
 
 class _Header(msgspec.Struct, array_like=True, tag="place"):
-    """The three fields of ``View.position``, and the attributes of ``View`` with the other names."""
+    """The first three fields are those of ``View.position``. The others are attributes of ``View`` itself."""
 
     seq: int
     total_events: int

@@ -4,7 +4,8 @@
 - In the same term, a LeaderElected is the newest. A StepDown is the newest if it is from the node that was elected last
   in this term, or from the publisher of that election.
 - An event with a lower term is late and has no effect. But terms start again if a cluster is wiped, or does not store
-  them. So the event is the newest if each publisher of the higher term has restarted, or had disconnected before it.
+  its terms. So such an event is the newest after all if each publisher of the higher term has restarted, or had
+  disconnected before the time of the event.
 """
 
 from collections.abc import Callable, Mapping

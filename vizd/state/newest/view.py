@@ -200,9 +200,11 @@ def slices_oldest_first(view: View, count: int = SLICE_ENTRIES) -> Iterator[Slic
     of any size needs little memory.
     """
     sources = [_MergeSource(_ChainReader(chain_view, view.position.seq, count)) for chain_view in view.chains]
-    while sources:
+    while True:
         sources = [source for source in sources if source.refill()]
-        if not sources or any(not source.unmerged.facets for source in sources):
+        if not sources:
+            return
+        if any(not source.unmerged.facets for source in sources):
             # The next event of a class is not known yet, and it may be the oldest.
             yield _EMPTY
             continue

@@ -29,7 +29,7 @@ _NO_EVENTS = pack_counts([0] * len(TYPES))
 _MAX_WINDOW_S = 10
 """A window of up to this length shows that nothing happened until its end. In a longer one, the daemon was paused."""
 _WINDOWS_PER_ROUND = 100
-"""Each node is compacted at least once in about this many windows. All at once would delay one of them."""
+"""Each node is compacted at least once in about this many windows. To compact all in one window would take too long."""
 _NODE_BYTES = 2_000
 """The approximate memory size of a node without records."""
 

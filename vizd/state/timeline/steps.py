@@ -48,6 +48,7 @@ def steps_of(from_ms: int, to_ms: int, step_ms: int | None, width_at: Callable[[
     first_s = from_ms // 1_000
     width_s = width_at(first_s)
     # The first step can start before the range, where only wider records may be left. The step is then chosen again.
+    # Each repetition therefore has wider records than the one before, and the widest ones end the loop.
     while True:
         step_s = _choose_step_s(range_ms, step_ms, width_s)
         from_s = round_down(first_s, step_s)
