@@ -94,7 +94,7 @@ def _text(incident: Incident) -> str:
 
 
 class ShortHistoryWarning:
-    """A listener of the event log. It warns when lack of space starts to shorten the history, and says when it ends."""
+    """A listener of the event log that logs when a lack of space starts to shorten the history, and when that ends."""
 
     def __init__(self, log: ILog, configured_minutes: int) -> None:
         """:param configured_minutes: ``--buffer-minutes``."""

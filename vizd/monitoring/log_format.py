@@ -16,7 +16,7 @@ from twisted.logger import LogEvent, LogLevel, formatEvent
 __all__ = ["FORMATS", "level_of", "message_of"]
 
 MAX_MESSAGE_CHARS = 4_000
-"""Text from nodes and clients is cut before it is logged. This limit is for all other cases."""
+"""Any longer message is cut to this length. Callers already cut the text from nodes and clients, so this is rare."""
 MAX_TRACEBACK_CHARS = 20_000
 """Of a longer traceback the end is logged, which contains the cause. Deep recursion makes tracebacks long."""
 MAX_FIELDS = 30

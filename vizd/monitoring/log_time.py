@@ -1,7 +1,7 @@
 """Reports that the time of the log is ahead of the wall clock.
 
-The time of a log can't go back. If the clock is set back, the log only advances a little slower than it. Until the
-clock has caught up, all times that the daemon shows are wrong, also after a restart.
+The time of a log can't go back. If the clock is set back, the log only advances a little more slowly. Until the clock
+has caught up, all times that the daemon shows are wrong, also after a restart.
 """
 
 from collections.abc import Callable
@@ -20,7 +20,7 @@ _logger = Logger("vizd.clock")
 MAX_AHEAD_MS = 60_000
 """A smaller difference, as after a usual step by NTP, misleads nobody and is gone within minutes."""
 _RECOVERED_MS = MAX_AHEAD_MS // 2
-"""The problem is logged as over below this. With the same limit, a varying difference would start and end it often."""
+"""The problem is logged as over below this. At ``MAX_AHEAD_MS``, a varying difference would start and end it often."""
 
 
 class LogTimeCheck:

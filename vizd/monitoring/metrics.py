@@ -5,8 +5,8 @@ Those about the daemon itself are collected here, and those about the cluster in
 Metrics cause no work for each event. A scrape reads each client and each publisher once, and the totals of everything
 else from the counters of the other packages.
 
-All known values of a label exist from the start, with the value 0: Prometheus does not see the increase if a series
-starts with 1.
+Most series exist from the start, with the value 0, because Prometheus does not see the increase if a counter starts
+with 1. The series of a refusal reason appears only with its first refusal: the reasons are not listed here.
 """
 
 import math
