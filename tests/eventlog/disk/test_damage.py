@@ -7,12 +7,13 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 
+from twisted.internet.defer import ensureDeferred
 from twisted.internet.task import Clock
 from twisted.logger import capturedLogs, formatEvent
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.eventlog import killed_store
-from tests.support.eventlog.disk import opened_here
+from tests.support.eventlog.disk import HeldWorker, InlineWorker, opened_here
 from tests.support.eventlog.small_blocks import numbered_draft, seal_early
 from tests.support.eventlog.state_machine import Wanted, now
 from tests.support.processes import preloaded
@@ -207,6 +208,24 @@ class SingleDamageTests(DamageCase):
         self.change("UPDATE keyframes SET pieces = x'00' WHERE seq = ? AND part = 'state'", keyframe.position.seq)
         log = self.open()
         self.assertLess(now(log.read_keyframe(self.head)).position.seq, keyframe.position.seq)
+        now(log.close())
+
+    def test_an_earlier_keyframe_is_found_if_a_segment_starts_while_a_damaged_one_is_read(self) -> None:
+        log = self.open()
+        position = log.tail
+        damaged = now(log.read_keyframe(position))
+        now(log.close())
+        self.change("UPDATE keyframes SET pieces = x'00' WHERE seq = ? AND part = 'state'", damaged.position.seq)
+        log = DiskLog(self.directory, "here", 3_600_000, 1 << 30, Clock())
+        reader = HeldWorker()
+        log._start(InlineWorker(), [reader])
+
+        reading = ensureDeferred(log.read_keyframe(position))
+        for number in range(WINDOWS, 2 * WINDOWS):
+            log.append(numbered_draft(number))
+        while reader.jobs:
+            reader.go()
+        self.assertLess(self.successResultOf(reading).position.seq, damaged.position.seq)
         now(log.close())
 
     def test_damage_that_a_restart_skips_is_logged(self) -> None:

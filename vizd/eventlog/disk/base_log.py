@@ -82,7 +82,10 @@ class BaseDiskLog(BaseLog):
 
     async def read_keyframe(self, position: Position) -> Keyframe:
         """Return the newest keyframe at or before ``position`` that is neither damaged nor deleted in the meantime."""
-        for keyframe in self._keyframes_before(position):
+        # A list, because segments can be added and trimmed while a read waits.
+        for keyframe in list(self._keyframes_before(position)):
+            if keyframe.position.seq < self.oldest.seq:
+                break
             if not isinstance(keyframe, StoredKeyframe):
                 return keyframe
             try:
