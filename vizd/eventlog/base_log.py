@@ -48,7 +48,7 @@ class Retention:
 
 
 PLAIN_MS = 12_000
-"""The windows of this time stay plain, so that live clients need no decompression. By default, one may lag by 10 s."""
+"""The windows of this time stay plain, so that live clients, which may lag by 10 s by default, decompress nothing."""
 PLAIN_WINDOWS = 40
 """This many windows stay plain even if they are older than ``PLAIN_MS``, as in a quiet cluster."""
 PLAIN_SHARE = 3

@@ -37,6 +37,7 @@ class LogClock:
         :param log_end_ms: the end of the newest window. Other daemons may have moved the log ahead of this clock.
         """
         passed_ms = monotonic_ms - self._monotonic_ms
+        # The time of the log if the wall clock is ignored.
         steady_ms = self._now_ms + passed_ms
         if log_end_ms - steady_ms > MAX_CORRECTION_MS:
             steady_ms = log_end_ms

@@ -54,7 +54,7 @@ class Keyframe:
         """
         index = 0
         while index < len(self._packed) or self.make_pieces(1):
-            # The new piece of a ``MultipartKeyframe`` can belong to another part.
+            # In a ``MultipartKeyframe``, the piece just made can belong to another part. The loop then makes the next.
             if index < len(self._packed):
                 yield decompress(self._packed[index])
                 index += 1

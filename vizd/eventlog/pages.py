@@ -54,7 +54,8 @@ class UnpackedCache:
 class SealedWindow(Window):
     """A window of a block, with the interface of ``Window``.
 
-    If it was read for a reader of rare types, ``facets`` and ``fragments`` contain only the rare events.
+    If it was read for a reader of rare types, ``facets`` and ``fragments`` contain only the rare events, while
+    ``counts`` and ``types`` describe all events. ``memory_bytes`` is only the size of the JSON in ``fragments``.
     """
 
     __slots__ = ("_block", "_index", "_packed", "_unpacker")

@@ -70,6 +70,7 @@ class Segment:
         if self.memory_bytes >= max_bytes:
             return True
         own_bytes = self.own_bytes
+        # With neither a keyframe nor a table, the ratio would make each segment full at its first block.
         return own_bytes > 0 and self._blocks_bytes >= self.MIN_BLOCKS_RATIO * own_bytes
 
 

@@ -386,6 +386,7 @@ class Window:
         """
         if self._joined is None and self.fragments:
             self._joined = b",".join(self.fragments)
+            # For each event, the size of all events before it, without commas. The last item is the size of all.
             self._joined_sizes = array("I", accumulate(map(len, self.fragments), initial=0))
             del self.fragments
 
@@ -405,12 +406,12 @@ class Window:
                 raise AttributeError(name)
         return getattr(self, name)
 
-    def indexes_of(self, kinds: bytes) -> list[int]:
+    def indexes_of(self, wanted_kinds: bytes) -> list[int]:
         """Return the indexes of the events of some kinds, in order.
 
-        :param kinds: a ``kind_table`` with 1 for these kinds.
+        :param wanted_kinds: a ``kind_table`` with 1 for these kinds.
         """
-        is_wanted = self.kinds.translate(kinds)
+        is_wanted = self.kinds.translate(wanted_kinds)
         indexes = []
         index = is_wanted.find(1)
         while index >= 0:

@@ -14,7 +14,7 @@ from vizd.events.facet import Facet
 __all__ = ["ReceivedMessage", "WindowBuilder"]
 
 ROUNDING_MS = 5
-"""How much more than the monotonic clock the time of the log may advance in a window. More than this is a jump."""
+"""The time of the log may advance this much more than the monotonic clock, because both are rounded. More is a jump."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,9 +2,11 @@
 
 This is a small part of the database. Damaged data is left out and reported:
 
-- Blocks with damaged headers become a gap. Its size follows from the neighbouring blocks.
+- Blocks with damaged headers become a gap, whose size follows from the neighbouring blocks. If they are the oldest
+  blocks, they count as trimmed.
 - If one of the newest windows is damaged, it remains a block, as do the windows before it. Its readers receive a gap.
-- If the last rows are damaged or missing, the end of the log is unknown, and ``lost_end`` is set.
+- If the header of the last row is damaged, or a keyframe is newer than that row, the end of the log is unknown, and
+  ``lost_end`` is set.
 """
 
 import sqlite3

@@ -1,6 +1,7 @@
 """Tells the errors of a damaged database from those of its environment, such as a full disk.
 
-Only a damaged database may be replaced: a repair drops the rows that it can't read, and invalidates all positions.
+An error of the environment must not cause a repair, which drops the rows that it can't read, and invalidates all
+positions. At the start, any other error causes one. A running daemon requests one only if ``is_damage`` is true.
 """
 
 import sqlite3

@@ -45,7 +45,9 @@ MAX_WAITING_BYTES = 64 << 20
 full, ``can_append`` is false, and new events wait before the log.
 """
 MAX_BATCH_WINDOWS = 64
-"""Windows that one transaction commits, so that no commit takes long."""
+"""Windows that one transaction commits, so that no commit takes long. If it also seals a block, the number of windows
+in that block is the limit instead.
+"""
 MAX_LOGGED_DAMAGES = 3
 """Damaged places that the log output names. The others are only counted."""
 RETRY_S = 1.0
@@ -111,10 +113,10 @@ class DiskLog(BaseDiskLog):
     def _read_contents(self) -> Contents:
         """Read the stored log and report its damages. An unreadable database is repaired first."""
         try:
-            contents = self._store.contents()
+            contents = self._store.load_contents()
         except DamagedDatabase as why:
             self._store.replace_damaged(str(why))
-            contents = self._store.contents()
+            contents = self._store.load_contents()
         if contents.damaged:
             _logger.error(
                 "history is damaged in {places} places: {what}",
@@ -265,9 +267,11 @@ class DiskLog(BaseDiskLog):
         restartable = next((keyframe for keyframe in keyframes if not isinstance(keyframe, MultipartKeyframe)), None)
         if restartable is None:
             return head_ms
+        # The keyframe at the start of the log has no time of its own.
         keyframe_ms = restartable.position.end_ms or self.oldest_start_ms or head_ms
         # The next keyframe can take a whole segment. If the retention time is shorter, trimming must not wait for it.
-        return min(head_ms, keyframe_ms + max(self._retention.max_age_ms, Segment.MAX_AGE_MS))
+        keyframe_kept_ms = max(self._retention.max_age_ms, Segment.MAX_AGE_MS)
+        return min(head_ms, keyframe_ms + keyframe_kept_ms)
 
     # The results of transactions.
 

@@ -48,7 +48,7 @@ CREATE TABLE keyframes (seq INTEGER, part TEXT, end_ms INTEGER NOT NULL, pieces 
 
 
 class DamagedDatabase(Exception):
-    """SQLite can't read the database."""
+    """SQLite can't read the database, or it does not contain a log."""
 
 
 class Store:
@@ -88,7 +88,7 @@ class Store:
         connection.execute("PRAGMA query_only = ON")
         return connection
 
-    def contents(self) -> Contents:
+    def load_contents(self) -> Contents:
         """Read the headers and the newest windows of the log. If its end is damaged, delete that and change ``epoch``.
 
         :raises DamagedDatabase: the database can't be read.

@@ -81,7 +81,7 @@ class WriteResult:
 
     :ivar header: of the new block; ``None`` if nothing was sealed.
     :ivar keyframe_bytes: the size of the keyframe, without parts that the next keyframe replaces.
-    :ivar has_deleted_all: all rows up to ``trim_seq`` of the batch are deleted.
+    :ivar has_deleted_all: all blocks up to ``trim_seq`` of the batch are deleted.
     :ivar needs_space: the free space was measured for this batch, and only trimming the log can make it sufficient.
     """
 
@@ -182,7 +182,10 @@ class LogWriter:
         return kept_bytes
 
     def _trim(self, seq: int) -> bool:
-        """Delete some rows up to the window ``seq``. Return whether nothing is left to delete."""
+        """Delete some blocks and keyframes up to the window ``seq``. Return whether no such block is left.
+
+        Keyframes that are left are deleted by later calls.
+        """
         if not seq:
             return True
         # The keyframe at ``seq`` belongs to the oldest segment that is kept. Earlier ones are deleted.

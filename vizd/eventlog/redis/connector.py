@@ -245,7 +245,8 @@ async def _find_primary(connection: RedisConnection, refusal: RedisRefusal) -> R
     try:
         primaries = await sentinel_primaries(connection)
     except RedisRefusal as why:
-        # The server has not said what it is. But only a Sentinel calls a command for data unknown.
+        # The server has not said what it is. But only a Sentinel answers "unknown command" to SELECT or HLEN. That
+        # answer to AUTH proves nothing.
         seems_sentinel = "unknown command" in str(refusal) and "AUTH" not in str(refusal).upper()
         if not seems_sentinel:
             return None

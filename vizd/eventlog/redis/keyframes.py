@@ -138,7 +138,8 @@ class KeyframeUploader:
         self._epoch = epoch
         self._longest_interval_ms = longest_interval_ms(max_age_ms)
         self._interval_ms = MIN_INTERVAL_MS
-        self._newest_ms = newest_ms
+        self._last_chosen_ms = newest_ms
+        """The time of the last keyframe that was chosen, whether or not it has been stored."""
         self._awaited_seq: int | None = None
         """The position of the complete keyframe that is being made."""
         self.needed_from_ms = newest_ms
@@ -146,9 +147,9 @@ class KeyframeUploader:
     def start_if_due(self, head: Position) -> bool:
         """If it is time to store a keyframe, choose the one at ``head``. Return whether it is chosen."""
         end_ms = head.end_ms or 0
-        if self._newest_ms is not None and end_ms - self._newest_ms < self._interval_ms:
+        if self._last_chosen_ms is not None and end_ms - self._last_chosen_ms < self._interval_ms:
             return False
-        self._newest_ms = end_ms
+        self._last_chosen_ms = end_ms
         self._awaited_seq = head.seq
         return True
 
@@ -208,6 +209,7 @@ class KeyframeUploader:
         return keyframe.position
 
     def _adapt_interval(self, keyframe_bytes: int) -> None:
+        """Set the time between two keyframes from their size."""
         interval_ms = keyframe_bytes * 1_000 // BYTES_PER_S
         self._interval_ms = min(max(interval_ms, MIN_INTERVAL_MS), self._longest_interval_ms)
 

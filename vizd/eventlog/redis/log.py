@@ -64,6 +64,7 @@ class RedisLog(MemoryLog):
     """
 
     peer_lag_s = 2.0
+    """Each daemon reads the stream once a tick, so it is usually behind another one by far less."""
 
     def __init__(
         self,
@@ -73,7 +74,7 @@ class RedisLog(MemoryLog):
         max_age_ms: int,
         max_bytes: int,
         reactor: Any,
-        parts: Callable[[bool], Iterable[tuple[str, bytes]]] = lambda whole: (),
+        parts: Callable[[bool], Iterable[tuple[str, bytes]]] = lambda is_complete: (),
         monotonic: Callable[[], float] = time.monotonic,
         pace_s: float = 0.05,
         wall_s: Callable[[], float] = time.time,
@@ -144,8 +145,9 @@ class RedisLog(MemoryLog):
         self._parts = parts
         self._keyframe_uploader = KeyframeUploader(self.epoch, self._retention.max_age_ms, position.end_ms)
         self._unread = block_places(starting_point.segments)
-        """The blocks that are still an ``UnreadBlock``."""
+        """The places of the blocks that are still an ``UnreadBlock``, the oldest first."""
         if not position.seq:
+            # The daemon reads the log from its first window, so there is nothing to restore.
             return
         self._restore(starting_point.segments, [], position, starting_point.latest_before_ms)
         if starting_point.parts:

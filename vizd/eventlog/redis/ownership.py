@@ -96,7 +96,7 @@ class Claims:
         return node in self._claims
 
     def was_claimed(self, node: int) -> bool:
-        """Return whether the node belonged to this daemon before. Some of its events may still wait in the daemon."""
+        """Return whether this daemon has lost the node. Some of the node's events may still wait in the daemon."""
         return node in self._former_nodes
 
     def add_claim(self, node: int, claim: Claim) -> None:
@@ -234,6 +234,7 @@ class NodeOwners:
         self._owners.setdefault(publisher.node, _Owner(publisher, origin))
 
     def __contains__(self, node: int) -> bool:
+        """Return whether the node is known to be connected to a daemon."""
         return node in self._owners
 
     def start_listening(self) -> None:

@@ -35,7 +35,7 @@ READ_DELAY_SHARE = 0.2
 FIRST_ID = "0-0"
 """The id before all entries."""
 _HEADER_BYTES = 128
-"""So many bytes of an entry contain its first line, by which it differs from all other windows."""
+"""So many bytes at the start of an entry identify its window: they have its position and its times, then its origin."""
 
 
 class LogReplaced(Exception):

@@ -31,7 +31,7 @@ Activity = Literal["read", "append"]
 class ReconnectingConnection:
     """Runs tasks on a connection. When one of them fails, all start again on a new connection.
 
-    :ivar working_since_s: the time since which there has been no error, in seconds by ``monotonic``.
+    :ivar working_since_s: when ``error`` last became ``None``, or when this object was created; by ``monotonic``.
     """
 
     def __init__(

@@ -39,7 +39,9 @@ KEYFRAMES = "{norikv-vizd}:keyframes"
 FOLDS = "{norikv-vizd}:folds"
 
 MAX_NODES = 65_536
-"""The most claims that Redis keeps. Beyond it, a random one is deleted, and its node has to be claimed again."""
+"""If Redis has this many claims, ``CLAIM`` deletes a random one, whose node then has to be claimed again. The limit is
+far above the size of a cluster.
+"""
 DAEMON_EXPIRES_S = 7 * 86_400
 """A window whose answer was lost must be sent again within this time. Otherwise it would be stored twice."""
 

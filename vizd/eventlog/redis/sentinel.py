@@ -40,9 +40,11 @@ class SentinelWatch:
         """Until then, a replica that has left ``_primary`` may still be named as the new primary."""
 
     async def watch(self, connection: RedisConnection) -> None:
-        """Wait until the Sentinel names another primary, and close ``connection``. It stays open while none answers.
+        """Wait until the Sentinel names another primary, and close ``connection``.
 
-        :raises RedisError: the connection was closed for this reason.
+        While no Sentinel answers, the connection stays open.
+
+        :raises RedisError: the Sentinel has named another primary.
         """
         if not connection.is_from_sentinel:
             return

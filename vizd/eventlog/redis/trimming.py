@@ -43,7 +43,7 @@ class TrimPoints:
     def last_ended_entry(self, end_ms: int) -> str | None:
         """Return the id of the newest point whose window ends at or before ``end_ms``; ``None`` if there is none.
 
-        :param end_ms: must not decrease, because earlier points are forgotten.
+        The points before the result are forgotten. A later call with a lower ``end_ms`` may therefore find none.
         """
         points = self._points
         while len(points) > 1 and points[1].end_ms <= end_ms:
