@@ -186,6 +186,7 @@ class Decoder:
         facets = decoded.facets
         fragments = decoded.fragments
         ts_texts = self._templates.ts_texts
+        # If the node has no templates yet, those that this message adds are used from the next message on.
         find_template = self._templates.by_node.get(self._node, {}).get
         misses = 0
         for index, serialized in enumerate(serialized_events):

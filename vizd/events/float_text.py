@@ -43,7 +43,7 @@ def f32_text(value: float) -> str:
 
 def _shortest(value: float) -> float:
     """Return the f64 with the fewest decimal digits that rounds to the f32 ``value``."""
-    # Fewer than the safe digits need no attempt: a shorter number is found among them, with zeros at its end.
+    # With full precision, the first attempt also finds each shorter number: 0.9 is found as 0.900000.
     has_full_precision = abs(value) >= _SMALLEST_NORMAL
     fewest_digits = _SAFE_DIGITS if has_full_precision else 1
     mantissa, _ = math.frexp(value)

@@ -1,13 +1,12 @@
-"""Distinguishes the streams of watchers from those of nodes, by the upper 40 bits of their incarnation.
+"""What watchers and the daemon agree on: the incarnations of a watcher's streams, and the causes of its trouble.
 
 A *watcher* asks nodes that do not publish, and turns their answers into events. It has a stream of its own for each
 address, which is no member of the cluster. It also opens a *stand-in* for the node: a stream with the node's name and
 number. An *incarnation* is the 64-bit number by which a stream says which run of a process it belongs to.
 
-Logs and incident files store the incarnation of each stream anyway, so they need no further field for this. The random
-incarnation of a node has one of the two prefixes with a probability of 2 ** -39.
-
-The two causes of a watcher's trouble are here as well, because the watcher writes them and the verdicts read them.
+The upper 40 bits of the incarnation tell these two kinds of streams from those of nodes. Logs and incident files store
+the incarnation anyway, so they need no further field. The random incarnation of a node has one of the two prefixes with
+a probability of 2 ** -39.
 """
 
 __all__ = ["FREE_BITS", "REFUSED", "STAND_IN", "UNANSWERED", "WATCHER", "is_stand_in", "is_watcher"]
