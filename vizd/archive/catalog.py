@@ -47,7 +47,7 @@ class Entry(msgspec.Struct, frozen=True):
     :ivar name: matches ``NAME``. The names of its files start with it.
     :ivar epoch: identifies the log to which the positions in ``incident`` refer.
     :ivar incident: the version that was saved last.
-    :ivar first_ms: when it was first saved.
+    :ivar first_ms: when it was first saved; never before the start that the incident had then.
     :ivar saved_ms: when it was last saved.
     :ivar parts: the span of each file, by its name in ``PARTS``.
     :ivar is_final: it has ended, and will not be saved again.
@@ -63,6 +63,7 @@ class Entry(msgspec.Struct, frozen=True):
 
     def is_of(self, incident: Incident) -> bool:
         """Return whether this is the entry of ``incident``, and not of an earlier one with its id, from another log."""
+        # An incident of a later log has started after this entry was first saved.
         return incident.id == self.incident.id and incident.from_ms <= self.first_ms
 
     @property

@@ -17,7 +17,9 @@ MAX_EVENTS = 1_000_000
 _MARGIN_MS = 60_000
 """The time before and after an incident that is kept. Its measurements are compared with the minute before it."""
 _MAX_LENGTH_MS = 600_000
-"""The most time that a file of the start or of an outage covers. The file of the end has the last half of this time."""
+"""The most time that a file of the start or of an outage covers. The file of the end starts at most half of this time
+before the end.
+"""
 _MIN_INTERVAL_MS = 10_000
 """The time between two saves of an open incident that is young, or whose outages have changed."""
 _MAX_INTERVAL_MS = 120_000
@@ -46,7 +48,7 @@ class LogExtent:
 
     @property
     def max_length_ms(self) -> int:
-        """The maximum length of a file."""
+        """The maximum length of a file. Half of it, which the file of the end reaches back, must fit into the log."""
         return min(_MAX_LENGTH_MS, 2 * self.reach_ms)
 
 
@@ -162,6 +164,7 @@ def _span_of_outage(
         part = parts_with_start[-1]
         span = parts[part]
         grown = Span(span.from_ms, min(to_ms, span.from_ms + log.max_length_ms))
+        # Only ``_span_of_begin`` extends the file of the start.
         can_grow = part != BEGIN and log.oldest_ms <= span.from_ms and span.to_ms < grown.to_ms
         if can_grow and enough_ms <= grown.to_ms:
             return {part: grown}

@@ -49,7 +49,7 @@ After a crash, a stored log has the rest. More saves would make a daemon that st
 _COPY_INTERVAL_MS = 10_000
 """The availability is copied from the log this often, before even the shortest log deletes it."""
 _STOP_TIMEOUT_S = 8.0
-"""For saving the open incidents when the daemon stops; a part of ``DRAIN_TIMEOUT_S``."""
+"""For saving the open incidents when the daemon stops; a part of ``vizd.service.DRAIN_TIMEOUT_S``."""
 
 
 @dataclass(frozen=True, slots=True)
