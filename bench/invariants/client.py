@@ -20,7 +20,7 @@ from bench.invariants.received import record_of
 from bench.invariants.transcript import Note, Transcript
 from bench.invariants.wire import READ_BYTES, Closed, Wire
 from vizd.eventlog.interfaces import EPOCH_BYTES
-from vizd.stream.position import position_from_text
+from vizd.stream.position import parse_position
 
 __all__ = ["Client", "Plan"]
 
@@ -72,7 +72,7 @@ def _now_us() -> int:
 def _end_ms(position: str) -> int:
     """Return the end of the window before a position. It only decides when a client stops; no check relies on it."""
     epoch = base64.urlsafe_b64decode(position)[:EPOCH_BYTES]
-    return position_from_text(epoch, position).end_ms or 0
+    return parse_position(epoch, position).position.end_ms or 0
 
 
 def _axes(asked: Asked) -> dict[str, Any]:

@@ -27,7 +27,7 @@ from vizd.stream import history as history_module
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.history import PageRequest, ReadSlots
-from vizd.stream.position import is_before_state, position_from_text, position_to_text
+from vizd.stream.position import parse_position, position_to_text
 from vizd.stream.snapshot import ScanStep, StateRequest, ViewRequest
 
 MERGED_EVENTS = 5
@@ -346,9 +346,9 @@ class AnyClient(RuleBasedStateMachine):
     def reconnect_with(self, position: str | None, is_binary: bool, max_lag_ms: int) -> None:
         self.connect(position, is_binary, self.limits, max_lag_ms)
         if position not in ("", "nonsense"):
-            seq = len(self.windows) if position is None else position_from_text(self.log.epoch, position).seq
+            seq = len(self.windows) if position is None else parse_position(self.log.epoch, position).position.seq
             oldest = self.log.oldest.seq
-            if position and is_before_state(position):
+            if position and parse_position(self.log.epoch, position).is_before_state:
                 self.expect_state(seq, asked=True)
             if seq < oldest:
                 self.replies.append(self.gap(seq, oldest, "trimmed"))
@@ -390,11 +390,11 @@ class AnyClient(RuleBasedStateMachine):
         for window in kept:
             length_ms = window.end_ms - window.start_ms
             self.log.append(WindowDraft(window.start_ms, length_ms, window.facets, window.fragments, window.marks))
-        self.told = [text for text in told if position_from_text(self.log.epoch, text).seq <= len(kept)]
+        self.told = [text for text in told if parse_position(self.log.epoch, text).position.seq <= len(kept)]
         self.undone = [text for text in (*undone, *told) if text not in self.told]
         while len(self.windows) <= before:
             self.append([1], 50)
-        undone = [text for text in self.undone if self.is_undone(position_from_text(self.log.epoch, text))]
+        undone = [text for text in self.undone if self.is_undone(parse_position(self.log.epoch, text).position)]
         if undone:
             self.connect(data.draw(st.sampled_from(undone)), is_binary, self.limits, self.max_lag_ms)
             self.expect_restart()
@@ -404,7 +404,7 @@ class AnyClient(RuleBasedStateMachine):
     def is_undone(self, position: Position) -> bool:
         """Return whether the log has another window with that seq. One that looks the same can't be distinguished."""
         seq = position.seq
-        return seq >= self.log.oldest.seq and position != position_from_text(self.log.epoch, self.text(seq))
+        return seq >= self.log.oldest.seq and position != parse_position(self.log.epoch, self.text(seq)).position
 
     def expect_restart(self) -> None:
         head = len(self.windows)
@@ -545,7 +545,7 @@ class AnyClient(RuleBasedStateMachine):
     def check_live(self, message: dict[str, Any], left: int, lag_ms: int) -> None:
         assert not self.held
         right = self.cursor
-        assert position_from_text(self.log.epoch, message["position"]).seq == right
+        assert parse_position(self.log.epoch, message["position"]).position.seq == right
         is_slow = bool(self.max_lag_ms and lag_ms > self.least_lag_ms + self.max_lag_ms + self.interval_ms)
         found = self.matching(left, right, self.limits)
         text = self.text(right, is_before_state=self.postponed_at is not None)

@@ -13,7 +13,7 @@ from vizd.eventlog.window import Position
 from vizd.stream import live
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
-from vizd.stream.position import position_from_text, position_to_text
+from vizd.stream.position import parse_position, position_to_text
 
 
 def kinds(heard: list[dict[str, Any]]) -> list[str]:
@@ -100,7 +100,7 @@ class PositionTests(SynchronousTestCase):
     """The positions that a client receives."""
 
     def place(self, log: MemoryLog, message: dict[str, Any]) -> Position:
-        return position_from_text(log.epoch, message["position"])
+        return parse_position(log.epoch, message["position"]).position
 
     def test_connected_and_every_batch_have_the_position_of_the_client(self) -> None:
         log = memory_log()

@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.search import given
 from vizd.eventlog.window import START, Position
-from vizd.stream.position import is_before_state, position_from_text, position_to_text, unsent_after_ms
+from vizd.stream.position import ParsedPosition, parse_position, position_to_text
 
 EPOCH, OTHER = bytes(range(8)), bytes(8)
 U64 = st.integers(0, 2**64 - 1)
@@ -22,44 +22,43 @@ class PositionTextTests(SynchronousTestCase):
     def test_a_position_is_the_same_after_encoding_and_parsing(self, position: Position, epoch: bytes) -> None:
         text = position_to_text(epoch, position)
         self.assertTrue(re.fullmatch(r"[A-Za-z0-9._~-]{1,64}", text), text)
-        self.assertEqual(position_from_text(epoch, text), position)
+        self.assertEqual(parse_position(epoch, text).position, position)
 
     @given(POSITIONS, st.booleans())
     def test_the_text_has_whether_the_state_was_still_to_be_sent(self, position: Position, expected: bool) -> None:
         text = position_to_text(EPOCH, position, is_before_state=expected)
-        self.assertEqual((is_before_state(text), position_from_text(EPOCH, text)), (expected, position))
+        self.assertEqual(parse_position(EPOCH, text), ParsedPosition(position, expected, unsent_after_ms=None))
 
     @given(POSITIONS, st.booleans(), st.none() | st.integers(0, 2**48 - 1))
     def test_the_text_has_since_when_values_were_unsent(self, position: Position, state: bool, ms: int | None) -> None:
         text = position_to_text(EPOCH, position, is_before_state=state, unsent_after_ms=ms)
         self.assertRegex(text, r"^[A-Za-z0-9_-]{48,56}$")
-        self.assertEqual((unsent_after_ms(text), is_before_state(text)), (ms, state))
-        self.assertEqual(position_from_text(EPOCH, text), position)
+        self.assertEqual(parse_position(EPOCH, text), ParsedPosition(position, state, ms))
 
     def test_a_position_of_an_earlier_release_is_still_valid(self) -> None:
         text = "AAECAwQFBgcAAAAAAAAABwAAAAAAAAPoAAABmvIysgD1Yp4u"
-        self.assertEqual(position_from_text(EPOCH, text), Position(7, 1_000, 1_765_000_000_000))
+        self.assertEqual(parse_position(EPOCH, text).position, Position(7, 1_000, 1_765_000_000_000))
 
     def test_the_beginning_of_the_log_is_a_position_too(self) -> None:
-        self.assertEqual(position_from_text(EPOCH, position_to_text(EPOCH, START)), START)
+        self.assertEqual(parse_position(EPOCH, position_to_text(EPOCH, START)).position, START)
 
     def test_a_position_of_another_log_is_an_error(self) -> None:
         with self.assertRaisesRegex(ValueError, "another"):
-            position_from_text(OTHER, TEXT)
+            parse_position(OTHER, TEXT)
 
     def test_a_wrong_character_at_any_place_is_an_error(self) -> None:
         for at in range(len(TEXT)):
             for other in "A5_-":
                 if other != TEXT[at]:
                     with self.assertRaises(ValueError, msg=f"{other} at {at}"):
-                        position_from_text(EPOCH, TEXT[:at] + other + TEXT[at + 1 :])
+                        parse_position(EPOCH, TEXT[:at] + other + TEXT[at + 1 :])
 
     @given(st.text(max_size=100))
     def test_any_other_text_is_malformed(self, text: str) -> None:
         with self.assertRaisesRegex(ValueError, "malformed"):
-            position_from_text(EPOCH, text)
+            parse_position(EPOCH, text)
 
     def test_a_text_that_is_almost_a_position_is_malformed(self) -> None:
         for text in ("", TEXT[:-1], TEXT + "A", TEXT[:-1] + "=", TEXT[:-1] + "é", " " + TEXT[1:], TEXT + "\n", "0"):
             with self.assertRaisesRegex(ValueError, "malformed"):
-                position_from_text(EPOCH, text)
+                parse_position(EPOCH, text)

@@ -12,7 +12,7 @@ from vizd.stream import snapshot, state_scan
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache
-from vizd.stream.position import position_from_text, position_to_text
+from vizd.stream.position import parse_position, position_to_text
 from vizd.stream.snapshot import StateRequest
 
 
@@ -260,7 +260,7 @@ class AfterAGapTests(SynchronousTestCase):
             self.log.append(draft(self.log.head.end_ms or 1_000, [heat(number)]))
 
     def place(self, message: dict[str, Any]) -> Position:
-        return position_from_text(self.log.epoch, message["position"])
+        return parse_position(self.log.epoch, message["position"]).position
 
     def test_the_state_is_as_of_the_position_of_the_gap(self) -> None:
         for state in StateRequest:

@@ -30,7 +30,7 @@ from vizd.stream.head_reader import HeadReader
 from vizd.stream.history import PageRequest, ReadRequest
 from vizd.stream.interfaces import ICursor, IEncoder, StreamStart
 from vizd.stream.lag_limit import LagLimit
-from vizd.stream.position import is_before_state, parse_position_of
+from vizd.stream.position import parse_and_check_against_log
 from vizd.stream.snapshot import Snapshot, StateRequest
 
 __all__ = ["CATCH_UP_WINDOWS", "MAX_LAG_MS", "LiveCursor"]
@@ -150,10 +150,11 @@ class LiveCursor:
     def _resume_at(self, position_text: str) -> Frame | None:
         """Continue after the position of an earlier connection. Return the ``gap`` frame if events are missing."""
         try:
-            self._reader.position = parse_position_of(self._log, position_text)
+            parsed = parse_and_check_against_log(self._log, position_text)
         except ValueError:
             return self._report_gap(restart_gap(self._log))
-        if is_before_state(position_text):
+        self._reader.position = parsed.position
+        if parsed.is_before_state:
             self._start_state(_StateScope(self.explicit_state_request))
         gap = None
         if self.position.seq < self._log.oldest.seq:

@@ -27,23 +27,33 @@ from vizd.eventlog.window import Position
 
 __all__ = [
     "UNSENT_CHARACTERS",
+    "ParsedPosition",
     "is_after_head",
-    "is_before_state",
-    "parse_position_of",
-    "position_from_text",
+    "parse_and_check_against_log",
+    "parse_position",
     "position_to_text",
-    "unsent_after_ms",
 ]
 
 _FIELDS = struct.Struct(f">{EPOCH_BYTES}sQQQ")
 _CHECKSUM = struct.Struct(">I")
 _BEFORE_STATE = 1
 """The initial value of the CRC for a position that was sent before the state; it is 0 for all others."""
-_TEXT = re.compile(r"[A-Za-z0-9_-]{48}(?:[A-Za-z0-9_-]{8})?")
 _UNSENT_BYTES = 6
 _MAX_UNSENT_MS = 256**_UNSENT_BYTES - 1
-UNSENT_CHARACTERS = 8
+
+# Base64 has 4 characters for 3 bytes. Both sizes are multiples of 3, so a text has no padding.
+_BASE64 = re.compile(r"[A-Za-z0-9_-]+")
+_CHARACTERS = (_FIELDS.size + _CHECKSUM.size) // 3 * 4
+UNSENT_CHARACTERS = _UNSENT_BYTES // 3 * 4
 """How much longer a position with ``unsent_after_ms`` is."""
+
+
+class ParsedPosition(NamedTuple):
+    """What the text of a position contains, apart from the epoch. ``position_to_text`` describes the fields."""
+
+    position: Position
+    is_before_state: bool
+    unsent_after_ms: int | None
 
 
 def position_to_text(
@@ -64,44 +74,12 @@ def position_to_text(
     return base64.urlsafe_b64encode(fields + checksum).decode()
 
 
-def position_from_text(epoch: bytes, text: str) -> Position:
-    """Parse a position that a client has sent.
+def parse_position(epoch: bytes, text: str) -> ParsedPosition:
+    """Parse a position that a client has sent. Of the log, only the epoch is compared.
 
     :raises ValueError: it is malformed, or belongs to a log with another epoch.
     """
-    decoded = _decode(text)
-    if decoded.epoch != epoch:
-        raise ValueError("it belongs to another log")
-    return decoded.position
-
-
-def is_before_state(text: str) -> bool:
-    """Return whether the state was still to be sent when the client received this position.
-
-    :raises ValueError: it is malformed.
-    """
-    return _decode(text).is_before_state
-
-
-def unsent_after_ms(text: str) -> int | None:
-    """Return the time after which phases and gauges were still to be sent at this position; ``None``: none were.
-
-    :raises ValueError: it is malformed.
-    """
-    return _decode(text).unsent_after_ms
-
-
-class _Decoded(NamedTuple):
-    """The arguments of ``position_to_text``."""
-
-    epoch: bytes
-    position: Position
-    is_before_state: bool
-    unsent_after_ms: int | None
-
-
-def _decode(text: str) -> _Decoded:
-    if not _TEXT.fullmatch(text):
+    if not _BASE64.fullmatch(text) or len(text) not in (_CHARACTERS, _CHARACTERS + UNSENT_CHARACTERS):
         raise ValueError("malformed: use one that this daemon has sent")
     packed = base64.urlsafe_b64decode(text)
     fields = packed[: -_CHECKSUM.size]
@@ -110,36 +88,36 @@ def _decode(text: str) -> _Decoded:
     if checksum not in (zlib.crc32(fields), before_state_checksum):
         raise ValueError("malformed: its checksum is wrong")
 
-    epoch, seq, total_events, end_ms = _FIELDS.unpack_from(fields)
+    epoch_in_text, seq, total_events, end_ms = _FIELDS.unpack_from(fields)
+    if epoch_in_text != epoch:
+        raise ValueError("it belongs to another log")
     unsent_field = fields[_FIELDS.size :]
-    unsent_ms = int.from_bytes(unsent_field) if unsent_field else None
-    return _Decoded(
-        epoch=epoch,
+    return ParsedPosition(
         position=Position(seq, total_events, end_ms=end_ms or None),
         is_before_state=checksum == before_state_checksum,
-        unsent_after_ms=unsent_ms,
+        unsent_after_ms=int.from_bytes(unsent_field) if unsent_field else None,
     )
 
 
 def is_after_head(log: ILog, text: str) -> bool:
     """Return whether this is a position of ``log`` that the log has not reached yet; ``False`` for any other text."""
     try:
-        return position_from_text(log.epoch, text).seq > log.head.seq
+        return parse_position(log.epoch, text).position.seq > log.head.seq
     except ValueError:
         return False
 
 
-def parse_position_of(log: ILog, text: str) -> Position:
-    """Parse a position that a client has sent, and check that it belongs to ``log``; its windows may have been trimmed.
+def parse_and_check_against_log(log: ILog, text: str) -> ParsedPosition:
+    """Parse a position that a client has sent, and check that ``log`` has reached it; its window may be trimmed.
 
     :raises ValueError: it is malformed, or not a position of ``log``.
     """
-    position = position_from_text(log.epoch, text)
-    if position.seq > log.head.seq:
+    parsed = parse_position(log.epoch, text)
+    if parsed.position.seq > log.head.seq:
         raise ValueError("it is after the head of the log")
-    if _contradicts_log(position, log):
+    if _contradicts_log(parsed.position, log):
         raise ValueError("it belongs to windows that were lost when the log was restored from a copy")
-    return position
+    return parsed
 
 
 def _contradicts_log(position: Position, log: ILog) -> bool:

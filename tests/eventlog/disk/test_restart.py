@@ -14,7 +14,7 @@ from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import START, Window
-from vizd.stream.position import parse_position_of, position_to_text
+from vizd.stream.position import parse_and_check_against_log, position_to_text
 
 HOUR_MS = 3_600_000
 
@@ -61,10 +61,10 @@ class RestartTests(Directories):
         only_in_the_original = await self.run_once(directory, start_ms=HOUR_MS, windows=20)
         only_in_the_copy = await self.run_once(copy, start_ms=2 * HOUR_MS, windows=50)
         restored = await self.opened(copy)
-        self.assertEqual(parse_position_of(restored, before_the_copy).seq, 5)
-        self.assertEqual(parse_position_of(restored, only_in_the_copy), restored.head)
+        self.assertEqual(parse_and_check_against_log(restored, before_the_copy).position.seq, 5)
+        self.assertEqual(parse_and_check_against_log(restored, only_in_the_copy).position, restored.head)
         with self.assertRaisesRegex(ValueError, "restored from a copy"):
-            parse_position_of(restored, only_in_the_original)
+            parse_and_check_against_log(restored, only_in_the_original)
 
     async def run_once(self, directory: Path, start_ms: int, windows: int) -> str:
         """Open the log, append windows and close it. Return the position of its head, as a client receives it."""

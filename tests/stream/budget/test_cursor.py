@@ -11,7 +11,7 @@ from vizd.eventlog.segment import Segment
 from vizd.stream.budget import catch_up_reader, conflated_stream
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
-from vizd.stream.position import position_from_text, position_to_text
+from vizd.stream.position import parse_position, position_to_text
 from vizd.stream.snapshot import StateRequest
 
 
@@ -113,7 +113,7 @@ class BeginTests(BudgetCursorCase):
             self.window(*heats(range(5)))
         [since] = self.reconnect_at(position).hear_all()
         self.assertEqual((since["sent"], since["of"]), (0, 50))
-        self.assertEqual(position_from_text(self.log.epoch, since["position"]), self.log.head)
+        self.assertEqual(parse_position(self.log.epoch, since["position"]).position, self.log.head)
 
     def test_after_an_invalid_position_it_receives_a_gap_and_the_state(self) -> None:
         self.window(*swims(1))
@@ -339,7 +339,9 @@ class ResumeTests(BudgetCursorCase):
                 self.window(*swims(1, turn))
             client.tell(type="resume", catch_up=catch_up)
             heard = client.hear_all()
-            places = [position_from_text(self.log.epoch, each["position"]).seq for each in heard if "position" in each]
+            places = [
+                parse_position(self.log.epoch, each["position"]).position.seq for each in heard if "position" in each
+            ]
             self.assertEqual(places, sorted(places))
             self.assertEqual(places[-1], self.log.head.seq)
             self.assertEqual(sum("snapshot" in each for each in heard), 1)

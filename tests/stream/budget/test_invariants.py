@@ -32,7 +32,7 @@ from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache
 from vizd.stream.groups import ClientGroups
-from vizd.stream.position import position_from_text
+from vizd.stream.position import parse_position
 from vizd.stream.snapshot import StateRequest
 
 NAMES = {
@@ -224,7 +224,7 @@ class BudgetClients(RuleBasedStateMachine):
             streams=self.streams,
             interval_ms=interval_ms,
         )
-        place = position_from_text(self.log.epoch, position).seq if position else self.log.head.seq
+        place = parse_position(self.log.epoch, position).position.seq if position else self.log.head.seq
         client = Client(talk, limits, kbps, wish, interval_ms, place, msgpack.unpackb if is_binary else json.loads)
         client.is_whole = wish is not StateRequest.NONE
         client.followed = [(place, limits)]
@@ -390,7 +390,7 @@ class BudgetClients(RuleBasedStateMachine):
 
     def check_gap(self, client: Client, gap: dict[str, Any]) -> None:
         """Check that transitions are missing only if they were trimmed or the client has skipped them."""
-        entered = position_from_text(self.log.epoch, gap["position"]).seq
+        entered = parse_position(self.log.epoch, gap["position"]).position.seq
         left = entered - gap["windows"]
         silent = [event for window in self.windows[client.place : left] for event in window]
         assert left >= client.place, gap
@@ -403,7 +403,7 @@ class BudgetClients(RuleBasedStateMachine):
         client.is_whole = client.wish is not StateRequest.NONE
 
     def check_counts(self, client: Client, message: dict[str, Any], counts: list[int], events: list[str]) -> None:
-        entered = position_from_text(self.log.epoch, message["position"]).seq
+        entered = parse_position(self.log.epoch, message["position"]).position.seq
         assert entered >= client.place, message
         passed = [each for window in self.windows[client.place : entered] for each in window]
         passed = [each for each in passed if matches(each, client.limits)]

@@ -13,7 +13,7 @@ from tests.support.folds.windows import mark
 from tests.support.web.memory_http import Answer, Browser
 from tests.support.web.parts import some_parts
 from vizd.insight.thresholds import parse_thresholds
-from vizd.stream.position import position_from_text, position_to_text
+from vizd.stream.position import parse_position, position_to_text
 from vizd.web.admission import Admission
 from vizd.web.endpoints.incidents import InsightEndpoint
 from vizd.web.scheduling import ReadScheduler
@@ -60,7 +60,7 @@ class InsightEndpointTests(SynchronousTestCase):
         self.assertEqual(answer.headers["content-type"], "application/json")
         [finding] = answer.json["findings"]
         [position] = finding["positions"]
-        self.assertEqual(position_from_text(EPOCH, position), self.folded.windows_position)
+        self.assertEqual(parse_position(EPOCH, position).position, self.folded.windows_position)
         self.assertEqual(
             list(finding.items()),
             [

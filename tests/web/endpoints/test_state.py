@@ -24,7 +24,7 @@ from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import PublisherMark, WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.state.newest.projection import Projection
-from vizd.stream.position import position_from_text, position_to_text
+from vizd.stream.position import parse_position, position_to_text
 from vizd.web.admission import Admission
 from vizd.web.endpoints.state import MAX_PENDING_STATES, StateEndpoint
 from vizd.web.past_states import PastStates
@@ -83,7 +83,7 @@ class Case(SynchronousTestCase):
         return answer.json
 
     def seq_of(self, said: Any) -> int:
-        return position_from_text(self.log.epoch, said["position"]).seq
+        return parse_position(self.log.epoch, said["position"]).position.seq
 
     def replayed(self, seq: int, max_age_ms: int = HOUR_MS) -> Model:
         """Return the state after window ``seq``, computed by the model."""

@@ -32,7 +32,7 @@ from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import Position
 from vizd.state.newest.projection import Projection
-from vizd.stream.position import position_from_text, position_to_text
+from vizd.stream.position import parse_position, position_to_text
 
 reactor: Any = installed_reactor
 EPOCH = b"an epoch"
@@ -63,7 +63,7 @@ class Screen:
         elif message["type"] == "batch" and "history" not in message:
             self._take_batch(message)
         if "position" in message:
-            self.seq = position_from_text(EPOCH, message["position"]).seq
+            self.seq = parse_position(EPOCH, message["position"]).position.seq
         return message
 
     def _take_batch(self, message: Any) -> None:
@@ -184,7 +184,7 @@ class Case(PortCase):
         for batches in screen.snapshots:
             self.assertEqual([("position" in each) for each in batches], [False] * (len(batches) - 1) + [True])
             self.assertEqual([each for each in batches if len(each["data"]["events"]) > 1_000], [])
-            as_of = position_from_text(EPOCH, batches[-1]["position"])
+            as_of = parse_position(EPOCH, batches[-1]["position"]).position
             self.assertEqual({each["data"]["window_end"] for each in batches}, {as_of.end_ms})
 
     def check_gap(self, screen: Screen, reason: str) -> None:
@@ -192,7 +192,7 @@ class Case(PortCase):
         gap = screen.gaps[-1]
         self.assertEqual((gap["type"], gap["reason"]), ("gap", reason))
         state = screen.snapshots[-1][-1]
-        self.assertEqual(*(position_from_text(EPOCH, each["position"]) for each in (state, gap)))
+        self.assertEqual(*(parse_position(EPOCH, each["position"]).position for each in (state, gap)))
         self.check(screen)
 
 
@@ -266,7 +266,7 @@ class BeginTests(Case):
             return connected, hear(ws)
 
         connected, batch = await self.talk(talk, "?json=true&state=false")
-        self.assertEqual(position_from_text(EPOCH, connected["position"]).seq, 20)
+        self.assertEqual(parse_position(EPOCH, connected["position"]).position.seq, 20)
         self.assertNotIn("snapshot", batch)
         self.assertEqual(list(map(text, batch["data"]["events"])), list(self.recorded.windows[20].fragments))
 
@@ -508,7 +508,7 @@ class GapTests(Case):
         oldest = self.recorded.oldest
         screen = await self.follow(f"state=true&position={position}")
         self.check_gap(screen, "trimmed")
-        self.assertEqual(position_from_text(EPOCH, screen.gaps[0]["position"]), oldest)
+        self.assertEqual(parse_position(EPOCH, screen.gaps[0]["position"]).position, oldest)
         self.assertEqual(len(screen.snapshots), 1)
 
     async def test_restart(self) -> None:
@@ -566,7 +566,7 @@ class TrimmedAgainTests(Case):
         self.check_gap(screen, "trimmed")
         self.assertEqual((len(screen.gaps), len(screen.snapshots)), (2, 1))
         self.assertEqual(screen.gaps[1]["from_ms"], self.end_ms(screen.gaps[0]))
-        self.assertEqual(position_from_text(EPOCH, screen.gaps[1]["position"]).seq, 810)
+        self.assertEqual(parse_position(EPOCH, screen.gaps[1]["position"]).position.seq, 810)
 
     def release_keyframes(self) -> None:
         hold, self.held.hold = self.held.hold, None
@@ -574,7 +574,7 @@ class TrimmedAgainTests(Case):
         hold.callback(None)
 
     def end_ms(self, gap: Any) -> int | None:
-        return position_from_text(EPOCH, gap["position"]).end_ms
+        return parse_position(EPOCH, gap["position"]).position.end_ms
 
 
 class FilterTests(Case):
@@ -662,7 +662,7 @@ class RequestedStateTests(SynchronousTestCase):
         gap, state = self.client.hear_all()
         self.assertEqual((gap["type"], gap["reason"]), ("gap", reason))
         self.assertTrue(state["snapshot"])
-        self.assertEqual(*(position_from_text(self.log.epoch, each["position"]) for each in (state, gap)))
+        self.assertEqual(*(parse_position(self.log.epoch, each["position"]).position for each in (state, gap)))
 
     def test_the_state_follows_the_gap(self) -> None:
         self.client.tell(type="pause")

@@ -37,7 +37,7 @@ from vizd.stream.head_reader import NEAR_WINDOWS
 from vizd.stream.history import PageRequest
 from vizd.stream.interfaces import ICursor, IEncoder, StreamStart, TooFarBehind
 from vizd.stream.live import CATCH_UP_WINDOWS
-from vizd.stream.position import parse_position_of
+from vizd.stream.position import parse_and_check_against_log
 from vizd.stream.snapshot import ScanStep, StateRequest
 
 __all__ = ["BudgetCursor"]
@@ -118,10 +118,11 @@ class BudgetCursor:
     def _resume_at(self, position_text: str) -> Frame | None:
         """Continue after the position of an earlier connection. Return the ``gap`` frame if events are missing."""
         try:
-            self._position = parse_position_of(self._log, position_text)
+            parsed = parse_and_check_against_log(self._log, position_text)
         except ValueError:
             return self._report_gap(restart_gap(self._log))
-        self._unsent.restore(position_text)
+        self._position = parsed.position
+        self._unsent.restore(parsed)
         self._unsent.use_snapshots_until(self.position)
         if self._is_position_trimmed:
             return self._skip_to(self._log.oldest, "budget")
@@ -236,7 +237,7 @@ class BudgetCursor:
 
     @property
     def _is_position_trimmed(self) -> bool:
-        """Whether the log has deleted the next window. Clients with a budget know that gap by the reason ``budget``."""
+        """Whether the log has deleted the next window. Except after a pause, that gap has the reason ``budget``."""
         return self.position.seq < self._log.oldest.seq
 
     @property

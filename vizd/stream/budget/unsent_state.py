@@ -11,12 +11,13 @@ connection continues with it, at any daemon of the log.
 from collections.abc import Iterable
 
 from vizd.eventlog.window import Position
-from vizd.stream.position import is_before_state, position_to_text, unsent_after_ms
+from vizd.stream.position import ParsedPosition, position_to_text
 
 __all__ = ["UnsentState"]
 
 MAX_REMEMBERED = 5_000
-"""Once this many values are remembered as sent, no more are added. Those are repeated if the client changes streams."""
+"""Limits the memory of a client: once this many values are remembered as sent, no more are added. A value that is not
+remembered may be sent again if the client changes streams."""
 
 
 class UnsentState:
@@ -94,11 +95,8 @@ class UnsentState:
             return position_to_text(self._epoch, position, is_before_state=True)
         return self.position_text(position)
 
-    def restore(self, position_text: str) -> None:
-        """Continue with what was unsent when the client received this position.
-
-        :raises ValueError: it is malformed.
-        """
-        if is_before_state(position_text):
+    def restore(self, parsed: ParsedPosition) -> None:
+        """Continue with what was unsent when the client received this position."""
+        if parsed.is_before_state:
             self.needs_whole_state = True
-        self.after_ms = unsent_after_ms(position_text)
+        self.after_ms = parsed.unsent_after_ms
