@@ -1,7 +1,7 @@
 """Groups of clients that receive the same frames: each frame is made once and sent to all members.
 
     join_group     a client needs no messages of its own: it becomes a member
-    wake           the log has grown: each group in turn sends its frames to all members
+    wake           the log has grown: all groups become due, and ``serve_next_group`` sends their frames in turn
     leave_group    a client sends a message, its socket is full, or it disconnects: it continues alone, from the same
                    position
 

@@ -4,6 +4,7 @@
 Live streams that are behind the head request their pages in the same way.
 
 Histories over HTTP do not use the cursor. They share its ``PAGE_LIMITS``, and compete with it for the ``ReadSlots``.
+Their range may have no end, so they find their last position with ``end_of_range``.
 """
 
 from collections import deque

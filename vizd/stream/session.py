@@ -210,9 +210,9 @@ class Session:
             self._membership = None
 
     def due_in_ms(self, monotonic_ms: float) -> float | None:
-        """Return in how many milliseconds ``pull`` has a frame; 0: now; ``None``: not before something happens.
+        """Return in how many milliseconds ``pull`` may have a frame; 0: now.
 
-        That is a message of the client, an append to the log, or a call of ``complete_request``.
+        ``None``: not before a message of the client, an append to the log, or a call of ``complete_request``.
         """
         if self._replies or (self._updates and self._updates.is_due()):
             return 0
@@ -304,7 +304,7 @@ class Session:
         }
 
     def lag_ms(self) -> int:
-        """Return how long the next window for the client has been in the log; 0 at the head."""
+        """Return how far the live stream is behind the head, by the times of the windows; 0 at the head."""
         self._update_from_group()
         return self._live.lag_ms()
 

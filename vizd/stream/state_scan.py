@@ -24,7 +24,8 @@ class StateScan:
 
     :ivar fragments: the events that were found and not taken yet, as JSON.
     :ivar facets: the facet of each of these events.
-    :ivar ends_ms: the time of each of these events: the end of its window, or of an earlier one that ended later.
+    :ivar ends_ms: the time of each of these events: the latest end of all windows up to its own. That is the end of
+        its own window, unless the clock was set back.
     :ivar is_complete: the scan will find no further events.
     :ivar is_truncated: the state of the cluster has more events than the scan finds.
     """

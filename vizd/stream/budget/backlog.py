@@ -1,8 +1,8 @@
 """The events that a conflated stream has read and not sent yet, and where they are in the log.
 
 A ``Conflation`` holds the events. This module adds what a batch has to say about them: its range of time, its position,
-and since which position events are still waiting. A client that leaves the stream needs the last one to fetch these
-events from the state.
+and ``waiting_since``. A client that leaves the stream needs ``waiting_since`` to take the waiting events from the state
+instead.
 """
 
 from vizd.eventlog.window import Position
@@ -31,7 +31,7 @@ class Backlog:
         """Replaces ``waiting_since`` as soon as no earlier event waits. An event does not know the position of its
         window, so the bound can only advance to a position that was remembered."""
         self._events_since_check = 0
-        """How many events were counted or sent since that condition was last checked."""
+        """How many events were counted or sent since ``end_batch`` last tried to advance the bound."""
 
     @property
     def batch_start_ms(self) -> int:
@@ -65,7 +65,8 @@ class Backlog:
             self.waiting_since = self.position
             return
 
-        # ``oldest_place`` reads all waiting events. So it is called only after as many have been counted or sent.
+        # ``oldest_place`` reads all waiting events. To keep its cost per event constant, it is called only after
+        # ``waiting_count`` events have been counted or sent.
         if self._events_since_check < waiting_count:
             return
         self._events_since_check = 0

@@ -34,7 +34,7 @@ _CREDITED_SHARE = 0.85
 _MAX_CREDIT_MS = 200
 """An idle stream saves up the budget of this time."""
 _USEFUL_CREDIT_BYTES = 2_400
-"""Enough for one useful batch. If that is more, an idle stream saves up this much, but at most a second's budget."""
+"""Enough for one useful batch. A small budget saves up this much, but no more than the budget of one second."""
 
 
 def max_credit_bytes(kbps: float) -> float:

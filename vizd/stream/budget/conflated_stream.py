@@ -39,8 +39,8 @@ MIN_BATCH_BYTES = 2_000
 """A batch without transitions waits until it can be this large, or hold all waiting events. Smaller ones would waste
 the budget, since a batch takes 350 bytes without its events."""
 MIN_BATCH_CREDIT_SHARE = 0.7
-"""``MIN_BATCH_BYTES`` is limited to this share of the maximum credit. The credit has to reach it even while the state
-is sent beside the stream."""
+"""``MIN_BATCH_BYTES`` is limited to this share of the maximum credit. It is less than ``1 - STATE_BUDGET_SHARE``, so
+that the credit suffices for a batch even while the state is sent beside the stream."""
 MAX_MEASURED_EVENTS = 16
 """Up to this many waiting events are measured, to see whether all fit in a small batch. More would hardly fit."""
 KEPT_BATCHES = 64
@@ -68,7 +68,7 @@ def min_batch_bytes(kbps: float) -> int:
 
 
 def _measure_empty_batch(source: ConflationSource, encoder: IEncoder) -> int:
-    """Return the size of a batch without its events, in bytes, with as many digits as its numbers can have."""
+    """Estimate the size of a batch without its events, in bytes. Its times and counts are given many digits."""
     long_time_ms = 10**12
     long_counts = [10**6] * len(TYPES)
     position = Position(seq=0, total_events=0, end_ms=long_time_ms)

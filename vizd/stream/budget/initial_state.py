@@ -66,7 +66,7 @@ class InitialState:
 
     @property
     def _has_more_than_a_batch(self) -> bool:
-        """Whether events would be left after a full batch. Only then is it certain that it need not be the last."""
+        """Whether events would be left after a full batch. Otherwise the next message may be the last."""
         return len(self._scan) > BATCH_EVENTS
 
     def pull(self, now_ms: float) -> Frame | None:

@@ -34,7 +34,7 @@ MAX_SCANS_PER_STEP = 8
 
 
 class RemainingState:
-    """Makes the batches with these values.
+    """Makes the batches with the values that one client lacks.
 
     :ivar ended: there is nothing left to send.
     """
@@ -76,8 +76,8 @@ class RemainingState:
     def scan_entries(self) -> None:
         """Scan the next entries of the state.
 
-        In a busy cluster most of them are outdated. If they were dropped only in ``pull``, each few hundred would need
-        another ``ScanStep``.
+        In a busy cluster most entries are outdated. They are dropped here, and the scan continues. If only ``pull``
+        dropped them, each few hundred would need another ``ScanStep``.
         """
         for _ in range(MAX_SCANS_PER_STEP):
             count_before = len(self._scan)
@@ -97,7 +97,8 @@ class RemainingState:
             return None
         scan = self._scan
         room_bytes = self._budget.state_bytes(now_ms)
-        # A small batch is mostly overhead. It is sent only if it leaves nothing out, which is checked only for a few.
+        # A small batch is mostly overhead, so it is sent only if the whole next run fits. With many values, that is
+        # unlikely, and they are not measured.
         is_room_small = room_bytes < self._budget.min_state_batch_bytes
         if is_room_small and len(scan) > MAX_MEASURED_EVENTS:
             return None
@@ -127,7 +128,10 @@ class RemainingState:
         return frame
 
     def _next_run(self) -> tuple[bool, Sequence[bytes]]:
-        """Return whether the next value needs a snapshot, and the next values that need the same form, encoded."""
+        """Return whether the next run needs a snapshot batch, and its values, encoded.
+
+        A run is a sequence of values that all need a snapshot batch, or all an ordinary one.
+        """
         is_snapshot, run = next(groupby(self._scan.ends_ms, self._needs_snapshot))
         run_length = len(list(run))
         return is_snapshot, self._encoder.events(self._scan.fragments[:run_length])
@@ -163,7 +167,7 @@ class RemainingState:
             self._unsent.clear()
 
     def _drop_unneeded(self) -> None:
-        """Drop events whose key has a newer one, transitions, and values that were sent."""
+        """Drop outdated events, transitions, and values that were sent."""
         scan = self._scan
         scan.keep_events(self._source.are_newest(scan.facets, scan.fragments))
         sent = self._unsent.sent
