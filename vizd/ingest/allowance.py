@@ -15,8 +15,8 @@ YIELDING_SHARE = 0.08
 LIVE_SHARE = 0.45
 """Live dashboards count up to this share. If they need more, they are served less often, and the nodes lose nothing."""
 MIN_READING_SHARE = 0.1
-"""Reading keeps this share whatever else uses the CPU, such as a flood of requests. With the later steps of the events,
-that is about a quarter of a core."""
+"""The gRPC thread keeps this share whatever else uses the CPU, such as a flood of requests. Together with storing and
+folding the events that it reads, that is about a quarter of a core."""
 MAX_STEP = 0.15
 """The allowance changes by at most this share in a tick, so that one long step, such as a keyframe, has little effect.
 """
@@ -25,7 +25,7 @@ FIRST_EVENTS_PER_MS = 100
 MIN_EVENTS_PER_MS = 5
 """Far below what a core takes. It keeps wrong measurements from stopping the nodes."""
 MAX_EVENTS_PER_MS = 1_000
-"""Far above what a core takes. From here, the allowance is right again within a second."""
+"""Far above what a core takes. From here, the allowance falls to ``FIRST_EVENTS_PER_MS`` in 15 ticks."""
 
 
 class CpuTimes(NamedTuple):
@@ -80,7 +80,10 @@ class Allowance:
         self.events = min(max(round(self.events * step), least), most)
 
     def _fitting_factor(self, spent: CpuTimes) -> float:
-        """Return how many times the work of the last tick fits into a window."""
+        """Return by which factor the work of the last tick could grow to fill ``BUSY_SHARE`` of a window.
+
+        The factor is at least so large that the gRPC thread keeps ``MIN_READING_SHARE``.
+        """
         window_s = self._window_ms / 1000
         excess_live_s = max(0.0, spent.live_s - LIVE_SHARE * window_s)
         yielding_s = spent.scheduled_s + excess_live_s

@@ -33,7 +33,8 @@ class NodeQueries:
         """
         :param registry: the streams of this daemon.
         :param claims: knows the streams of the other daemons; ``None``: no other daemon shares the log.
-        :param describe_members: returns the members as of the newest stored window. It may raise ``CallError``.
+        :param describe_members: returns the members of the cluster. It may raise ``CallError`` while the log stores
+            nothing.
         """
         self._registry = registry
         self._claims = claims

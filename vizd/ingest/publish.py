@@ -41,8 +41,8 @@ SILENT_AFTER_S = 5.0
 SILENCE_CHECKS = 10
 """The checks for silent nodes within ``SILENT_AFTER_S``. More would notice a silence sooner, and cost more wake-ups."""
 MAX_LISTENING_STEP_S = 1.0
-"""At most this much of the time between two checks counts as silence. If it is longer, the daemon was paused, and first
-has to read what its nodes have sent in the meantime."""
+"""At most this much of the time between two checks counts as silence. If more has passed, the daemon was paused, and
+first has to read what its nodes have sent in the meantime."""
 LAST_ACK_TIMEOUT_S = 2.0
 """After a protocol error: time for the earlier events of the stream to be stored and acked before it ends."""
 
@@ -238,7 +238,7 @@ class PublishCalls:
                 stream.has_node_ended = True
                 return
             self._append_marks(self._registry.mark_active(stream))
-            # Any other message is from a newer version of the protocol, and is ignored.
+            # A message that matches no case is from a newer version of the protocol, and is ignored.
             match request.WhichOneof("message"):
                 case "events":
                     await self._receiver.receive_message(call, stream, request.events, decoder)

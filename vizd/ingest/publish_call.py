@@ -1,7 +1,7 @@
 """One open ``Publish`` call: the answers to the node, and how other parts of the daemon end the call.
 
-The answers are one ``Welcome``, and then an ``Ack`` whenever there is news. ``docs/reference/grpc.md`` has their
-fields. ``publish`` reads the messages of the node. All of this runs in the gRPC thread.
+The answers are one ``Welcome``, and then ``Ack`` messages. ``docs/reference/grpc.md`` has their fields. ``publish``
+reads the messages of the node. All of this runs in the gRPC thread.
 """
 
 import asyncio
@@ -126,7 +126,7 @@ class PublishCall:
         await self.context.write(PublishResponse(welcome=welcome))
 
     async def send_ack(self, known: KnownPublisher) -> None:
-        """Send an ack if anything has changed since the previous one."""
+        """Send an ack if more events were received, stored or rejected since the previous answer."""
         progress = _Progress(known.stored_through, known.received_through)
         if progress == self._last_acked and not self._rejected_count:
             return
@@ -146,7 +146,7 @@ class PublishCall:
         await self.context.write(PublishResponse(ack=ack))
 
     async def send_acks(self, known: KnownPublisher) -> None:
-        """Send an ack after each change, until the task is cancelled."""
+        """Call ``send_ack`` whenever ``ack_needed`` is set, until the task is cancelled."""
         while True:
             await self.ack_needed.wait()
             self.ack_needed.clear()

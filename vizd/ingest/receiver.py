@@ -95,7 +95,8 @@ class EventReceiver:
         """Return when the allowance of a tick has room for this piece."""
         count = len(piece.events)
         last_seq = piece.first_seq + count - 1
-        # A heartbeat or a duplicate needs no turn. It is not decoded, and would not wake the ticks that it waits for.
+        # A heartbeat or a duplicate needs no turn, because it is not decoded. It may also add nothing to the inbox, and
+        # then would not wake the coalescer for the tick that ends its wait.
         is_new = count > 0 and last_seq > stream.known.received_through
         if not is_new or self._turns.take_now(call.usage, count):
             return
@@ -118,7 +119,7 @@ class EventReceiver:
         known = stream.known
         count = len(piece.events)
         if not count:
-            # A heartbeat is answered immediately with what has been received.
+            # After a heartbeat, the events that have been received are acked immediately.
             call.ack_needed.set()
         account = self._registry.account_message(stream, piece.first_seq, count, piece.dropped)
         first_new_seq = piece.first_seq + account.duplicates
@@ -186,7 +187,7 @@ def _has_skew_changed(marked_ms: int | None, measured_ms: int | None) -> bool:
 
 
 def _pieces_of(message: Events) -> Iterator[Events]:
-    """Yield the message as messages of at most ``PIECE_EVENTS``."""
+    """Yield the message as messages of at most ``PIECE_EVENTS``. If it is divided, they lack its ``sent_ms``."""
     if len(message.events) <= PIECE_EVENTS:
         yield message
         return

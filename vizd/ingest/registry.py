@@ -36,8 +36,8 @@ MAX_SEQ = 2**53 - 1
 years, so a greater number is an error of the node. Every JSON reader represents it exactly, and a sum of a few such
 numbers fits into 64 bits."""
 MAX_KNOWN = 10_000
-"""Incarnations in the registry. Beyond it, the one that connected longest ago is removed. It is then treated like one
-from before the start of the daemon: its ``Hello.acked_through`` is trusted."""
+"""Maximum number of incarnations in the registry. Of those without a stream, the one that connected longest ago is
+removed first. If it connects again, it is unknown, so its ``Hello.acked_through`` is trusted."""
 MAX_NAME_BYTES = 256
 """Maximum length of ``Hello.node_name``. The strings in events have the same limit."""
 MAX_LOST = 2**60

@@ -92,7 +92,8 @@ class GrpcServer:
         :param claims: ``None``: no other daemon shares the log.
         :param list_members: returns the members of the cluster, for the requests of operators.
         :param list_silences: returns the silences that have not ended.
-        :param describe_members: returns the members for ``DescribeNode``. It may answer even if the log stores nothing.
+        :param describe_members: as ``list_members``, for ``DescribeNode``. Unlike that, it may answer while the log
+            stores nothing.
         """
         self.local_port: int | None = None
         self._registry = registry

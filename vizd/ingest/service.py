@@ -26,7 +26,7 @@ from vizd.ingest.registry import Registry
 from vizd.ingest.server import LOCAL_HOST, GrpcServer
 from vizd.state.silences import Silence
 
-__all__ = ["ACK_INTERVAL_S", "IngestService"]
+__all__ = ["IngestService"]
 
 STOP_TIMEOUT_S = 5.0
 """Time for nodes to receive their last acks before their streams are cut."""
@@ -80,7 +80,8 @@ class IngestService(Service):
         :param windows: when the windows of the log end, for the nodes; ``None``: unknown.
         :param list_members: returns the members of the cluster, for the requests of operators.
         :param list_silences: returns the silences that have not ended.
-        :param describe_members: returns the members for ``DescribeNode``. It may answer even if the log stores nothing.
+        :param describe_members: as ``list_members``, for ``DescribeNode``. Unlike that, it may answer while the log
+            stores nothing.
         :param has_local_port: also listen on ``local_target``, unless clients need a certificate.
         """
         self.hosts = hosts

@@ -39,10 +39,11 @@ class ServerTls:
 
         :raises ValueError: one of them cannot be read, or has the wrong content.
         """
-        tls = cls(certificates_pem(cert), key_pem(key))
-        if client_ca:
-            tls.client_ca = certificates_pem(client_ca)
-        return tls
+        return cls(
+            cert=certificates_pem(cert),
+            key=key_pem(key),
+            client_ca=certificates_pem(client_ca) if client_ca else None,
+        )
 
     def client_credentials(self) -> grpc.ChannelCredentials:
         """Return credentials for a client that trusts only this certificate, whichever CA has signed it."""

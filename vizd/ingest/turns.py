@@ -49,7 +49,8 @@ class StreamUsage:
     :ivar finish: its place in the fair queue. It grows by the events of each piece that waits, and the lowest goes
         first. The literature calls this the virtual finish time.
     :ivar waited_tick: when its last wait ended; ``None``: it has never waited.
-    :ivar waiting_since_tick: when its last series of waits started. More than ``BEHIND_TICKS`` without one end it.
+    :ivar waiting_since_tick: when its last series of waits started. A series ends when the stream has not waited for
+        more than ``BEHIND_TICKS``.
     """
 
     taken: deque[_Taken] = field(default_factory=lambda: deque(maxlen=IN_FLIGHT_TICKS))
@@ -110,7 +111,8 @@ class Turns:
 
     async def wait_for_turn(self, usage: StreamUsage, events: int) -> None:
         """Wait for a turn that ``take_now`` has refused, and take it."""
-        # A stream that has not waited lately has a low ``finish``. It catches up here, or it would go first for long.
+        # A stream that has not waited lately has a low ``finish``, and would stay ahead of all others for a long time.
+        # So it continues from the ``finish`` that was served last.
         usage.finish = max(usage.finish, self._served_finish) + events
         turn = asyncio.get_running_loop().create_future()
         heappush(self._waiters, _Waiter(usage.finish, next(self._arrivals), events, usage, turn))
