@@ -56,7 +56,7 @@ def fields_schema(fields: Iterable[Statistic]) -> Schema:
     return object_with({field.name: with_description(field.schema, field.meaning) for field in fields})
 
 
-_SIGNED = integer(-MAX_U64)
+_SIGNED = integer(minimum=-MAX_U64)
 _COUNTS_BY_NAME = map_of(COUNT)
 
 _INGEST_FIELDS = (
@@ -121,7 +121,7 @@ CLIENT_SCHEMA = object_with(
     },
     optional={"max_kbps": with_description(COUNT, "its budget, if it has one")},
 )
-"""Each item of ``clients``. ``Session.stats_fields`` in ``vizd/stream/session.py`` returns the values."""
+"""Each item of ``clients``. ``Session.stats_fields`` in ``vizd/stream/session.py`` returns all values but ``peer``."""
 
 STATS = (
     Statistic("version", STRING, "version of the daemon", lambda daemon: __version__),

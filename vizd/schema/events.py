@@ -36,6 +36,7 @@ _SCHEMAS_BY_VALUE_TYPE: dict[str, Schema] = {
     "f32": nullable(NUMBER),
     "f64": nullable(NUMBER),
     "bool": BOOLEAN,
+    # ``maxLength`` counts characters. A string has at most as many of these as it has bytes.
     "string": STRING | {"maxLength": MAX_STRING_BYTES},
     "reason": string_enum(list(FLUSH_REASONS.values())),
 }

@@ -44,6 +44,7 @@ FORMATS: dict[Format, Schema] = {
     Format.U32: U32,
     Format.U64: integer(),
     Format.MS: MS,
+    # The range of ``--coalesce-ms``.
     Format.COALESCE_MS: integer(minimum=10, maximum=1_000),
     Format.POSITION: POSITION,
     Format.FINDING_ID: STRING | {"maxLength": 128},
@@ -51,6 +52,7 @@ FORMATS: dict[Format, Schema] = {
     Format.RULE: string_enum([rule.name for rule in RULES]),
     Format.SEVERITY: string_enum(SEVERITIES),
     Format.EVENT: ref("Event"),
+    # These two schemas are parts of a ``batch`` message: its ``summary`` and its ``data``. They are not messages.
     Format.COUNTS: ref("Summary"),
     Format.WINDOWS: ref("Batch"),
 }
@@ -84,6 +86,7 @@ def shared_schemas() -> dict[str, Schema]:
     """Return the schemas for the ``components`` of both interfaces, by name."""
     return event_schemas() | {
         "Batch": schema_of(Windows, summary_of(Windows)),
+        # As in an HTTP answer: only the WebSocket message has the optional fields.
         "Gap": schema_of(Gap, "a missing part of the log; values that are not known are null", with_optional=False),
         "Finding": schema_of(FindingUpdate, "a problem in the cluster; closed if `open` is false"),
     }
@@ -121,7 +124,8 @@ def _value_schema(field: FieldType) -> Schema:
 def client_schemas() -> dict[str, Schema]:
     """Return the schemas of the messages from a client, by ``type``."""
     declarations = get_args(ClientMessage)
-    # msgspec parses these messages, so its own schemas say exactly what is accepted.
+    # msgspec parses these messages, so its own schemas have the types that are accepted. They do not show the later
+    # checks of values, such as the range of a history.
     _, schemas_by_class = msgspec.json.schema_components(declarations, ref_template="{name}")
     return {
         str(declaration.__struct_config__.tag): _without_title(schemas_by_class[declaration.__name__])
