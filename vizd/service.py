@@ -34,7 +34,7 @@ from twisted.internet.defer import Deferred, ensureDeferred, maybeDeferred
 from twisted.logger import Logger
 
 from vizd import __version__
-from vizd.access.forwarded import join_address
+from vizd.access.hosts import join_address
 from vizd.archive.service import Archive
 from vizd.coalescer import Coalescer
 from vizd.config.credentials import Credentials

@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import islice
 
-__all__ = ["Client", "Network", "find_client", "is_trusted_proxy", "join_address", "parse_network"]
+__all__ = ["Client", "Network", "find_client", "is_trusted_proxy", "parse_network"]
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
@@ -60,11 +60,6 @@ def parse_network(text: str) -> Network:
         raise ValueError(
             f"{text[:80]!r} is not an IP address or network: use addresses such as 10.1.2.3 or 10.0.0.0/8"
         ) from None
-
-
-def join_address(host: str, port: int) -> str:
-    """Return an address with its port, such as ``127.0.0.1:9090`` or ``[::1]:9090``."""
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
 def is_trusted_proxy(trusted: Collection[Network], peer: str) -> bool:

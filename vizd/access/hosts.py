@@ -1,4 +1,4 @@
-"""Parse host names and origins, as they are written in HTTP headers and in the options of the daemon.
+"""Parse and format hosts and origins, as they are written in HTTP headers and in the options of the daemon.
 
 Headers and options pass through the same functions, so that the results can be compared for equality.
 """
@@ -6,7 +6,7 @@ Headers and options pass through the same functions, so that the results can be 
 import re
 from typing import NamedTuple
 
-__all__ = ["DEFAULT_PORTS", "Origin", "parse_host", "parse_host_and_port", "parse_origin"]
+__all__ = ["DEFAULT_PORTS", "Origin", "join_address", "parse_host", "parse_host_and_port", "parse_origin"]
 
 DEFAULT_PORTS = {"http": 80, "https": 443}
 _MAX_PORT = 65_535
@@ -85,3 +85,8 @@ def _invalid_host(text: str) -> ValueError:
 
 def _quote(text: str) -> str:
     return repr(text[:_MAX_SHOWN_CHARS])
+
+
+def join_address(host: str, port: int) -> str:
+    """Return an address with its port, such as ``127.0.0.1:9090`` or ``[::1]:9090``."""
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

@@ -19,7 +19,7 @@ import grpc
 from google.protobuf.message import Message
 from grpc_health.v1 import health, health_pb2
 
-from vizd.access.forwarded import join_address
+from vizd.access.hosts import join_address
 from vizd.eventlog.window import PublisherMark
 from vizd.ingest.access import AccessControl, AccessRules, MethodHandler
 from vizd.ingest.errors import CallError, parse_request

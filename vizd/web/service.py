@@ -8,7 +8,7 @@ from twisted.internet.defer import Deferred, gatherResults, maybeDeferred
 from twisted.internet.error import CannotListenError
 from twisted.internet.interfaces import IListeningPort, IProtocolFactory
 
-from vizd.access.forwarded import join_address
+from vizd.access.hosts import join_address
 
 __all__ = ["HttpService"]
 
