@@ -92,7 +92,7 @@ PUBLISHER_FIELDS = (
     Statistic("name", STRING, "name of the node", lambda stream: stream.known.publisher.name),
     Statistic("connected", BOOLEAN, "false if the node has sent nothing for 5 s", lambda stream: not stream.silent),
     Statistic("stored_through", integer(), "highest stored seq", lambda stream: stream.known.stored_through),
-    Statistic("received", COUNT, "stored events", lambda stream: stream.known.received),
+    Statistic("received", COUNT, "accepted events", lambda stream: stream.known.received),
     Statistic("duplicates", COUNT, "as in `ingest`", lambda stream: stream.known.duplicates),
     Statistic("invalid", COUNT, "as in `ingest`", lambda stream: stream.known.invalid),
     Statistic("unknown", COUNT, "as in `ingest`", lambda stream: stream.known.unknown),
