@@ -170,7 +170,7 @@ class ClientWrites:
     # Evidence.
 
     def process_requests(self, event: Event) -> None:
-        """Store the report in a Requests event, unless its node is not talking or it does not count writes apart."""
+        """Store the report in a Requests event, if its node is talking and the event counts writes separately."""
         if not self._members.is_talking(event.subject_node) or not has_operations(event):
             return
         report = _Report(
@@ -210,7 +210,7 @@ class ClientWrites:
             other_successes = all_successes - writes.recent_successes
             served_by_others = other_successes if have_all_reported else None
             self._judge_reports(node, writes, served_by_others)
-            self._end_idle_failures(writes, have_others_writes=other_successes > 0)
+            self._end_idle_failures(writes, do_others_write=other_successes > 0)
         outcomes_before = self._outcomes()
         self._find_failing()
         outcomes = self._outcomes()
@@ -260,12 +260,12 @@ class ClientWrites:
             if writes.failures is None and node in self.failing:
                 self.recovered.add(node)
 
-    def _end_idle_failures(self, writes: NodeWrites, *, have_others_writes: bool) -> None:
+    def _end_idle_failures(self, writes: NodeWrites, *, do_others_write: bool) -> None:
         """End a series of failures if the node has long had no writes. Its clients have given up or moved on."""
         failures = writes.failures
         if failures is None:
             return
-        if not have_others_writes:
+        if not do_others_write:
             limit_ms = _IDLE_MS
         elif failures.outcome == NOT_LEADER:
             # The answer "not leader" comes at once, so no client is still waiting for a timeout.

@@ -31,7 +31,7 @@ IDLE = "idle"
 _NODE_MISSED_SECONDS = 6
 """The fsyncs of a node have stopped if it has none in this many seconds in which its leaders have some. A node that
 sends nothing at all is marked as silent sooner, so its disk is not blamed."""
-_MAX_PAUSE_MS = 4_000
+_MAX_INTERVAL_MS = 4_000
 """Fsyncs that follow each other within this time are one run."""
 _STEADY_MS = 8_000
 """The end of a shorter run means nothing. Clients that write in bursts have many of them."""
@@ -61,7 +61,8 @@ class NodeFsyncs(msgspec.Struct, array_like=True):
 
     :ivar fsync_ms: when the node last had an fsync.
     :ivar counted_s: the last second in which it had an fsync, or missed one.
-    :ivar missed: in how many seconds since its last fsync the leader of one of its shards had one.
+    :ivar missed: in how many seconds since its last fsync the leader of one of its shards had one. It is set to the
+        limit at once if the node has stopped together with all its peers, while other nodes continue.
     :ivar run_ms: when its last run of fsyncs started; ``None`` if the node has gone away or restarted since.
     :ivar rate: the fsyncs per second in that run; ``None`` until the run has ended.
     :ivar pause: ``QUIET``, ``BLOCKED`` or ``IDLE``; empty while its fsyncs are as usual.
@@ -90,7 +91,7 @@ class Disks(dict[int, NodeFsyncs]):
         return self.has_missed_writes(node) or (node in self and self[node].pause == BLOCKED)
 
     def has_missed_writes(self, node: int) -> bool:
-        """Return whether others have stored writes that a node should have stored, too."""
+        """Return whether the writes of other nodes show that a node should have stored some, too."""
         return node in self and self[node].missed >= _NODE_MISSED_SECONDS
 
     def is_quiet(self, node: int, fsync_s: int) -> bool:
@@ -106,8 +107,8 @@ class Disks(dict[int, NodeFsyncs]):
         return fsync_s >= run_s
 
     def writing_nodes(self) -> set[int]:
-        """Return the nodes whose run of fsyncs goes on, and started at least ``_MAX_PAUSE_MS`` ago."""
-        recent_ms = self._time.now_ms - _MAX_PAUSE_MS
+        """Return the nodes whose run of fsyncs goes on, and started at least ``_MAX_INTERVAL_MS`` ago."""
+        recent_ms = self._time.now_ms - _MAX_INTERVAL_MS
         return {
             node for node, disk in self.items() if disk.run_ms is not None and disk.run_ms <= recent_ms <= disk.fsync_ms
         }
@@ -120,7 +121,7 @@ class Disks(dict[int, NodeFsyncs]):
         before = self.get(node)
         was_doubted = before is not None and (self.has_stopped(node) or before.pause == QUIET)
         run_ms = now_ms
-        if before is not None and before.run_ms is not None and now_ms - before.fsync_ms <= _MAX_PAUSE_MS:
+        if before is not None and before.run_ms is not None and now_ms - before.fsync_ms <= _MAX_INTERVAL_MS:
             run_ms = before.run_ms
         self[node] = NodeFsyncs(fsync_ms=now_ms, counted_s=self._time.second, run_ms=run_ms)
         return was_doubted
@@ -213,8 +214,8 @@ class Disks(dict[int, NodeFsyncs]):
             return False
         if disk.rate is None:
             disk.rate = self._rate(node, disk.run_ms, disk.fsync_ms)
-        # The rate is per second, and the pause in milliseconds.
-        return disk.rate * pause_ms >= _MISSING_FSYNCS * 1_000
+        expected_fsyncs = disk.rate * pause_ms / 1_000
+        return expected_fsyncs >= _MISSING_FSYNCS
 
     def _observed_pause_ms(self, node: int, disk: NodeFsyncs) -> int:
         """Return the time without fsyncs in which the daemon would have received them."""

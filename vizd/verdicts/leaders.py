@@ -13,11 +13,11 @@ import msgspec
 from vizd.verdicts.event import Event
 from vizd.verdicts.members import Members
 
-__all__ = ["ENDED_PROCESS", "MAX_CANDIDATES", "Election", "RaftEvidence", "read_claim", "read_election"]
+__all__ = ["ENDED_PROCESS", "Election", "RaftEvidence", "read_claim", "read_election"]
 
-MAX_CANDIDATES = 8
+_MAX_CANDIDATES = 8
 """A shard keeps at most this many candidates. Raft groups have up to seven replicas."""
-_MAX_EARLIER_CLAIMS = MAX_CANDIDATES
+_MAX_EARLIER_CLAIMS = _MAX_CANDIDATES
 """A shard keeps at most this many claims beside the newest one, for the same reason."""
 ENDED_PROCESS = -1
 """Stands for the incarnation of a process that a newer one has replaced. It equals no real incarnation."""
@@ -163,7 +163,7 @@ class RaftEvidence(msgspec.Struct, array_like=True):
         :param is_led: the shard has a leader. Then the node is not recorded as a candidate.
         """
         self.voted_ms = max(self.voted_ms, at_ms)
-        if not is_led and len(self.candidates) < MAX_CANDIDATES:
+        if not is_led and len(self.candidates) < _MAX_CANDIDATES:
             self.candidates |= {candidate}
 
     def update_election(self, members: Members) -> Election | None:

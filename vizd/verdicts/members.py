@@ -133,7 +133,7 @@ class Members:
         return member is not None and member.is_watched
 
     def is_still_reached(self, node: int) -> bool:
-        """Return whether a node sends no data, and Swim would have suspected it by now if it had failed."""
+        """Return whether a node sends no data, but Swim reports nothing, although it would have noticed a failure."""
         member = self.evidence.get(node)
         return member is not None and member.is_still_reached
 

@@ -121,7 +121,7 @@ def all_of(count: int, noun: str) -> str:
 
 
 def joined(words: Sequence[str]) -> str:
-    """Return the words as a list, such as "1, 3 and 4"."""
+    """Return the words as one text, such as "1, 3 and 4"."""
     if len(words) < 2:
         return "".join(words)
     *others, last = words

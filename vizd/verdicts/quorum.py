@@ -14,7 +14,7 @@ from typing import NamedTuple
 from vizd.verdicts.disks import Disks
 from vizd.verdicts.event import NEVER_MS
 from vizd.verdicts.members import GONE, SEEN, UNSEEN, VOUCHED, Members
-from vizd.verdicts.replicas import USUAL_SIZE, Group
+from vizd.verdicts.replicas import DEFAULT_SIZE, Group
 from vizd.verdicts.reports import CONFIRMED
 from vizd.verdicts.shard_evidence import Shard
 
@@ -129,7 +129,7 @@ class Quorums:
         if quorum is None:
             if len(self._cache) >= _MAX_CACHED:
                 self._cache.clear()
-            quorum = self._cache[replicas] = _count(self._members, replicas)
+            quorum = self._cache[replicas] = _count_quorum(self._members, replicas)
         return quorum
 
     def _replicas_of(self, shard: Shard) -> _Replicas:
@@ -143,12 +143,12 @@ class Quorums:
         size = self.size_of(group)
 
         # A leader that reports no storage is a replica, unless others have taken its place.
-        has_room = len(voters) < max(size, USUAL_SIZE)
+        has_room = len(voters) < max(size, DEFAULT_SIZE)
         if leader is not None and leader not in voters and (has_room or members.is_up(leader)):
             voters = tuple(sorted((*voters, leader)))
 
         # An inferred size may be too small, because not all replicas have reported yet.
-        if not self._replication_factor and size < USUAL_SIZE:
+        if not self._replication_factor and size < DEFAULT_SIZE:
             size = max(size, self._room_of_small_group(group, len(voters)))
 
         doubtful = tuple(sorted(group.replicas.keys() - voters))
@@ -159,11 +159,11 @@ class Quorums:
         return _Replicas(voters, max(size, 1), group.forgotten, leader, stalled, doubtful, unopened)
 
     def _room_of_small_group(self, group: Group, voter_count: int) -> int:
-        """Return how many replicas a group may really have, if its inferred size is below ``USUAL_SIZE``."""
+        """Return how many replicas a group may really have, if its inferred size is below ``DEFAULT_SIZE``."""
         # At first, any member may have a further replica. Later, the members that publish would have reported theirs.
         if not group.is_formed:
-            return min(USUAL_SIZE, len(self._members))
-        return min(USUAL_SIZE, voter_count + len(self._members.unpublished))
+            return min(DEFAULT_SIZE, len(self._members))
+        return min(DEFAULT_SIZE, voter_count + len(self._members.unpublished))
 
     def _voters_of(self, group: Group, leader: int | None) -> tuple[int, ...]:
         """Return the replicas, without those that may have moved to a node that sends no data.
@@ -225,7 +225,7 @@ class _UnknownReplicas(NamedTuple):
     may_be_unseen: bool
 
 
-def _count(members: Members, replicas: _Replicas) -> Quorum:
+def _count_quorum(members: Members, replicas: _Replicas) -> Quorum:
     """Return the quorum of some replicas, by the current evidence about their nodes."""
     by_liveness: dict[str, list[int]] = {SEEN: [], VOUCHED: [], UNSEEN: [], GONE: []}
     for node in replicas.voters:

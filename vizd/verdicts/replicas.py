@@ -8,19 +8,20 @@ from collections.abc import Collection, Iterable
 
 import msgspec
 
-__all__ = ["USUAL_SIZE", "Group", "ReplicaEvidence"]
+__all__ = ["DEFAULT_SIZE", "Group", "ReplicaEvidence"]
 
-USUAL_SIZE = 3
-"""A group is taken to have room for this many replicas, unless the replication factor is configured."""
+DEFAULT_SIZE = 3
+"""The standard size of a Raft group. A group that seems smaller may have replicas that have not reported yet."""
 _MAX_REPLICAS = 16
 """Further replicas of a shard are ignored. Raft groups have up to seven."""
 _FORMING_S = 10
 """The replicas that appear within this time of the first one form the group, because each open engine reports at least
 this often."""
 _FORMED_S = 3 * _FORMING_S
-"""A group is taken to be smaller than ``USUAL_SIZE`` only after it has reported for this time."""
+"""A group is taken to be smaller than ``DEFAULT_SIZE`` only after it has reported for this time."""
 _STOPPED_S = 15
-"""In a group with too many replicas, one that reports nothing for this time has been replaced."""
+"""In a group with too many replicas, one that reports nothing for this time has been replaced. This is longer than
+``_FORMING_S``, within which an open engine would have reported."""
 _FOLLOWING_S = 2
 """The replicas of a group report the same writes within this time."""
 _REPLICA_MISSED_SECONDS = 10
@@ -86,7 +87,7 @@ class Group(msgspec.Struct, array_like=True):
         count = len(self.replicas) + self.forgotten
         # A group grows at once while it is small or new. Later, a further replica may replace another one, so the size
         # stays until ``remove_replaced`` can tell.
-        if count <= USUAL_SIZE or second - self.first_s < _FORMING_S:
+        if count <= DEFAULT_SIZE or second - self.first_s < _FORMING_S:
             self.size = max(self.size, count)
         return replica
 

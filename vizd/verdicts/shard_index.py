@@ -7,7 +7,7 @@ from collections import Counter
 from typing import NamedTuple
 
 from vizd.verdicts.event import NEVER_MS
-from vizd.verdicts.replicas import USUAL_SIZE
+from vizd.verdicts.replicas import DEFAULT_SIZE
 from vizd.verdicts.shard_evidence import Shard
 
 __all__ = ["ShardIndex"]
@@ -80,7 +80,7 @@ class ShardIndex:
         :param expected_size: the number of replicas that the shard should have.
         """
         replica_count = len(shard.group.replicas)
-        if replica_count < max(expected_size, USUAL_SIZE):
+        if replica_count < max(expected_size, DEFAULT_SIZE):
             self.incomplete.add(number)
         else:
             self.incomplete.discard(number)

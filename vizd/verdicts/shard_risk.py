@@ -19,6 +19,8 @@ __all__ = ["RiskJudge"]
 _OUTAGE_MS = 10_000
 """A shard that was without writes or at risk for this time needs evidence of its recovery. Shorter troubles need none,
 because the wait for that evidence would turn each quick restart into an alarm."""
+_RECENT_CAUSE_MS = 10_000
+"""A failure dates a trouble only if it started within this time. An older one has not stopped the shard."""
 _ENGINE_REPORT_MS = 10_000
 """Each open engine reports at least this often. A shard that a new process has not reported by then is not in use."""
 
@@ -123,8 +125,8 @@ class RiskJudge:
 
     def has_outage(self, shard: Shard) -> bool:
         """Return whether a shard has been without writes, or at risk, for so long that it has to show its recovery."""
-        # The rule that raises the alarm also counts from ``noticed_ms``. So the wait for a recovery only prolongs an
-        # alarm, and never causes one.
+        # The rule ``shard-at-risk`` also counts from when the risk was noticed, and by default waits just as long.
+        # With that default, the wait for a recovery prolongs an alarm, and does not cause one.
         return shard.trouble_ms is not None and self._time.now_ms - shard.noticed_ms >= _OUTAGE_MS
 
     def note_trouble(self, shard: Shard, quorum: Quorum, status: ShardStatus) -> None:
@@ -142,6 +144,5 @@ class RiskJudge:
         causes_ms = [quorum.away_ms]
         causes_ms += [self._disks[node].fsync_ms for node in quorum.stalled if self._disks.has_stopped(node)]
         causes_ms += [failing[node].since_ms for node in quorum.voters if node in failing]
-        # A node that went away long before has not stopped the shard.
-        recent_ms = [cause_ms for cause_ms in causes_ms if now_ms - cause_ms < _OUTAGE_MS]
+        recent_ms = [cause_ms for cause_ms in causes_ms if now_ms - cause_ms < _RECENT_CAUSE_MS]
         return max(recent_ms, default=now_ms)

@@ -19,7 +19,7 @@ from vizd.verdicts.status import FORGOTTEN, TALKING, NodeStatus, ShardStatus, St
 
 __all__ = ["ShardStorage", "ShardTable"]
 
-ELECTIONS_MS = 3_600_000
+_ELECTIONS_MS = 3_600_000
 """The elections of a shard are counted over this time: the last hour."""
 _STORAGE_TYPES = ("Wal", "Compaction", "Lsm", "SlotHeat")
 """The types of events that show that a node reports the storage of a shard."""
@@ -121,7 +121,7 @@ def _data(fragment: bytes) -> Any:
 class ShardTable:
     """The statuses at one time, and the elections before it.
 
-    :ivar elections_from_ms: since when elections are counted: ``ELECTIONS_MS`` before the time of the table, or later
+    :ivar elections_from_ms: since when elections are counted: ``_ELECTIONS_MS`` before the time of the table, or later
         if the history does not reach back that far.
     """
 
@@ -131,7 +131,7 @@ class ShardTable:
         :param at_ms: the time of the table.
         """
         # ``Statuses`` keeps a limited number of changes. Elections can be counted only after the last dropped one.
-        from_ms = max(at_ms - ELECTIONS_MS, oldest_ms, statuses.last_dropped_ms())
+        from_ms = max(at_ms - _ELECTIONS_MS, oldest_ms, statuses.last_dropped_ms())
         self.elections_from_ms = min(from_ms, at_ms)
         self._nodes: dict[int, NodeStatus] = {}
         self._shards: dict[int, ShardStatus] = {}

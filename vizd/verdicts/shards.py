@@ -419,7 +419,8 @@ class Shards:
         for number in self._to_judge:
             self._index.place(number, self.evidence[number])
         self._update_usual_size()
-        # A second round follows if the verdicts have changed the usual size.
+        # Judging can change the size of a group. If that changes the usual size, all shards are judged again. The sizes
+        # soon stop changing, because no replica is added meanwhile.
         while self._to_judge:
             numbers = sorted(self._to_judge)
             self._to_judge.clear()
