@@ -391,8 +391,9 @@ def _kind_of(status: NodeStatus) -> str | None:
         return CLOSED
     if status.state == "suspect":
         return SUSPECTED
-    has_published = status.name is not None
-    if has_published and status.stream != INTERRUPTED:
+    # A node has a name if it has published, or if a watched node lists it. Of any other node, no data is expected.
+    is_data_expected = status.name is not None
+    if is_data_expected and status.stream != INTERRUPTED:
         return SILENT
     return None
 

@@ -21,12 +21,12 @@ from vizd.verdicts.phrases import MAX_LISTED, Labels, all_of, inflected, joined,
 from vizd.verdicts.reports import Sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
-__all__ = ["MAX_ADVICE", "past_advice", "present_advice"]
+__all__ = ["past_advice", "present_advice"]
 
-MAX_ADVICE = 3
-"""An incident has at most so many items of advice. The runbook has more for each cause."""
+_MAX_ADVICE = 3
+"""An incident has at most this many items of advice. The runbook has more for each cause."""
 _MAX_TIMES = 3
-"""A sentence lists at most so many times of day."""
+"""A sentence lists at most this many times of day."""
 _AROUND_MS = 30_000
 """A command shows the events of this time before and after the start of a problem."""
 _LONG_ABSENCE_MS = 240_000
@@ -59,7 +59,7 @@ def present_advice(
     has_cause = bool(actions or looping_nodes) or any(problem.harms_writes_of_node for problem in lasting)
     uncovered = _uncovered_problems(cluster, lasting, has_cause=has_cause)
     against_data_loss: list[Advice] = []
-    for rule, problems in group_by_rule(uncovered)[:MAX_ADVICE]:
+    for rule, problems in group_by_rule(uncovered)[:_MAX_ADVICE]:
         current = [problem for problem in problems if _is_current(cluster, problem)]
         if current:
             action = Advice(_fill_in(rule.advice.action, current, labels))
@@ -70,7 +70,7 @@ def present_advice(
         checks.append(_rule_check(_usable_guidance(cluster, rule.advice), problems, labels))
 
     without_repeats = dict.fromkeys([*against_data_loss, *actions, *checks])
-    return tuple(without_repeats)[:MAX_ADVICE]
+    return tuple(without_repeats)[:_MAX_ADVICE]
 
 
 def past_advice(labels: Labels, cause: str, problems: Sequence[Problem], absences: Sequence[Absence]) -> Advice:
@@ -310,15 +310,15 @@ def _forget_advice(cluster: Cluster, absences: Sequence[Absence]) -> Advice | No
         for absence in absences
         if absence.kind in (DEAD, UNREACHABLE) and cluster.time.now_ms - absence.since_ms >= _LONG_ABSENCE_MS
     ]
-    silent = [
+    silent_watched = [
         absence.node for absence in absences if absence.kind == SILENT and cluster.members.is_watched(absence.node)
     ]
     if long_gone:
         longest = min(long_gone, key=lambda absence: (absence.since_ms, labels[absence.node]))
         label = labels[longest.node]
         text = f"If {label} is gone for good, tell the daemon. This does not change the cluster."
-    elif silent:
-        label = labels[min(silent)]
+    elif silent_watched:
+        label = labels[min(silent_watched)]
         text = f"Check that --watch still has an address or a name of {label}. If it is gone for good, tell the daemon."
     else:
         return None

@@ -69,7 +69,7 @@ class _Outages:
     """The times that make an incident critical: its outages, or else the times of its critical problems.
 
     A severe failure may be their cause if it overlaps one of them. A lesser one must overlap the time before the
-    recovery. That is the last ``_RECOVERY_MS`` of an outage, or the second half of a short one.
+    recovery. The recovery is the last ``_RECOVERY_MS`` of an outage, or the second half of a short outage.
     """
 
     def __init__(self, record: Record, now_ms: int) -> None:

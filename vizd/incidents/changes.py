@@ -30,7 +30,7 @@ __all__ = [
 ]
 
 _MAX_CHANGES = 3
-"""An incident shows at most so many changes, so that they can be read at a glance."""
+"""An incident shows at most this many changes, so that they can be read at a glance."""
 _LEAST_FACTOR = 1.4
 """A value must have changed by this factor to be shown."""
 
@@ -98,6 +98,6 @@ def has_changed_by(change: Measured, factor: float) -> bool:
 
 
 def _size(change: Measured) -> float:
-    """Return how often the value has doubled or halved."""
+    """Return how many times the value has doubled or halved, after the noise of its measure is added."""
     noise = _MEASURES[change.measure].noise
     return abs(log2((change.now + noise) / (change.before + noise)))

@@ -29,7 +29,7 @@ __all__ = [
 ]
 
 MAX_NUMBERS = 1_000
-"""A list in an incident has at most so many nodes or shards. Its sentences count all."""
+"""A list in an incident has at most this many nodes or shards. Its sentences count all."""
 
 # The stake says how bad a problem is for writes. A worse one is a higher number.
 _NO_STAKE = 0
@@ -42,7 +42,7 @@ _SIDE_NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
 
 def stake_of(stopped_count: int, at_risk_count: int) -> int:
-    """Return the stake if so many shards take no writes, and so many probably none."""
+    """Return the stake for the numbers of shards that take no writes, and that probably take none."""
     if stopped_count:
         return STOPPED
     if at_risk_count:
@@ -117,7 +117,7 @@ class AffectedShards:
         self._alike: dict[tuple[str, tuple[int, ...]], list[int]] = {}
         """The shards that are not at risk, by their ``writes_reason`` and their replicas.
 
-        Shards with the same replicas have the same quorum, so it is computed only for the first of each list.
+        Shards with the same replicas miss the same nodes. So the quorum of the first shard stands for its whole list.
         """
         self.at_risk: list[int] = []
         for shard in sorted(shards):

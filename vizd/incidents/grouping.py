@@ -38,7 +38,8 @@ class Groups:
     """The open incidents.
 
     :ivar records: by id, the oldest first.
-    :cvar MAX_OF_RULE: one rule can have opened at most this many of them. Its further problems join the newest one.
+    :cvar MAX_OF_RULE: one rule can have opened at most this many of the open incidents, so that it does not flood the
+        operator. Its further problems join the newest one.
     """
 
     MAX_OF_RULE = 10

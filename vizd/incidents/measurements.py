@@ -1,10 +1,10 @@
 """Reads the measurements of an incident, such as the fsync p99 of each node, and compares them with earlier ones.
 
 The values of the minute before the incident are its *baseline*. They are read once and kept in its record. From time to
-time they are compared with the newest values, and the record keeps the largest ``changes``.
+time they are compared with the newest values, and the record keeps the largest changes.
 
-A key of the baseline is such as ``fsync_p99_ms/4`` for a value of node 4, and only the measure for a value of the whole
-cluster.
+In the baseline, a value of one node has a key such as ``fsync_p99_ms/4``: the measure and the node. The key of a value
+of the whole cluster is only the measure.
 """
 
 from collections import Counter
@@ -39,7 +39,7 @@ _MAX_PAUSE_MS = 60_000
 _LEAST_FACTOR_OF_OTHERS = 3
 """The storage of a node that the incident is not about must change by this factor. Its pressure always varies."""
 _MAX_NODES = 50
-"""At most so many nodes are measured for an incident, so that this takes only a few milliseconds."""
+"""At most this many nodes are measured for an incident, so that this takes only a few milliseconds."""
 _MAX_MEDIANS = 1_000
 """The size of the cache of medians: the baselines of 20 incidents with ``_MAX_NODES`` nodes."""
 _MAX_PRESSURE = 10

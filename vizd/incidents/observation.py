@@ -30,7 +30,7 @@ _TEMPLATES = {
 }
 """Why events of a node are missing, by ``NodeStatus.stream``. ``[a|b]`` has the forms for one node and for several."""
 _MAX_ENDED = 2_000
-"""So many ended blind spots are kept: two for each of 1,000 nodes. Beyond it the oldest are dropped."""
+"""At most this many ended blind spots are kept: two for each of 1,000 nodes. The oldest are dropped first."""
 _KEPT_MS = 600_000
 """A blind spot is kept this long after its end, since a problem is detected some time after it started."""
 _TOGETHER_MS = 2_000

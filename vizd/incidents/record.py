@@ -42,7 +42,7 @@ RULES_BY_NAME = {rule.name: rule for rule in RULES}
 CAUSES = tuple(rule.name for rule in sorted(RULES, key=lambda rule: rule.precedence))
 """The names of all rules. The problems of a rule can explain those of the rules after it."""
 _MAX_ENDED = 25_000
-"""A record keeps so many problems and absences that have ended. That is room for two problems in 10,000 shards."""
+"""``drop_old`` keeps at most this many ended problems and absences: room for two problems in each of 10,000 shards."""
 _KEPT_MS = 3_600_000
 """A long incident keeps a problem or an absence for this time after its end, unless it overlaps an outage."""
 

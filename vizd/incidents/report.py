@@ -1,7 +1,7 @@
 """The report of an incident, for a ticket or a post-mortem. It is Markdown, with the tables of GitHub.
 
-It depends only on the incident and the name of the cluster, so that of an ended incident never changes. Nodes choose
-their names and versions. A word that could be markup, a link or a mention is therefore written as code.
+A report depends only on the incident and the name of the cluster, so it does not change after the incident has ended.
+Nodes choose their names and versions. A word that could be markup, a link or a mention is therefore written as code.
 """
 
 import re
@@ -21,7 +21,7 @@ _NUMBER = r"[0-9]+(?:[.,:][0-9]+)*"
 _PLAIN_WORD = re.compile(rf"\(?(?:{_WORD}|{_NUMBER}|[%→])")
 """Matches what means nothing special in Markdown."""
 _MAX_SHARDS = 32
-"""At most so many shards are listed. The others are counted."""
+"""At most this many shards are listed. The others are counted."""
 _NOT_RECORDED = "Not recorded."
 
 

@@ -40,7 +40,7 @@ _FORMS = r"\[[^\]]*\]"
 _OPTIONAL = re.compile(rf"<(?P<with_values>(?:[^<>|\[]|{_FORMS})*)\|(?P<without_values>(?:[^<>\[]|{_FORMS})*)>")
 """Matches ``<in {time}|>``: a text for problems that all have the same values, and one for those that differ."""
 _MAX_CLAUSES = 3
-"""A title lists at most so many sides, or groups of broken links."""
+"""A title lists at most this many sides, or groups of broken links."""
 
 
 def problem_clause(template: str, problems: Sequence[Problem], labels: Labels) -> str:
@@ -93,19 +93,19 @@ def absence_clause(absences: Sequence[Absence], links: Collection[Link], labels:
 
     :param links: the broken links of the partitioned ones.
     """
-    unnamed_nodes = {absence.node for absence in absences}
-    if is_past and len(unnamed_nodes) > 1 and _is_rolling_restart(absences):
-        return labels.clause("{node} restarted in turn", unnamed_nodes)
+    remaining_nodes = {absence.node for absence in absences}
+    if is_past and len(remaining_nodes) > 1 and _is_rolling_restart(absences):
+        return labels.clause("{node} restarted in turn", remaining_nodes)
 
     templates = _PAST_TEMPLATES if is_past else _PRESENT_TEMPLATES
     nodes_by_kind = _nodes_by_kind(absences, is_past=is_past)
     clauses = []
     for kind in _KINDS:
         # A node with several absences is named only for the worst.
-        nodes = nodes_by_kind.get(kind, set()) & unnamed_nodes
+        nodes = nodes_by_kind.get(kind, set()) & remaining_nodes
         if not nodes:
             continue
-        unnamed_nodes -= nodes
+        remaining_nodes -= nodes
         if kind == PARTITIONED:
             clauses.append(_partition_clause(nodes, links, labels, is_past=is_past))
         else:

@@ -9,7 +9,7 @@ Span = tuple[int, int | None]
 """A start and an end, in milliseconds. The end is ``None`` while the span lasts."""
 
 _MAX_SPANS = 100
-"""So many joined spans are kept apart, because each version of an incident stores its outages as spans."""
+"""``join_spans`` returns at most this many spans, because each version of an incident stores its outages as spans."""
 
 
 def earliest(*times_ms: int | None) -> int | None:
@@ -81,7 +81,10 @@ class Stopwatch(NamedTuple):
         return self
 
     def including(self, other: "Stopwatch") -> "Stopwatch":
-        """Return one stopwatch in place of two. Their times may overlap, so only the longer one counts."""
+        """Return one stopwatch in place of two. Their times may overlap, so only the larger total counts.
+
+        It runs if one of the two does, since the earlier start. Its ``paused_ms`` is that of this stopwatch.
+        """
         return self._replace(
             total_ms=max(self.total_ms, other.total_ms),
             running_since_ms=earliest(self.running_since_ms, other.running_since_ms),

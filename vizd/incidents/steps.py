@@ -20,15 +20,15 @@ from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 __all__ = ["MAX_STEPS", "steps_of"]
 
 MAX_STEPS = 40
-"""An incident shows at most so many steps. Of more, it keeps the first and the last ones, and prefers outages."""
+"""An incident shows at most this many steps. Of more, it keeps the first and the last ones, and prefers outages."""
 _MAX_NUMBERS = 100
-"""The subject of a step lists at most so many nodes or shards. Its sentence counts all."""
+"""The subject of a step lists at most this many nodes or shards. Its sentence counts all."""
 _TOGETHER_MS = 5_000
 """Changes of one kind that follow each other within this time are one step."""
 _NODES_TOGETHER_MS = 2_000
 """The same for the changes of nodes. It is shorter, because their order often shows the cause."""
 _MIN_REPEATS = 2
-"""If a node restarts at least so many more times after its first restart, these repeats are one step."""
+"""If a node restarts at least this many more times after its first restart, these repeats are one step."""
 _MILESTONE_TEMPLATES: Mapping[str, str] = {
     CLOSED: "{node} disconnected",
     SILENT: "{node} stopped sending data",
@@ -80,7 +80,7 @@ def _new_steps(record: Record, steps: Iterable[Step]) -> list[Step]:
 
 
 def _first_and_last(steps: list[Step], count: int) -> list[Step]:
-    """Return at most ``count`` steps, without those in the middle."""
+    """Return at most ``count`` steps, without those in the middle. ``count`` must be at least 2."""
     if len(steps) <= count:
         return steps
     last_count = count // 2
@@ -153,6 +153,7 @@ def _milestone_steps(absences: Sequence[Absence], labels: Labels) -> Iterator[St
     changes_by_kind: dict[str, list[_NodeChange]] = {kind: [] for kind in _MILESTONE_TEMPLATES}
     for absence in absences:
         for milestone in (*absence.milestones, absence.end):
+            # An end without a template gets no step: it is not known what has become of the node.
             if milestone is not None and milestone.kind in changes_by_kind:
                 changes_by_kind[milestone.kind].append(_NodeChange(milestone, absence))
 

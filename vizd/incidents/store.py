@@ -1,6 +1,6 @@
 """Keeps the versions of all incidents and of the summary: the newest one of each, and its history.
 
-They are described anew about once a second. Only a description that differs from the last one becomes a version. Each
+``fold`` offers new descriptions about once a second. Only one that differs from the last becomes a version. Each
 version of an incident has the next number in ``Incident.change``, so a reader can ask for all that it has missed.
 """
 
@@ -67,7 +67,10 @@ class IncidentStore:
         return version
 
     def remove_ended(self, before_ms: int) -> bool:
-        """Remove the first ended incidents, as long as their end is before a time. Return whether there were any."""
+        """Remove the incidents that ended before ``before_ms``. Return whether there were any.
+
+        It goes through ``ended`` in order, and stops at the first incident that has to stay.
+        """
         has_removed = False
         while self.ended:
             oldest = next(iter(self.ended.values()))

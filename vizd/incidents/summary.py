@@ -27,7 +27,7 @@ from vizd.verdicts.status import LEFT, TALKING, UNOPENED_REASONS, UP, NodeStatus
 __all__ = ["summarize", "summarize_stored"]
 
 _MAX_OTHERS = 2
-"""After the worst topic, at most so many others are named. The rest are counted."""
+"""After the worst topic, at most this many others are named. The rest are counted."""
 _LEFT_NAMED_MS = 3_600_000
 """After a node has left, the summary says so for this time."""
 _SEVERITY_BY_STAKE = {STOPPED: "critical", AT_RISK: "warning"}

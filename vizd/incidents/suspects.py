@@ -18,7 +18,7 @@ __all__ = ["Suspects"]
 _RISK_NOTICED_MS = 10_000
 """A shard is seen to be at risk at most this long after its trouble started."""
 _MAX_SUSPECTS = 16
-"""If the replicas of a shard are not known, any node that is away can explain its problem. At most so many count,
+"""If the replicas of a shard are not known, any node that is away can explain its problem. At most this many count,
 because each of thousands of problems stores them."""
 
 
