@@ -111,7 +111,7 @@ class Folds:
         """
         :param max_age_ms: the maximum age of the log; gauges expire after it, too.
         :param thresholds: ``None``: the defaults of the rules.
-        :param incident_end_ms: an incident ends when all its findings have been closed for this time.
+        :param incident_end_ms: an incident ends when its problems have been over for this time.
         """
         thresholds = thresholds or Thresholds()
         self.settings = Settings(max_age_ms, incident_end_ms, thresholds)
@@ -126,7 +126,7 @@ class Folds:
             forget_after_ms=thresholds.forget_after_ms,
             replication_factor=thresholds.replication_factor,
         )
-        # These two need each other, so this can't be an argument.
+        # The timeline and the cluster need each other. The timeline is created first, so it gets the members only now.
         self.timeline.members = self.cluster.members
         self.insight = Insight(self.cluster, thresholds)
         self.incidents = Incidents(self.cluster, self.insight, incident_end_ms)
@@ -231,7 +231,8 @@ class Folds:
 
         :param position: the position of the keyframe.
         :param newest: returns the pieces of a part; they raise ``ValueError`` if they cannot be read. The keyframe of
-            an older daemon may not have all parts. Then there are no pieces, or a ``LookupError`` is raised.
+            an older daemon may not have all parts. Then there are no pieces. For the incidents, the silences and the
+            availability, ``newest`` may raise ``LookupError`` instead.
         :param history: returns the pieces of a part for each keyframe up to this one that is still kept, the oldest
             first.
         """
@@ -256,7 +257,7 @@ class Folds:
             self.incidents.restore(())
 
     def _restore_projection(self, newest: _PartReader) -> None:
-        # It works in steps for callers that must not block. Nothing waits for this one.
+        # ``restore_projection`` works in steps, for callers that must not block. Here all steps run at once.
         for _ in restore_projection(self.projection, newest(STATE)):
             pass
 

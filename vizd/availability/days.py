@@ -68,7 +68,8 @@ class Totals:
         judged_ms = recorded["yes"] + recorded["no"] + recorded["risk"]
         share = None
         if judged_ms:
-            share = recorded["yes"] * _SHARE_STEPS // judged_ms / _SHARE_STEPS
+            whole_steps = recorded["yes"] * _SHARE_STEPS // judged_ms
+            share = whole_steps / _SHARE_STEPS
         return Times(
             from_ms=from_ms,
             to_ms=to_ms,

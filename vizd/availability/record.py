@@ -30,8 +30,8 @@ class Period(NamedTuple):
 class Record:
     """Periods in the order of time, which do not overlap. Between them, the daemon saw nothing.
 
-    :cvar MAX_PERIODS: beyond this number the oldest are dropped, and their time is no longer known. It needs about
-        1.5 MB of memory, and is enough for 150 outages a day in 30 days.
+    :cvar MAX_PERIODS: beyond this number the oldest are dropped, and their time is no longer known. A full record needs
+        about 1.5 MB of memory. It holds 30 days with 150 outages a day, if each outage is one period.
     """
 
     MAX_PERIODS = 10_000

@@ -20,7 +20,7 @@ from vizd.incident_file.writer import IncidentWriter
 __all__ = ["export_events"]
 
 _MAX_STATE_ATTEMPTS = 5
-"""The log can delete its oldest window just before its state is requested. So many windows are tried as the first."""
+"""The state is requested at most this many times. The log can delete its oldest window just before a request."""
 
 _encode = msgspec.msgpack.Encoder().encode
 

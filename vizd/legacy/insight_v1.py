@@ -134,6 +134,7 @@ class _FirstLeader(Struct, array_like=True):
         if " stepped down " in self.why:
             return "stepped-down"
         _, _, last_word = self.why.rpartition(" ")
+        # Without a known reason the election stands, and the evidence about its node decides whether it still leads.
         return last_word if last_word in _REASONS else "elected"
 
 
