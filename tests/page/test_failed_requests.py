@@ -39,6 +39,13 @@ class FailedRequestTests(PageTestCase):
         self.visit("events=true")
         self.wait_for_text("events", "Not loaded: it is refused")
 
+    def test_the_list_of_events_forgets_its_error_with_a_filter_that_nothing_passes(self) -> None:
+        self.fail_requests("api/history?types=raft", 400)
+        self.visit("events=true")
+        self.wait_for_text("events", "Not loaded: it is refused")
+        self.page.shown(".event-filter [aria-pressed=true]").click()
+        self.wait_for_text("events", "No event matches.")
+
     def test_the_storage_of_a_node_is_not_stored_before_the_start_of_the_log(self) -> None:
         self.forgiven = "status of 410"
         self.visit(f"node=1&at={self.newest_ms - 60_000}")

@@ -84,6 +84,34 @@ class ManyMovesTests(PageTestCase):
         page.wait_for("the move is listed", lambda: "Shard 7 was moved." in page.part("calm"))
 
 
+class MovedShardTests(PageTestCase):
+    """A minute ago, a move of shard 7 was planned. Its snapshot started 4 s later, and many votes followed."""
+
+    def start_daemon(self, *options: str) -> Daemon:
+        self.planned_ms = time.time_ns() // 1_000_000 - 60_000
+        directory = Path(self.mktemp()).absolute()
+        write_log(directory, self.planned_ms, self.planned_ms + 10 * SECOND_MS, self.events_at)
+        return super().start_daemon("--data-dir", str(directory), *options)
+
+    def events_at(self, at_ms: int) -> Iterator[WindowEvent]:
+        second = (at_ms - self.planned_ms) // SECOND_MS
+        if second == 0:
+            yield window_event("Swim.Alive", 1, None, at_ms, node=1)
+            yield window_event("Shard.Plan", 1, None, at_ms, shard=7)
+        elif second == 4:
+            yield window_event("Shard.SnapshotStart", 1, None, at_ms, shard=7)
+        elif second == 6:
+            yield from [window_event("Raft.VoteReq", 1, None, at_ms, shard=7, term=2)] * MANY_EVENTS
+
+    def test_its_lines_follow_the_shown_time_without_a_further_answer(self) -> None:
+        page = self.open(f"/?shard=7&at={self.planned_ms + SECOND_MS}")
+        page.wait_for("the plan is listed", lambda: "move planned" in page.part("shard"))
+        self.assertNotIn("snapshot started", page.part("shard"))
+        page.run(_STOP_HISTORY)
+        page.press(Keys.ARROW_RIGHT * 4)
+        page.wait_for("the snapshot is listed", lambda: "snapshot started" in page.part("shard"))
+
+
 class RecordedTests(PageTestCase):
     """Ten minutes ago, one fsync took 400 ms. A minute later, node 2 did not answer for 20 s."""
 

@@ -107,6 +107,12 @@ class PastTests(PageTestCase):
         self.assertEqual((self.instant_ms(page), page.driver.current_url), (instant_ms, link))
         self.assertRegex(page.text("[aria-label^='Window'] [aria-pressed=true]"), "15 min$")
 
+    def test_escape_resumes_the_stream_of_a_page_that_was_opened_at_an_earlier_time(self) -> None:
+        page = self.open(f"/?at={self.first_ms + STEP_MS}")
+        self.daemon.wait_for_stats(lambda stats: [client["paused"] for client in stats["clients"]] == [True])
+        page.press(Keys.ESCAPE)
+        self.daemon.wait_for_stats(lambda stats: [client["paused"] for client in stats["clients"]] == [False])
+
     def test_bracket_keys_change_the_window(self) -> None:
         page = self.open_live()
         for key, minutes in (

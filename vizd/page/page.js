@@ -30,8 +30,6 @@ export class Page extends PageState {
   #linkedIncident;
   /** Whether the URL has selected a window or a time. */
   #hasWindow;
-  /** Whether the stream was last told to run. */
-  #wasLive = true;
 
   constructor() {
     super();
@@ -334,10 +332,7 @@ export class Page extends PageState {
   /** Tell the stream, the list of events and the URL that the shown time has changed, and request its data soon. */
   #timeChanged() {
     const { isLive } = this.time;
-    if (this.#wasLive !== isLive) {
-      this.#wasLive = isLive;
-      this.connection?.setPaused(!isLive);
-    }
+    this.connection?.setPaused(!isLive);
     this.pastWritePressure = undefined;
     if (isLive) this.pastAnswer = undefined;
     const waitMs = isLive ? 0 : SETTLES_MS;

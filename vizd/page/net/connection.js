@@ -31,6 +31,8 @@ export class Connection {
   /** @type {number} the time from the last ping to its pong */
   roundTripMs;
   #position;
+  /** Whether the current socket was told to pause. A new socket is not paused. */
+  #isPaused = false;
   /** The connections that have ended since the last current message. */
   #tries = 0;
   #blockDetector = new BlockDetector();
@@ -87,8 +89,10 @@ export class Connection {
     if (this.isOpen && this.#socket.readyState === WebSocket.OPEN) this.#socket.send(JSON.stringify(message));
   }
 
-  /** Pause the live stream, or resume it. */
+  /** Pause the live stream, or resume it. Without an open socket, this does nothing. */
   setPaused(isPaused) {
+    if (!this.isOpen || isPaused === this.#isPaused) return;
+    this.#isPaused = isPaused;
     const type = isPaused ? "pause" : "resume";
     this.send({ type });
   }
@@ -172,6 +176,7 @@ export class Connection {
     if (socket.readyState !== WebSocket.CONNECTING) socket.close();
     this.#socket = undefined;
     this.isOpen = false;
+    this.#isPaused = false;
   }
 
   #setStale(isStale) {

@@ -92,7 +92,11 @@ export class EventFeed {
     this.#requestedTime = time.at;
     this.#requestedAt = performance.now();
     this.isLoading = canMatch(filter);
-    if (!this.isLoading) return;
+    if (!this.isLoading) {
+      // The answer or the error of an earlier filter must not be shown.
+      this.#request.cancel();
+      return;
+    }
 
     // The range does not include its end, so it reaches at least 1 ms beyond the shown time.
     const aheadMs = time.isLive ? AHEAD_MS : 1;
@@ -100,8 +104,6 @@ export class EventFeed {
     const { types, nodes, shards } = filter;
     const query = { types: types.join(), nodes: nodes.join(), shards: shards.join(), to, limit: MAX_EVENTS };
     const answer = await this.#request.askNewest(query, oldestAt);
-    // Meanwhile, the filter may have been changed to one that nothing passes.
-    if (!this.isLoading) return;
     if (answer) this.list.replace(answer, time.isLive);
     this.isLoading = this.#request.isWaiting || this.#request.canRetry;
     this.page.invalidate();

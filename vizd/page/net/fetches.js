@@ -129,7 +129,7 @@ export class Fetches {
     const isPartitioned = time.isLive && page.incident?.sides.length;
     if (isPartitioned) every("reachability", REACHABILITY_EVERY_MS, () => this.#fetchReachability());
     if (time.isPlaying) every("past", PAST_EVERY_MS, () => this.fetchPast());
-    else if (this.#pastRequest.canRetry) every("past", PAST_RETRY_MS, () => this.fetchPast());
+    else if (this.#pastRequest.canRetry) every("past retry", PAST_RETRY_MS, () => this.fetchPast());
     every("plots", this.#plotsEveryMs(isCalm), () => this.plots.fetchMissing());
   }
 

@@ -23,13 +23,20 @@ export class Latest {
     return this.error && !this.canRetry ? `Not loaded: ${this.error.message}` : undefined;
   }
 
-  /** GET `path`. The result is undefined if a newer request cancels this one, or if it fails, which calls `failed`. */
-  async ask(path, parameters, failed = undefined) {
+  /** Cancel the newest request if it waits, and forget its error. */
+  cancel() {
     this.#controller?.abort();
+    this.#controller = undefined;
+    this.isWaiting = false;
+    this.error = undefined;
+  }
+
+  /** GET `path`. The result is undefined if the request is cancelled, or if it fails, which calls `failed`. */
+  async ask(path, parameters, failed = undefined) {
+    this.cancel();
     const controller = new AbortController();
     this.#controller = controller;
     this.isWaiting = true;
-    this.error = undefined;
     try {
       const answer = await get(path, parameters, controller.signal);
       return controller === this.#controller ? answer : undefined;

@@ -39,13 +39,15 @@ const MAX_EVENTS = 2_000;
 /** These events get no line, because `leaderChanges` reports them. */
 const LEADERSHIP = new Set(["LeaderElected", "StepDown"]);
 const REFRESH_MS = 3_000;
-/** An event can be stored this long after the time at which it is shown. */
-const LATE_MS = 1_000;
+/** While live, the range reaches this far beyond the shown time, because the daemon's clock can be ahead. */
+const LIVE_AHEAD_MS = 1_000;
+/** In the past, the events of this further time are loaded, so that the lines follow playback and dragging at once. */
+const PAST_AHEAD_MS = MINUTE_MS;
 
 export class ShardStory {
   #latest = new Latest();
   #refresh = new Refresh(REFRESH_MS, this.#latest);
-  /** The shard that is shown, and its newest Raft and Shard events. */
+  /** The shard that is shown, and its Raft and Shard events around the shown time. */
   #id;
   #events = [];
 
@@ -106,7 +108,9 @@ export class ShardStory {
   }
 
   #drawLines(at, id, name) {
-    const all = [...otherEvents(this.#events, name), ...leaderChanges(this.page.store.clusterHistory, id, name)];
+    // Later events are left out first: they would merge with earlier rows, or displace them.
+    const events = this.#events.filter((event) => event.at <= at);
+    const all = [...otherEvents(events, name), ...leaderChanges(this.page.store.clusterHistory, id, name)];
     const newestFirst = sortedBy(all, (row) => -row.at).filter((row) => row.at <= at);
     showEach(this.lines, newestFirst.slice(0, MAX_LINES), createEventRow, (line, row) => {
       setTexts(line, formatTenths(row.at), row.text, row.value);
@@ -115,15 +119,18 @@ export class ShardStory {
 
   async #request(id) {
     const { page } = this;
-    const { time } = page;
-    // Playback needs the events up to the next request.
-    const aheadMs = time.isPlaying ? REFRESH_MS : LATE_MS;
-    const query = { types: "raft,shard", shards: id, to: Math.ceil(time.at) + aheadMs, limit: MAX_EVENTS };
+    const { isLive, at } = page.time;
+    const query = { types: "raft,shard", shards: id, limit: MAX_EVENTS };
+    const end = Math.ceil(isLive ? at + LIVE_AHEAD_MS : at);
     // Most shards have so few events that one answer covers the whole buffer.
     const firstSpanMs = Infinity;
-    const answer = await this.#latest.askNewest(query, page.oldestAt, firstSpanMs);
-    if (!answer) return;
-    this.#events = placedEvents(answer.batches);
+    const before = await this.#latest.askNewest({ ...query, to: end }, page.oldestAt, firstSpanMs);
+    if (!before) return;
+    // Later events have a request of their own, so that many of them cannot displace those before the shown time.
+    const laterQuery = { ...query, from: end, to: end + PAST_AHEAD_MS };
+    const after = isLive ? { batches: [] } : await this.#latest.ask("api/history", laterQuery);
+    if (!after) return;
+    this.#events = placedEvents([...before.batches, ...after.batches]);
     page.changed();
   }
 }

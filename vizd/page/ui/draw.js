@@ -3,7 +3,7 @@
  *
  * All lengths are CSS pixels. A line is drawn at `y + 0.5`, the middle of a pixel, so that it is sharp.
  */
-import { MINUTE_MS, formatClock, formatMinute } from "../text/numbers.js";
+import { HOUR_MS, MINUTE_MS, formatClock, formatMinute } from "../text/numbers.js";
 import { setStyles } from "./dom.js";
 import { theme } from "./theme.js";
 
@@ -172,12 +172,13 @@ export function faintly(context, alpha, paint) {
   context.globalAlpha = 1;
 }
 
-/** The possible distances between two ticks. */
+/** The possible distances between two ticks. Longer ones are whole hours. */
 const STEPS_MS = [5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800].map((seconds) => seconds * 1_000);
 
 /** At most about `count` ticks in [from, to], `{at, text}`: hours and minutes, with seconds where steps are shorter. */
 export function ticks(from, to, count) {
-  const step = STEPS_MS.find((stepMs) => (to - from) / stepMs <= count) ?? STEPS_MS.at(-1);
+  const leastMs = (to - from) / count;
+  const step = STEPS_MS.find((stepMs) => stepMs >= leastMs) ?? Math.ceil(leastMs / HOUR_MS) * HOUR_MS;
   const format = step % MINUTE_MS === 0 ? formatMinute : formatClock;
   const found = [];
   // Ticks are aligned in UTC. Zone offsets are multiples of 15 minutes, so the local times are round enough.
