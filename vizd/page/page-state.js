@@ -8,7 +8,8 @@ import { worstOf } from "./data/incidents.js";
 import { NodeLabels } from "./data/node-labels.js";
 import { Store } from "./data/store.js";
 import { answered } from "./net/api.js";
-import { HOUR_MS, MINUTE_MS, formatClock } from "./text/numbers.js";
+import { formatClock } from "./text/clocks.js";
+import { HOUR_MS, MINUTE_MS } from "./text/numbers.js";
 import { Time } from "./time.js";
 
 /** The buffer is trimmed in pieces, so it may exceed whole hours by this share of one before the time line grows. */

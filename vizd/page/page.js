@@ -12,7 +12,7 @@ import { LiveStream } from "./net/live-stream.js";
 import { PageState } from "./page-state.js";
 import { Scene } from "./scene.js";
 import { Events } from "./story/events.js";
-import { zone } from "./text/numbers.js";
+import { zone } from "./text/clocks.js";
 import { WINDOWS_S } from "./time.js";
 import { readUrl, writeUrl } from "./url.js";
 
@@ -28,8 +28,8 @@ export class Page extends PageState {
   #fetchTimer;
   /** The id of the incident in the URL, until it has been shown. */
   #linkedIncident;
-  /** Whether the URL has selected a window or a time. */
-  #hasWindow;
+  /** Whether the URL that was opened has a window or a time. */
+  #urlHasWindowOrTime;
 
   constructor() {
     super();
@@ -66,9 +66,10 @@ export class Page extends PageState {
     const isNew = file && !this.time.file;
     this.time.file = file;
     if (file) this.oldestAt = file.from_ms;
-    if (!isNew || this.#hasWindow) return;
+    if (!isNew || this.#urlHasWindowOrTime) return;
     // Unless the URL says otherwise, the plots start with the whole file.
-    const seconds = WINDOWS_S.find((windowS) => windowS * 1_000 >= file.to_ms - file.from_ms);
+    const fileS = (file.to_ms - file.from_ms) / 1_000;
+    const seconds = WINDOWS_S.find((windowS) => windowS >= fileS);
     this.setWindow(seconds ?? WINDOWS_S.at(-1));
   }
 
@@ -160,7 +161,8 @@ export class Page extends PageState {
     const isWhole = linked !== undefined && !hasLostItsStart;
     const showsLog = !this.time.file && !LIVE_PAGE;
     // The archive may have what the log has deleted.
-    if (showsLog && !isWhole && !linked?.open) followLink(id, { isPartlyInLog: linked !== undefined });
+    const mayBeArchived = showsLog && !isWhole && !linked?.open;
+    if (mayBeArchived) followLink(id, { isPartlyInLog: linked !== undefined });
     if (!linked) return;
     if (!this.time.isLive) {
       // The link has a time, too. Keep it, and put the window where `openIncident` put it for the link's author.
@@ -275,7 +277,7 @@ export class Page extends PageState {
     this.invalidate();
   }
 
-  /** Esc: close what is open, then go back to the present. */
+  /** Esc: close what is open in the story. If nothing is, go back to the present. */
   close() {
     if (this.hasPanel) this.#open({});
     else this.goLive();
@@ -317,7 +319,7 @@ export class Page extends PageState {
     const { at, seconds, measure, types, text, isUtc, isWall, ...selection } = readUrl(location.search);
     this.isWall = isWall ?? false;
     this.measure = measure;
-    this.#hasWindow = seconds !== undefined || at !== undefined;
+    this.#urlHasWindowOrTime = seconds !== undefined || at !== undefined;
     if (seconds) this.time.setWindow(seconds);
     if (at !== undefined && !isWall) this.time.instant = at;
     zone.isUtc = isUtc ?? false;
@@ -351,7 +353,7 @@ export class Page extends PageState {
     this.invalidate();
   }
 
-  /** Advance the time during playback. */
+  /** During playback, advance the shown time by `ms`. */
   advance(ms) {
     const hasAdvanced = this.time.advance(ms);
     const hasReachedPresent = hasAdvanced && this.time.isLive;

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { ClusterHistory } from "../../../vizd/page/data/cluster-history.js";
-import { Incidents, endOf, filtered, isFine, lasts, neighbour, worstOf } from "../../../vizd/page/data/incidents.js";
+import { endOf, filtered, isFine, lasts, neighbour, worstOf } from "../../../vizd/page/data/incidents.js";
+import { Incidents } from "../../../vizd/page/data/known-incidents.js";
 import { partitionLine, sidesOf } from "../../../vizd/page/data/partition.js";
 import { blocksOf, targetText, targetsOf } from "../../../vizd/page/frame/incident-blocks.js";
 import { changeText, groupChanges } from "../../../vizd/page/story/other-changes.js";

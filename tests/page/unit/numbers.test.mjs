@@ -5,7 +5,8 @@ import { test } from "node:test";
 process.env.TZ = "Europe/Berlin";
 
 const numbers = await import("../../../vizd/page/text/numbers.js");
-const { longZoneName, zone, zoneName } = numbers;
+const clocks = await import("../../../vizd/page/text/clocks.js");
+const { longZoneName, zone, zoneName } = clocks;
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
@@ -51,19 +52,19 @@ table("the duration in details", numbers.formatExactDuration, [
   [-1, "0.0 s"],
 ]);
 
-table("the clock", numbers.formatClock, [
+table("the clock", clocks.formatClock, [
   [Date.UTC(2026, 10, 23, 11, 7, 11, 204), "12:07:11"],
   [Date.UTC(2026, 10, 23, 22, 59, 59, 999), "23:59:59"],
   [Date.UTC(2026, 10, 23, 23, 0, 0), "00:00:00"],
   [Date.UTC(2026, 6, 1, 10, 0, 0), "12:00:00"],
 ]);
 
-table("the clock with tenths", numbers.formatTenths, [
+table("the clock with tenths", clocks.formatTenths, [
   [Date.UTC(2026, 10, 23, 11, 7, 11, 204), "12:07:11.2"],
   [Date.UTC(2026, 10, 23, 11, 7, 11, 4), "12:07:11.0"],
 ]);
 
-table("the minute", numbers.formatMinute, [[Date.UTC(2026, 10, 23, 11, 7, 11), "12:07"]]);
+table("the minute", clocks.formatMinute, [[Date.UTC(2026, 10, 23, 11, 7, 11), "12:07"]]);
 
 test("the time zone is shown with its name and place, in summer and in winter", () => {
   assert.equal(longZoneName(Date.UTC(2026, 10, 23)), "Central European Standard Time, Europe/Berlin");
@@ -74,10 +75,7 @@ test("the time zone is shown with its name and place, in summer and in winter", 
 test("all clocks are in UTC if the user wants it", () => {
   zone.isUtc = true;
   const at = Date.UTC(2026, 10, 23, 11, 7, 11, 204);
-  assert.deepEqual(
-    [numbers.formatClock(at), numbers.formatTenths(at), zoneName(at)],
-    ["11:07:11", "11:07:11.2", "UTC"],
-  );
+  assert.deepEqual([clocks.formatClock(at), clocks.formatTenths(at), zoneName(at)], ["11:07:11", "11:07:11.2", "UTC"]);
   zone.isUtc = false;
 });
 
@@ -127,7 +125,7 @@ table("the count", numbers.formatCount, [
 ]);
 
 test("all formats show an unknown value as a dash, never as 0", () => {
-  const formats = Object.entries(numbers).filter(([name]) => name.startsWith("format"));
+  const formats = Object.entries({ ...numbers, ...clocks }).filter(([name]) => name.startsWith("format"));
   assert.equal(formats.length, 15);
   for (const [name, format] of formats)
     for (const unknown of [null, undefined, NaN, Infinity]) assert.equal(format(unknown), "–", `${name} of ${unknown}`);

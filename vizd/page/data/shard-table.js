@@ -46,7 +46,7 @@ export function barStyles(count, total) {
 }
 
 /** The bar that counts a shard: its stake, or the number of its leader if it takes writes. */
-export const barOf = (shard) => (shard.writes === "yes" ? shard.leader : stakeOf(shard));
+const barOf = (shard) => (shard.writes === "yes" ? shard.leader : stakeOf(shard));
 
 /** By shard, what the table shows of the items of `/api/shards`. */
 export function measuredOf(items) {

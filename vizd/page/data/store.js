@@ -3,7 +3,7 @@
  */
 import { ClusterHistory } from "./cluster-history.js";
 import { Coverage } from "./coverage.js";
-import { Incidents } from "./incidents.js";
+import { Incidents } from "./known-incidents.js";
 import { mean, sum } from "./lists.js";
 import { Series } from "./series.js";
 import { WritePressure } from "./write-pressure.js";
@@ -84,6 +84,7 @@ export class Store {
     this.clusterHistory = new ClusterHistory();
     this.change = undefined;
     this.writePressure = new WritePressure();
+    // Any length of the steps will do: the next answers set their own.
     this.series.clear(1_000);
     this.overview.clear(10_000);
     this.incidents.clear();

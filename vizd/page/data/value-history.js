@@ -1,6 +1,6 @@
 /** The history of one value, such as the leader of a shard: it answers what the value was at any time. Pure. */
 
-/** With more entries, the oldest quarter is dropped. A shard in an election storm of an hour stays below this. */
+/** This bounds the memory of a value that changes all the time. With more entries, the oldest quarter is dropped. */
 const MAX_ENTRIES = 600;
 /** Shared by all empty histories. It is never changed, because `push` makes new arrays. */
 const NONE = [];

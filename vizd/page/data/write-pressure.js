@@ -7,7 +7,7 @@
 const STALL_OVER_MS = 5_000;
 /** An event that comes later than this after the last one starts a new run. */
 const RUN_MS = 2_000;
-/** Runs that are kept for drawing; an hour of stalls of a few nodes. */
+/** This bounds the memory and the time to find a stall. Beyond it, the oldest tenth is dropped. */
 const MAX_RUNS = 2_000;
 
 export class WritePressure {

@@ -3,7 +3,7 @@
  * `/archive/ID/`. A long incident has several files, its parts, at `/archive/ID/PART/`.
  */
 import { ApiError, get } from "../net/api.js";
-import { formatClock } from "../text/numbers.js";
+import { formatClock } from "../text/clocks.js";
 import { byId, element } from "../ui/dom.js";
 
 /** The match of this page's path if it shows a file of the archive; else null. */

@@ -1,7 +1,8 @@
 /** The first lines of the page: the daemon's summary of the cluster, the time, and the state of the connection. */
 import { endOf } from "../data/incidents.js";
 import { stopsWrites } from "../data/stake.js";
-import { formatClock, formatDate, formatDuration, longZoneName, zone, zoneName } from "../text/numbers.js";
+import { formatClock, formatDate, longZoneName, zone, zoneName } from "../text/clocks.js";
+import { formatDuration } from "../text/numbers.js";
 import { byId, onClick, setAttribute, setHidden, setPieces, setText } from "../ui/dom.js";
 import { headlineOf } from "./headline.js";
 

@@ -4,8 +4,9 @@
  */
 import { isFine, lasts, lossText } from "../data/incidents.js";
 import { countStakes, hasAffected, stopsWrites } from "../data/stake.js";
+import { formatClock } from "../text/clocks.js";
 import { nodesText, writesText } from "../text/counts.js";
-import { formatClock, formatDuration } from "../text/numbers.js";
+import { formatDuration } from "../text/numbers.js";
 import { silenceText } from "../text/silences.js";
 import { SYMBOLS } from "../text/symbols.js";
 

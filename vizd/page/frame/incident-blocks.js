@@ -5,7 +5,7 @@
 import { endOf, lossText } from "../data/incidents.js";
 import { clamp, sortedBy } from "../data/lists.js";
 import { hasAffected, wasOnlyAtRisk } from "../data/stake.js";
-import { formatMinute } from "../text/numbers.js";
+import { formatMinute } from "../text/clocks.js";
 import { byId, element, onClick, setAttribute, setStyles, setText, showEach } from "../ui/dom.js";
 import { fill, stripes } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";

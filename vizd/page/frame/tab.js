@@ -4,7 +4,7 @@
  */
 import { isFine } from "../data/incidents.js";
 import { stopsWrites } from "../data/stake.js";
-import { formatMinute } from "../text/numbers.js";
+import { formatMinute } from "../text/clocks.js";
 
 /** The start of the title, by severity. */
 const MARKS = { critical: "✖ ", warning: "▲ " };

@@ -3,7 +3,8 @@
  * the window of the plots. The user drags on it to see an earlier time. Lengths are CSS pixels.
  */
 import { clamp } from "../data/lists.js";
-import { formatClock, formatCount } from "../text/numbers.js";
+import { formatClock } from "../text/clocks.js";
+import { formatCount } from "../text/numbers.js";
 import { byId, setHidden, setLabels, setSlider, setStyles, setText } from "../ui/dom.js";
 import { NO_DATA_HATCH, faintly, fill, frame, hatch, prepare, scaleOf, ticks } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";

@@ -4,8 +4,9 @@
  */
 import { lookWithFault, worstFirst } from "../data/model.js";
 import { barName, barStyles, barsOf } from "../data/shard-table.js";
+import { formatClock, formatDate, zoneName } from "../text/clocks.js";
 import { writesText } from "../text/counts.js";
-import { formatClock, formatCount, formatDate, zoneName } from "../text/numbers.js";
+import { formatCount } from "../text/numbers.js";
 import {
   add,
   byId,

@@ -28,6 +28,8 @@ const INCIDENTS_EVERY_MS = 30_000;
 const BLOCKED_INCIDENTS_EVERY_MS = 2_000;
 /** This is only a check: archived incidents are requested when they are missing. */
 const ARCHIVED_EVERY_MS = 1_000;
+/** On a page of the archive, for the links to the other parts of its incident. */
+const ARCHIVE_NOTE_EVERY_MS = 30_000;
 /** The thresholds and the version change only with a restart, after which everything is requested again. */
 const SETTINGS_EVERY_MS = 600_000;
 /** During playback, for the summary of the shown time. */
@@ -41,7 +43,7 @@ const STORAGE_EVERY_MS = 10_000;
 const CALM_AFTER_MS = 10_000;
 /** While it is calm, this is the interval of the coverage, the statuses, the overview and the statistics. */
 const CALM_EVERY_MS = 10_000;
-/** The interval of the plots while it is calm, if their window is so long that this time is only a few pixels. */
+/** The interval of the plots while it is calm, in windows from `LONG_WINDOW_S` on. There it is only a few pixels. */
 const CALM_PLOTS_EVERY_MS = 2_000;
 const LONG_WINDOW_S = 300;
 
@@ -105,26 +107,35 @@ export class Fetches {
   }
 
   #runDueRequests() {
-    const { page } = this;
-    const { time } = page;
     if (document.hidden) return;
     const isCalm = this.#isCalm;
     // Something has happened. The requests that were planned with long intervals must not wait for them.
     if (this.#wasCalm && !isCalm) this.makeAllDue();
     this.#wasCalm = isCalm;
+    this.#runRequestsOfAnyView(isCalm);
+    this.#runRequestsOfShownTime(isCalm);
+  }
 
+  #runRequestsOfAnyView(isCalm) {
+    const { page } = this;
     const every = (name, everyMs, request) => this.#schedule.runIfDue(name, everyMs, request);
     const unlessCalm = (everyMs) => (isCalm ? CALM_EVERY_MS : everyMs);
     const incidentsMs = page.isBlocked ? BLOCKED_INCIDENTS_EVERY_MS : INCIDENTS_EVERY_MS;
     every("coverage", unlessCalm(COVERAGE_EVERY_MS), () => this.#fetchCoverage());
     every(STATUSES, unlessCalm(STATUSES_EVERY_MS), () => this.statuses.fetch());
     every("incidents", incidentsMs, () => this.#fetchIncidents());
-    if (page.stats?.archive && time.isKnown) every("archived", ARCHIVED_EVERY_MS, () => this.#fetchArchived());
-    if (LIVE_PAGE) every("archive note", INCIDENTS_EVERY_MS, describeArchive);
+    if (page.stats?.archive && page.time.isKnown) every("archived", ARCHIVED_EVERY_MS, () => this.#fetchArchived());
+    if (LIVE_PAGE) every("archive note", ARCHIVE_NOTE_EVERY_MS, describeArchive);
     every("overview", unlessCalm(OVERVIEW_EVERY_MS), () => this.plots.fetchOverview());
     every("thresholds", SETTINGS_EVERY_MS, () => this.#fetchThresholds());
     if (page.summary) every("version", SETTINGS_EVERY_MS, reloadIfUpgraded);
     every("stats", unlessCalm(STATS_EVERY_MS), () => this.#fetchStats());
+  }
+
+  #runRequestsOfShownTime(isCalm) {
+    const { page } = this;
+    const { time } = page;
+    const every = (name, everyMs, request) => this.#schedule.runIfDue(name, everyMs, request);
     every("storage", STORAGE_EVERY_MS, () => time.isLive && this.storages.fetch());
     const isPartitioned = time.isLive && page.incident?.sides.length;
     if (isPartitioned) every("reachability", REACHABILITY_EVERY_MS, () => this.#fetchReachability());
@@ -133,7 +144,7 @@ export class Fetches {
     every("plots", this.#plotsEveryMs(isCalm), () => this.plots.fetchMissing());
   }
 
-  /** Long steps change rarely, so they are requested only twice in each. */
+  /** The interval of the plots. Long steps change rarely, so there are at most two requests in the time of one. */
   #plotsEveryMs(isCalm) {
     const { time, store } = this.page;
     const leastMs = isCalm && time.seconds >= LONG_WINDOW_S ? CALM_PLOTS_EVERY_MS : PLOTS_EVERY_MS;
@@ -208,7 +219,7 @@ export class Fetches {
     // The start moves, because the daemon deletes the oldest events all the time.
     if (page.stats.oldest_event_ms !== null) this.setBufferStart(page.stats.oldest_event_ms);
     page.setFile(page.stats.file);
-    // Otherwise the first message of the stream starts this.
+    // Usually, the first message of the stream starts the request for the history.
     if (page.isBlocked && !page.hasHistory) this.history.start();
     page.degraded = await healthProblems();
     page.changed();

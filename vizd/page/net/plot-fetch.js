@@ -13,7 +13,7 @@ const STEP_MS = { 20: 1_000, 60: 1_000, 300: 1_000, 900: 5_000, 3600: 10_000 };
 const FINE_STEP_MS = { ...STEP_MS, 20: 250 };
 /** Steps are not computed from more events than this. */
 const MAX_FINE_EVENTS = 30_000;
-/** With more nodes, a step is at least `COARSE_STEP_MS`: a raster shows no shorter ones, and answers get long. */
+/** With more nodes, steps of at least `COARSE_STEP_MS` are requested, because the answers get long. */
 const MANY_NODES = 24;
 const COARSE_STEP_MS = 2_000;
 /** During playback, this share of the window is fetched ahead. */
@@ -117,6 +117,7 @@ export class PlotFetch {
 
     this.#fetchStalls(from, to);
     const wantedStepMs = time.isLive ? stepMs : this.#stepMs(seconds, FINE_STEP_MS);
+    // The computed steps must divide those of the answer, which `wantedStepMs` need not do.
     if (answer.step_ms > wantedStepMs) this.#refine(answer, start, end, FINE_STEP_MS[seconds]);
   }
 

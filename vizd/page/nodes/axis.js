@@ -2,7 +2,7 @@
  * The time axis below the plots of the nodes. The pointed or shown time and the present always have labels. Round times
  * have one where there is room. Lengths are CSS pixels.
  */
-import { formatClock } from "../text/numbers.js";
+import { formatClock } from "../text/clocks.js";
 import { byId, setLabels } from "../ui/dom.js";
 import { ticks } from "../ui/draw.js";
 

@@ -5,8 +5,8 @@
 import { endOf } from "../data/incidents.js";
 import { MEASURES, rateFields, shownMeasure } from "../data/measures.js";
 import { partitionLine, sidesOf } from "../data/partition.js";
+import { formatClock } from "../text/clocks.js";
 import { shortWritesPieces } from "../text/counts.js";
-import { formatClock } from "../text/numbers.js";
 import { add, byId, element, onClick, setAttribute, setHidden, setPieces, setStyles, setText } from "../ui/dom.js";
 import {
   NO_DATA_HATCH,

@@ -28,8 +28,6 @@ const MIN_HEIGHT = 48;
 const MAX_HEIGHT = 320;
 const MIN_BAND = 2;
 const MAX_BAND = 8;
-/** A span that starts left of the plot keeps this width. */
-const LEAST_CUT_SPAN = 2;
 /** The height of a name, and how far its upper edge is above its band. */
 const LABEL_EVERY = 14;
 const LABEL_RISE = 6;
@@ -110,9 +108,11 @@ export class Raster {
     const { bandPx } = this.#bands;
     store.clusterHistory.nodes.get(node.id)?.between(from, until, (start, end, verdict) => {
       const colour = theme[lookOf(verdict).colour];
-      const left = Math.max(x, scale(start));
-      const length = Math.max(scale(end) - left, scale(start) + LEAST_SPAN - left, LEAST_CUT_SPAN);
-      if (colour) fill(context, colour, left, top, Math.min(length, x + width - left), bandPx);
+      if (!colour) return;
+      // `between` cuts the spans at `from`, so none starts left of the plot.
+      const left = scale(start);
+      const right = Math.min(Math.max(scale(end), left + LEAST_SPAN), x + width);
+      fill(context, colour, left, top, right - left, bandPx);
     });
     for (const [start, end] of store.coverage.holes(node.id, from, until)) {
       const verdict = store.clusterHistory.verdict(node.id, (start + end) / 2)?.value;
@@ -129,10 +129,12 @@ export class Raster {
     const bandsPerLabel = Math.ceil(LABEL_EVERY / bandPx);
     let every = bandsPerLabel;
     if (this.#model.nodes.length > FEW_NODES) every = Math.max(every, Math.ceil(NODES_PER_LABEL / perBand));
+    const bandsAfterLastRegular = groups.length % every;
     const isLabelled = (index) => {
       if (index === 0) return true;
-      if (index === groups.length - 1 && groups.length % every >= bandsPerLabel) return true;
-      return index >= bandsPerLabel && (index + 1) % every === 0;
+      if (index === groups.length - 1 && bandsAfterLastRegular >= bandsPerLabel) return true;
+      const isClearOfFirst = index >= bandsPerLabel;
+      return isClearOfFirst && (index + 1) % every === 0;
     };
     const labelled = isPhone ? [] : [...groups.keys()].filter(isLabelled);
     showEach(this.labels, labelled, createSpan, (span, index) => {

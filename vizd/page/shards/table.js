@@ -36,17 +36,18 @@ const RISING_COLUMNS = ["shard", "leader", "replicas"];
 export class ShardTable {
   #latest = new Latest();
   #refresh = new Refresh(REFRESH_MS, this.#latest);
-  /** These two skip the drawing of the bars and of the rows while its inputs stay the same. */
-  #bars = new Memo();
-  #rows = new Memo();
+  /** The bars and the rows are drawn only when their inputs have changed. */
+  #barsMemo = new Memo();
+  #rowsMemo = new Memo();
   /** The times that the measurements refer to, as a sentence. */
-  #spans = "";
+  #spansText = "";
   /** By shard, its measurements from `/api/shards`. */
   #measured = new Map();
   /** The order and the filter that the user has chosen. */
   #view = { column: "writes", isReversed: false, bar: undefined, text: "" };
   /** Rows are costly, so only those in view are drawn until the user scrolls. */
   #hasScrolled = false;
+  /** Whether the bars have been drawn with data. The rows wait for that. */
   #hasBars = false;
 
   constructor(/** @type {Page} */ page, box) {
@@ -66,16 +67,16 @@ export class ShardTable {
     }
     this.body = add(table, "tbody");
     const input = element("input", undefined, { inputmode: "numeric", size: 5, id: "find-shard" });
-    input.addEventListener("input", () => this.#change({ text: input.value.replace(/\D/g, "") }));
+    input.addEventListener("input", () => this.#changeView({ text: input.value.replace(/\D/g, "") }));
     this.note = element("span");
     add(this.root, "p.table-note", [this.note, element("label", ["Find shard ", input])]);
   }
 
   #sortBy(column) {
-    this.#change({ column, isReversed: column === this.#view.column && !this.#view.isReversed });
+    this.#changeView({ column, isReversed: column === this.#view.column && !this.#view.isReversed });
   }
 
-  #change(view) {
+  #changeView(view) {
     this.#view = { ...this.#view, ...view };
     this.scroller.scrollTop = 0;
     this.page.invalidate();
@@ -87,7 +88,7 @@ export class ShardTable {
     const { selection, pointedStep, nodeLabels, sizes, store } = page;
     // `changes` is a new object whenever the shards have changed.
     const inputs = [changes, nodeLabels.nodes, this.#view, sizes.isPhone];
-    this.#bars.get([...inputs, sizes.x, sizes.hasReadouts], () => this.#drawBars(model, changes));
+    this.#barsMemo.get([...inputs, sizes.x, sizes.hasReadouts], () => this.#drawBars(model, changes));
     // The first frame with data has only the bars, so that it appears sooner. It requests another one for the rows.
     if (!this.#hasBars) {
       this.#hasBars = model.nodes.length > 0;
@@ -95,9 +96,10 @@ export class ShardTable {
       return;
     }
     const count = this.#rowCount();
-    const faults = model.nodes.map((node) => `${node.verdict}/${node.fault?.word}`).join();
-    const rowInputs = [count, faults, this.#measured, selection.shard, pointedStep, store.fsyncLimitMs];
-    this.#rows.get([...inputs, ...rowInputs], () => this.#drawRows(model, changes, count));
+    // The nodes of the model are new objects in each frame, so a text of their states is compared.
+    const nodeStates = model.nodes.map((node) => `${node.verdict}/${node.fault?.word}`).join();
+    const rowInputs = [count, nodeStates, this.#measured, selection.shard, pointedStep, store.fsyncLimitMs];
+    this.#rowsMemo.get([...inputs, ...rowInputs], () => this.#drawRows(model, changes, count));
   }
 
   #rowCount() {
@@ -122,12 +124,12 @@ export class ShardTable {
     const create = (currentRow) => onClick(createRow(), () => page.toggleShard(currentRow().id));
     showEach(this.body, shown, create, (tableRow, row) => {
       setAttribute(tableRow, "data-pointed", pointed.has(row.id));
-      this.#fill(tableRow, row, model, changes);
+      this.#fillRow(tableRow, row, model, changes);
     });
     const hidden = rows.length - shown.length;
     if (!rows.length) setText(this.note, "No shard matches.");
-    else if (hidden) setText(this.note, `${formatCount(hidden)} more. ${this.#spans}`);
-    else setText(this.note, this.#spans);
+    else if (hidden) setText(this.note, `${formatCount(hidden)} more. ${this.#spansText}`);
+    else setText(this.note, this.#spansText);
   }
 
   #drawBars(model, { ledBefore }) {
@@ -150,10 +152,10 @@ export class ShardTable {
 
   #toggleBar(key) {
     const bar = this.#view.bar === key ? undefined : key;
-    this.#change({ bar });
+    this.#changeView({ bar });
   }
 
-  #fill(tableRow, row, model, { withNewLeader }) {
+  #fillRow(tableRow, row, model, { withNewLeader }) {
     const { selection, store } = this.page;
     const [number, writes, leader, replicas, elections, fsync, stalls, heat] = tableRow.children;
     const label = shardLabel(row, model);
@@ -189,7 +191,7 @@ export class ShardTable {
 
   #setMeasured(shards, spans) {
     this.#measured = measuredOf(shards);
-    this.#spans = spans;
+    this.#spansText = spans;
     this.page.changed();
   }
 }

@@ -3,7 +3,8 @@
  * and the measurements nearest to a limit.
  */
 import { endOf } from "../data/incidents.js";
-import { formatClock, formatCount, formatRate } from "../text/numbers.js";
+import { formatClock } from "../text/clocks.js";
+import { formatCount, formatRate } from "../text/numbers.js";
 import { add, element, onClick, part, setHidden, setText, setTexts, showEach } from "../ui/dom.js";
 import { Days } from "./days.js";
 import { drawIncidentRows } from "./incident-list.js";
@@ -38,7 +39,7 @@ export class CalmStory {
   draw(/** @type {Model} */ model) {
     const { page } = this;
     const all = page.store.incidents.withArchived();
-    const ended = all.filter((incident) => endOf(incident) <= model.at);
+    const ended = all.filter((incident) => (endOf(incident) ?? Infinity) <= model.at);
     setHidden(this.all, !all.length);
     setText(this.all, `Show all ${formatCount(all.length)}`);
     drawIncidentRows(this.incidentRows, ended.slice(0, MAX_INCIDENTS), page, { isFull: true });

@@ -4,7 +4,8 @@ import { mean, median, sortedBy } from "../data/lists.js";
 import { TYPES } from "../data/series.js";
 import { rangeParameters } from "../net/api.js";
 import { Latest, Refresh } from "../net/requests.js";
-import { HOUR_MS, formatClock, formatCount, formatDuration } from "../text/numbers.js";
+import { formatClock } from "../text/clocks.js";
+import { HOUR_MS, formatCount, formatDuration } from "../text/numbers.js";
 import { add, element, onClick, panelHeading, part, rebuild, setAttribute, setHidden, setText } from "../ui/dom.js";
 import { drawIncidentRows } from "./incident-list.js";
 

@@ -3,7 +3,8 @@
  */
 import { Latest, Refresh } from "../net/requests.js";
 import { badTimes, dayText, markOf, shareText } from "../text/availability.js";
-import { DAY_MS, formatDate, formatDay, midnightBefore, zone } from "../text/numbers.js";
+import { formatDate, formatDay, midnightBefore, zone } from "../text/clocks.js";
+import { DAY_MS } from "../text/numbers.js";
 import {
   add,
   createValueRow,

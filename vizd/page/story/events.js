@@ -4,7 +4,8 @@
  */
 import { DEFAULT_TYPES, EVENT_GROUPS, isKnownType, parseFilter } from "../data/event-filter.js";
 import { EventFeed } from "../net/event-feed.js";
-import { formatClock, formatCount, formatTenths } from "../text/numbers.js";
+import { formatClock, formatTenths } from "../text/clocks.js";
+import { formatCount } from "../text/numbers.js";
 import {
   add,
   createEventRow,

@@ -2,7 +2,8 @@
 import { endOf, filtered, lossText } from "../data/incidents.js";
 import { hasAffected, wasOnlyAtRisk } from "../data/stake.js";
 import { dayText } from "../text/availability.js";
-import { formatCount, formatDay, formatDuration, formatMinute, plural, zoneName } from "../text/numbers.js";
+import { formatDay, formatMinute, zoneName } from "../text/clocks.js";
+import { formatCount, formatDuration, plural } from "../text/numbers.js";
 import {
   add,
   element,

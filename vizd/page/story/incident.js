@@ -4,7 +4,7 @@
  */
 import { endOf, lasts } from "../data/incidents.js";
 import { hasAffected, stakeOf } from "../data/stake.js";
-import { formatClock, zoneName } from "../text/numbers.js";
+import { formatClock, zoneName } from "../text/clocks.js";
 import { add, element, part, setAttribute, setHidden, setPieces, setText, setTexts, showEach } from "../ui/dom.js";
 import { manualAddress, manualLink } from "../ui/manual.js";
 import { drawIncidentRows } from "./incident-list.js";

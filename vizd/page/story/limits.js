@@ -47,6 +47,7 @@ export class Limits {
 
 /** The node with the highest value; undefined if no node has one. */
 function highest(nodes, valueOf) {
+  // A missing value is NaN, which fails the comparison.
   const measured = nodes.filter((node) => valueOf(node) >= 0);
   return sortedBy(measured, (node) => -valueOf(node))[0];
 }

@@ -1,8 +1,9 @@
 /** A part of the calm story: the new leaders, moved shards and returning nodes that belong to no incident. */
 import { endOf } from "../data/incidents.js";
 import { sortedBy } from "../data/lists.js";
+import { formatClock } from "../text/clocks.js";
 import { atBeginning } from "../text/names.js";
-import { HOUR_MS, formatClock, formatDuration, formatShards } from "../text/numbers.js";
+import { HOUR_MS, formatDuration, formatShards } from "../text/numbers.js";
 import { add, element, part, setHidden, setTexts, showEach } from "../ui/dom.js";
 
 /** The list of events has the older ones. */

@@ -63,6 +63,7 @@ export class Replicas {
       this.#stateRequest.ask("api/state", { ...query, types: "compaction,heat" }),
       this.#measuresRequest.ask("api/shards", query),
     ]);
+    // Both have ended, so a request that still waits is a newer one.
     const isSuperseded = this.#stateRequest.isWaiting;
     if (isSuperseded) return;
     // After an error, the values are shown as unknown.

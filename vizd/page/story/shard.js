@@ -8,7 +8,8 @@ import { placedEvents } from "../data/store.js";
 import { Latest, Refresh } from "../net/requests.js";
 import { paintWrites } from "../shards/history.js";
 import { writesText } from "../shards/label.js";
-import { MINUTE_MS, formatDuration, formatExactDuration, formatMinute, formatTenths, plural } from "../text/numbers.js";
+import { formatMinute, formatTenths } from "../text/clocks.js";
+import { MINUTE_MS, formatDuration, formatExactDuration, plural } from "../text/numbers.js";
 import {
   add,
   createEventRow,

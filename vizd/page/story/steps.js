@@ -1,6 +1,7 @@
 /** The numbered steps of an incident. A click on a step goes to its time, and pointing at it marks it in the plots. */
 import { colourOf } from "../data/stake.js";
-import { formatExactDuration, formatTenths } from "../text/numbers.js";
+import { formatTenths } from "../text/clocks.js";
+import { formatExactDuration } from "../text/numbers.js";
 import {
   add,
   element,

@@ -1,8 +1,8 @@
 /**
- * Numbers, durations and moments as the page writes them. Pure, except for `zone`.
+ * Numbers and durations as the page writes them. Pure.
  *
  * Each `format` function takes a number, or null, undefined or NaN for an unknown value, which is written `–`, never 0.
- * Moments are in ms since the Unix epoch. Durations are truncated, not rounded: `5 s` means at least 5 s.
+ * Durations are truncated, not rounded: `5 s` means at least 5 s.
  */
 
 /** The text for an unknown value. */
@@ -20,7 +20,7 @@ const UNITS = [
   { name: "s", ms: SECOND_MS },
 ];
 
-const isKnown = (value) => Number.isFinite(value);
+export const isKnown = (value) => Number.isFinite(value);
 /** `1,240`: a comma before each group of three digits. `Intl` would do the same, but slowly. */
 const grouped = (value) => value.toFixed(0).replace(/\B(?=(\d{3})+$)/g, ",");
 
@@ -42,46 +42,6 @@ export function formatExactDuration(ms) {
   if (!isKnown(ms) || ms >= 10 * SECOND_MS) return formatDuration(ms);
   return `${(Math.max(0, Math.floor(ms / 100)) / 10).toFixed(1)} s`;
 }
-
-/** `12:07:11` in the page's time zone. */
-export function formatClock(ms) {
-  return isKnown(ms) ? clockParts(ms).map(padded).join(":") : UNKNOWN;
-}
-
-/** `12:07:11.2`, for the steps of an incident. */
-export function formatTenths(ms) {
-  return isKnown(ms) ? `${formatClock(ms)}.${Math.floor((ms % 1_000) / 100)}` : UNKNOWN;
-}
-
-/** `12:07`. */
-export const formatMinute = (ms) => formatClock(ms).slice(0, 5);
-
-/** `2026-01-31` in the page's time zone. */
-export function formatDate(ms) {
-  if (!isKnown(ms)) return UNKNOWN;
-  const offsetMs = zone.isUtc ? 0 : new Date(ms).getTimezoneOffset() * MINUTE_MS;
-  return new Date(ms - offsetMs).toISOString().slice(0, 10);
-}
-
-/** The start of the day of an instant, in the page's time zone. */
-export function midnightBefore(ms) {
-  return zone.isUtc ? new Date(ms).setUTCHours(0, 0, 0, 0) : new Date(ms).setHours(0, 0, 0, 0);
-}
-
-/** It is slow to make, so it is made when it is first needed. */
-let dayFormat;
-
-/** `Today` or `Tuesday 22 December`, in the page's time zone. */
-export function formatDay(ms, nowMs) {
-  if (!isKnown(ms)) return UNKNOWN;
-  const date = formatDate(ms);
-  dayFormat ??= new Intl.DateTimeFormat("en-GB", { weekday: "long", day: "numeric", month: "long", timeZone: "UTC" });
-  // `new Date(date)` is midnight in UTC, which is why the format has that zone.
-  return date === formatDate(nowMs) ? "Today" : dayFormat.format(new Date(date));
-}
-
-/** Two digits: `07`. */
-const padded = (value) => String(value).padStart(2, "0");
 
 /** A latency: `< 1 ms`, `328 ms`, `1,240 ms`, and `12 s` from 10 s on. */
 export function formatMs(ms) {
@@ -132,47 +92,3 @@ function scaled(value, units) {
 export const formatShards = (count) => (isKnown(count) ? `${formatCount(count)} ${plural(count, "shard")}` : UNKNOWN);
 
 export const plural = (count, noun) => (count === 1 ? noun : `${noun}s`);
-
-/** The time zone of all clocks on the page: the browser's, or UTC. */
-export const zone = { isUtc: false };
-
-/** `[hours, minutes, seconds]` of an instant in the zone. */
-function clockParts(ms) {
-  const moment = new Date(ms);
-  if (zone.isUtc) return [moment.getUTCHours(), moment.getUTCMinutes(), moment.getUTCSeconds()];
-  return [moment.getHours(), moment.getMinutes(), moment.getSeconds()];
-}
-
-/** The cache of `nameOf`. */
-const names = new Map();
-
-/** The short name of the zone at an instant, such as `UTC`, `CET` or `GMT+9`. */
-export function zoneName(ms) {
-  return zone.isUtc ? "UTC" : nameOf(ms, "short");
-}
-
-/** The long name, such as `Central European Standard Time, Europe/Berlin`. */
-export function longZoneName(ms) {
-  return zone.isUtc ? "Coordinated Universal Time" : nameOf(ms, "long");
-}
-
-/** The name of the browser's zone. It is slow to make, and changes only with the offset, so it is cached by that. */
-function nameOf(ms, style) {
-  const key = `${style}/${new Date(ms).getTimezoneOffset()}`;
-  if (!names.has(key)) {
-    let name = browserZoneName(ms, style);
-    if (style === "long") name += `, ${browserZone()}`;
-    names.set(key, name);
-  }
-  return names.get(key);
-}
-
-const browserZone = () => new Intl.DateTimeFormat().resolvedOptions().timeZone;
-
-function browserZoneName(ms, style) {
-  const parts = new Intl.DateTimeFormat("en-GB", { timeZoneName: style }).formatToParts(new Date(ms));
-  const name = parts.find((part) => part.type === "timeZoneName").value;
-  // Some browsers call UTC "GMT", which is also the winter time of London.
-  const isUtc = name === "GMT" && new Date(ms).getTimezoneOffset() === 0 && browserZone() === "UTC";
-  return isUtc ? "UTC" : name;
-}

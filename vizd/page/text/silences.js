@@ -1,5 +1,5 @@
 /** The text for a silence: a time of planned work in which the daemon sends no notifications. */
-import { formatDate, formatMinute } from "./numbers.js";
+import { formatDate, formatMinute } from "./clocks.js";
 
 /**
  * `Notifications about db-2 are silenced until 18:30 (new disk)`, with the date if that is not today.

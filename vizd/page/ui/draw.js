@@ -3,7 +3,8 @@
  *
  * All lengths are CSS pixels. A line is drawn at `y + 0.5`, the middle of a pixel, so that it is sharp.
  */
-import { HOUR_MS, MINUTE_MS, formatClock, formatMinute } from "../text/numbers.js";
+import { formatClock, formatMinute } from "../text/clocks.js";
+import { HOUR_MS, MINUTE_MS } from "../text/numbers.js";
 import { setStyles } from "./dom.js";
 import { theme } from "./theme.js";
 

@@ -1,0 +1,123 @@
+/**
+ * The incidents that the page knows, and the summary. Pure.
+ *
+ * They arrive both over the stream and in answers of `/api/incidents`, and either can be the newer one. `Incidents`
+ * merges the two, so that an older version does not replace a newer one.
+ */
+import { HOUR_MS } from "../text/numbers.js";
+import { sortedBy } from "./lists.js";
+
+/** This bounds the memory of a page that stays open for long. Beyond it, the one that was added first is dropped. */
+const MAX_INCIDENTS = 1_000;
+
+export class Incidents {
+  byId = new Map();
+  summary = undefined;
+  /** The incidents that only the archive has. */
+  archived = [];
+  /** The time from which `archived` is complete; Infinity: it must be requested again. */
+  archivedFrom = Infinity;
+  /** Whether the daemon has answered which incidents its log has. */
+  isLoaded = false;
+  /** For each request that waits for its answer: the incidents that were updated meanwhile, by id. */
+  #updatesByRequest = new Set();
+  /** The `at_ms` of the summary if it is from an answer. The stream can be a second behind the answers. */
+  #answeredAt;
+  /**
+   * While the stream is behind an answer, the incidents that it has sent, by id; else undefined. They are applied when
+   * it has caught up, because it will not repeat them.
+   */
+  #deferred;
+
+  clear() {
+    this.byId = new Map();
+    this.isLoaded = false;
+    this.summary = undefined;
+    this.#answeredAt = undefined;
+    this.#deferred = undefined;
+    this.archivedFrom = Infinity;
+  }
+
+  /**
+   * Wait for `request`, a promise of `/api/incidents` about the present, and take its incidents. Those that the stream
+   * has sent meanwhile are newer, and stay. If the stream is current, its summary and open incidents stay as well,
+   * because they describe one instant.
+   * @param {() => boolean} isStreaming whether the stream's messages arrive without a long delay
+   */
+  async load(request, isStreaming) {
+    const summaryBefore = this.summary;
+    const updates = new Map();
+    this.#updatesByRequest.add(updates);
+    const { summary, incidents } = await request.finally(() => this.#updatesByRequest.delete(updates));
+    this.isLoaded = true;
+    const hasStreamedMeanwhile = this.summary !== summaryBefore;
+    const isStreamCurrent = this.summary && !this.#deferred && (isStreaming() || hasStreamedMeanwhile);
+    const known = this.byId;
+    const versionToKeep = (answered) => {
+      const prefersStream = isStreamCurrent && answered.open;
+      return prefersStream ? (known.get(answered.id) ?? answered) : answered;
+    };
+    // An incident with `part_of` was merged into another one.
+    const separate = incidents.filter((incident) => !incident.part_of);
+    this.byId = new Map(separate.map((incident) => [incident.id, versionToKeep(incident)]));
+    for (const incident of updates.values()) this.update(incident);
+    // An incident that has left the log may be in the archive now.
+    if ([...known.keys()].some((id) => !this.byId.has(id))) this.archivedFrom = Infinity;
+    if (!isStreamCurrent) {
+      this.summary = summary;
+      this.#answeredAt = summary?.at_ms;
+    }
+  }
+
+  /** Take a summary or an incident of the stream. While the stream is behind an answer, that answer stays. */
+  receive(message) {
+    if (message.type !== "incident") this.#receiveSummary(message);
+    else if (this.#deferred) this.#deferred.set(message.id, message);
+    else this.update(message);
+  }
+
+  #receiveSummary(summary) {
+    if (summary.at_ms < this.#answeredAt) {
+      this.#deferred ??= new Map();
+      return;
+    }
+    // The stream has caught up. What it has sent meanwhile must not open an incident again that the answer has ended.
+    for (const [id, incident] of this.#deferred ?? []) {
+      if (this.get(id)?.open) this.update(incident);
+    }
+    this.#answeredAt = undefined;
+    this.#deferred = undefined;
+    this.summary = summary;
+  }
+
+  /** Take one incident, or a newer version of it. */
+  update(incident) {
+    for (const updates of this.#updatesByRequest) updates.set(incident.id, incident);
+    if (incident.part_of) this.byId.delete(incident.id);
+    else this.byId.set(incident.id, incident);
+    if (this.byId.size > MAX_INCIDENTS) {
+      const [oldest] = this.byId.keys();
+      this.byId.delete(oldest);
+    }
+  }
+
+  get(id) {
+    return this.byId.get(id);
+  }
+
+  /** All of them, the newest first. */
+  newestFirst() {
+    return sortedBy(this.byId.values(), (incident) => -incident.from_ms);
+  }
+
+  /** Those of the log and of the archive, the newest first. */
+  withArchived() {
+    const archived = this.archived.filter((incident) => !this.byId.has(incident.id));
+    return sortedBy([...this.byId.values(), ...archived], (incident) => -incident.from_ms);
+  }
+
+  /** Those that began in the hour up to `at`, the newest first. */
+  hourBefore(at) {
+    return this.newestFirst().filter((incident) => incident.from_ms <= at && incident.from_ms > at - HOUR_MS);
+  }
+}
