@@ -167,6 +167,10 @@ class Cases:
     def __contains__(self, subject: Mapping[str, Any]) -> bool:
         return _key(subject) in self._cases
 
+    def get(self, subject: Mapping[str, Any]) -> Case | None:
+        """Return the case of a subject; ``None`` if it has none. Callers must not change it."""
+        return self._cases.get(_key(subject))
+
     @property
     def is_truncated(self) -> bool:
         """Whether findings are waiting because ``MAX_OPEN`` others are open."""

@@ -136,6 +136,13 @@ class StallWithoutCompactionTests(RuleTests):
             self.happen([stall(2)], after_ms=200)
         self.one()
 
+    def test_the_progress_of_a_compaction_does_not_hide_a_flush_that_hangs(self) -> None:
+        self.happen([compaction("Start")])
+        for _ in range(8):
+            self.happen([stall(2)], after_ms=450)
+            self.happen([compaction("Progress")], after_ms=450)
+        self.assertIn("and no flush runs", self.one().detail)
+
     def test_of_many_stalls_in_a_window_only_the_newest_counts(self) -> None:
         self.happen([stall(files) for files in range(2_000)])
         self.wait(2_000)
@@ -185,7 +192,7 @@ class WritePressureTests(RuleTests):
         self.assertEqual((finding.severity, finding.conclusive), ("warning", True))
         self.assertEqual(
             finding.detail,
-            "Writes to shard 7 on node-1 stall repeatedly, and its write pressure stays high, at 97%.",
+            "Writes to shard 7 on node-1 have stalled, and its write pressure stays high, at 97%.",
         )
         self.assertEqual((finding.first_ms, finding.positions[0].end_ms), (START_MS + 5_050, START_MS + 5_050))
         self.happen([pressure(0.7)])

@@ -23,6 +23,8 @@ _COMPACTION_LASTS_MS = 600_000
 """A compaction counts as running for this time after its last event. It is long, because progress may be rare."""
 _PRESSURE_LASTS_MS = 60_000
 """A finding about write pressure needs both a stall and a high pressure within this time."""
+_NO_FLUSH = "no flush runs"
+"""The reason of a stall that only a flush can end."""
 
 _Engine = tuple[int, int | None]
 """The node and the shard of an engine. It is a plain tuple, because one is made for each event."""
@@ -59,8 +61,8 @@ class StallWithoutCompaction(NodeRule):
         f" 0 has few files, it opens when no flush was reported for {duration_text(_FLUSH_LASTS_MS)}."
     )
     closes_when = (
-        f"A compaction or flush starts; or no stall is reported for {duration_text(_STALL_LASTS_MS)}; or the node"
-        " disconnects, restarts, leaves or dies."
+        "The missing compaction starts; or the missing flush has started at the next stall; or no stall is reported for"
+        f" {duration_text(_STALL_LASTS_MS)}; or the node disconnects, restarts, leaves or dies."
     )
     limitations = (
         "A running compaction is not known if it began before the log and reports no progress. A compaction counts as"
@@ -118,8 +120,13 @@ class StallWithoutCompaction(NodeRule):
         _store_levels(self._running, engine, running)
         _store_levels(self._failing, engine, failing)
         is_working = level in running and level not in failing
-        if is_working:
+        if is_working and not self._waits_for_flush(event):
             self.cases.end_condition(event.engine_subject)
+
+    def _waits_for_flush(self, event: Event) -> bool:
+        """Return whether the engine of an event has a stall that no compaction can end."""
+        case = self.cases.get(event.engine_subject)
+        return case is not None and case.values.get("reason") == _NO_FLUSH
 
     def _check_stall(self, engine: _Engine, event: Event) -> None:
         """Report the condition for a stalled engine, or end it if the flush or compaction that it needs is running."""
@@ -128,7 +135,7 @@ class StallWithoutCompaction(NodeRule):
         where = self.cluster.engine_text(event)
         if files < allowed:
             is_worked_on = self._is_flushing(engine)
-            reason = "no flush runs"
+            reason = _NO_FLUSH
             level_0 = f"Level 0 is not the cause: it has {files} files, and {allowed} are allowed."
             detail = f"Writes to {where} stall, and {reason}. {level_0}"
         else:
@@ -234,7 +241,7 @@ class WritePressure(NodeRule):
             self.cases.end_condition(event.engine_subject)
 
     def _report_pressure(self, event: Event) -> None:
-        problem = f"Writes to {self.cluster.engine_text(event)} stall repeatedly, and its write pressure stays high"
+        problem = f"Writes to {self.cluster.engine_text(event)} have stalled, and its write pressure stays high"
         ratio = event.data["ratio"]
         # A node can send NaN, which is null in JSON.
         if ratio is None:
