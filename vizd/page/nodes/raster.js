@@ -17,8 +17,8 @@ import {
   setText,
   showEach,
 } from "../ui/dom.js";
-import { LEAST_SPAN, clipped, dotted, fill } from "../ui/draw.js";
-import { fittedNames, moveApart } from "../ui/layout.js";
+import { LEAST_SPAN, clipped, dotted, fill, moveApart } from "../ui/draw.js";
+import { fittedNames } from "../ui/fitted-names.js";
 import { theme } from "../ui/theme.js";
 import { HeatImage } from "./heat-image.js";
 

@@ -17,7 +17,7 @@ import {
   setText,
   showEach,
 } from "../ui/dom.js";
-import { fittedNames } from "../ui/layout.js";
+import { fittedNames } from "../ui/fitted-names.js";
 
 /** A row with less height, in pixels, has a smaller line spacing. */
 const LOW_ROW = 60;

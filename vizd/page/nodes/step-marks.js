@@ -3,7 +3,7 @@
  */
 import { colourOf } from "../data/stake.js";
 import { byId, element, setAttributes, setStyles, setText, showEach } from "../ui/dom.js";
-import { moveApart } from "../ui/layout.js";
+import { moveApart } from "../ui/draw.js";
 import { LANE_HEIGHT } from "./lane.js";
 
 /** In pixels: the size of a number, the least space between two, and its distance from the top of a node's row. */

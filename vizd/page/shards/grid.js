@@ -6,7 +6,7 @@ import { stakeOf } from "../data/stake.js";
 import { formatShards } from "../text/numbers.js";
 import { DECORATION, add, element, setAttributes, setStyles, setText, setTexts, showEach } from "../ui/dom.js";
 import { faintly, fill, hatch, paintPartition, paintRowGround, prepareOutset, stripes, stroke } from "../ui/draw.js";
-import { fittedNames } from "../ui/layout.js";
+import { fittedNames } from "../ui/fitted-names.js";
 import { theme } from "../ui/theme.js";
 import { shardState, shardsOf, showShards } from "./label.js";
 

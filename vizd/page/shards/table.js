@@ -18,7 +18,8 @@ import {
   setText,
   showEach,
 } from "../ui/dom.js";
-import { TABLE_ROW, fittedNames } from "../ui/layout.js";
+import { fittedNames } from "../ui/fitted-names.js";
+import { TABLE_ROW } from "../ui/layout.js";
 import { shardLabel, shardState, shardsOf } from "./label.js";
 
 const MAX_BARS = 6;

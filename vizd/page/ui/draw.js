@@ -1,5 +1,5 @@
 /**
- * What the plots share: canvases, hatches, lines, frames, and the ticks of a time axis.
+ * What the plots share: canvases, hatches, lines, frames, the ticks of a time axis, and the spacing of labels.
  *
  * All lengths are CSS pixels. A line is drawn at `y + 0.5`, the middle of a pixel, so that it is sharp.
  */
@@ -185,4 +185,21 @@ export function ticks(from, to, count) {
   // Ticks are aligned in UTC. Zone offsets are multiples of 15 minutes, so the local times are round enough.
   for (let at = Math.ceil(from / step) * step; at <= to; at += step) found.push({ at, text: format(at) });
   return found;
+}
+
+/**
+ * Change the coordinate `axis` of sorted `items` so that they are at least `pitch` apart, and from `first` to `last`.
+ * Those for which there is no room end up before `first`.
+ */
+export function moveApart(items, axis, first, last, pitch) {
+  let least = first;
+  for (const item of items) {
+    item[axis] = Math.max(item[axis], least);
+    least = item[axis] + pitch;
+  }
+  let most = last;
+  for (const item of items.toReversed()) {
+    item[axis] = Math.min(item[axis], most);
+    most = item[axis] - pitch;
+  }
 }
