@@ -5,8 +5,9 @@ By default, a cluster has three nodes and 12 shards. ``report("Suspect", [2], [1
 
 from tests.support.folds.scripted_cluster import HOUR_MS, ScriptedCluster, ScriptedTests
 from vizd.eventlog.window import INTERRUPTED
+from vizd.ingest.publish import SILENT_AFTER_S
 from vizd.insight.thresholds import Thresholds
-from vizd.verdicts.members import Members
+from vizd.verdicts.members import SILENCE_MS, Members
 
 DAY_S = 86_400
 ALL_UP = "All 3 nodes are up, all 12 shards take writes."
@@ -130,6 +131,9 @@ class VerdictTests(ScriptedTests):
 
 class DaemonTests(ScriptedTests):
     """Time in which the daemon did not listen, or was late, is evidence about the daemon."""
+
+    def test_a_silence_is_dated_back_by_the_time_after_which_the_ingest_marks_it(self) -> None:
+        self.assertEqual(SILENCE_MS, SILENT_AFTER_S * 1_000)
 
     def stop_daemon(self, seconds: float) -> None:
         self.cluster.close(1, 2, 3, end=INTERRUPTED)

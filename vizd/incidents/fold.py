@@ -40,7 +40,7 @@ __all__ = ["CLOSES_AFTER_MS", "Incidents"]
 CLOSES_AFTER_MS = 30_000
 """By default, an incident ends when its problems have been over for this time."""
 _UPDATE_MS = 1_000
-"""A change waits for the update of the next second, unless the summary has been the same for this time."""
+"""Updates are made once a second. But a change that follows this time without changes gets an update at once."""
 
 _Transition = Literal["opened", "updated", "closed"]
 Listener = Callable[[Incident, _Transition], None]
@@ -438,5 +438,4 @@ def _rank(incident: Incident) -> tuple[int, int, str]:
 
 def _opening_order(finding: Finding) -> tuple[int, str]:
     """Return the seq of the window in which a finding opened, and its id."""
-    _, _, seq = finding.id.rpartition("/")
-    return int(seq), finding.id
+    return finding.opened_seq, finding.id

@@ -20,7 +20,7 @@ __all__ = ["absence_clause", "past_kind", "problem_clause", "sides_of"]
 _RESTARTED = "restarted"
 """A kind that an absence has only in retrospect."""
 _KINDS = (DEAD, UNREACHABLE, PARTITIONED, CLOSED, SILENT, _RESTARTED, LEFT)
-"""The kinds of absences that have a clause, the worst first. That of a partition depends on its links."""
+"""The kinds of absences that have a clause, the worst first. A partition has no template: its links make the clause."""
 _PRESENT_TEMPLATES = {
     DEAD: "{node} died",
     UNREACHABLE: "{node} [does|do] not answer",
@@ -62,7 +62,10 @@ def problem_clause(template: str, problems: Sequence[Problem], labels: Labels) -
 
 
 def past_kind(absence: Absence) -> str:
-    """Return the kind of an absence in retrospect, when it is known how it ended."""
+    """Return the kind of an absence in retrospect, when it is known how it ended.
+
+    An absence can have had several kinds. The first one below that fits is returned, and it is never ``CLOSED``.
+    """
     came_back = absence.has_ended_as(BACK)
     if absence.has_been(LEFT):
         return LEFT
@@ -75,10 +78,14 @@ def past_kind(absence: Absence) -> str:
     if came_back and absence.has_own_reports:
         return PARTITIONED
     was_missed_by_swim = any(map(absence.has_been, (DEAD, UNREACHABLE, SUSPECTED)))
-    if was_missed_by_swim or (absence.has_been(PARTITIONED) and absence.has_been(SILENT)):
+    # It first looked partitioned, and then sent no data either. A frozen process looks like this.
+    was_silent_in_partition = absence.has_been(PARTITIONED) and absence.has_been(SILENT)
+    if was_missed_by_swim or was_silent_in_partition:
         return UNREACHABLE
+    # Its stream has stayed open, so the node was running.
     if absence.has_been(PARTITIONED) and not absence.has_been(CLOSED):
         return PARTITIONED
+    # Only the lack of data is certain, also if its stream was closed: no new process has shown a restart.
     return SILENT
 
 
@@ -163,7 +170,7 @@ def _group_links(links: Collection[Link]) -> list[tuple[Collection[int], Collect
     """Return broken links as groups of nodes, each with the nodes that they can't reach."""
     all_reporters = {reporter for reporter, _ in links}
     all_missed = {node for _, node in links}
-    # Swim needs some seconds until each node has reported each one that does not answer. So most pairs count as all.
+    # Swim needs some seconds to report all broken links. If it has reported most, the others are taken as broken, too.
     has_most_pairs = 2 * len(links) > len(all_reporters) * len(all_missed)
     if all_reporters.isdisjoint(all_missed) and has_most_pairs:
         return [(all_reporters, all_missed)]

@@ -17,6 +17,7 @@ from vizd.notify.stake import CRITICAL, ENDED, Outage, Stake
 __all__ = ["OldReceiver", "OldState", "old_alert_key"]
 
 _STOPPED_SHARDS = re.compile(r"(?P<count>\d[\d,]*) shards? [^.]*takes? no writes")
+"""Matches the sentence of the old daemon about an outage, such as "6 shards take no writes"."""
 _LOST_DATA = "Writes may be lost."
 _LOST_INCIDENT = "The daemon has lost this incident."
 
@@ -105,7 +106,11 @@ def _knowledge_of(
 
 
 def _opening_title(old: _OldNotice, level: int, cluster_name: str | None) -> str:
-    """Return the title of the message that has opened the alert."""
+    """Return the title of the message that has opened the alert.
+
+    It relies on ``compose`` still writing this title as 0.1.0 did. Otherwise the pagers whose key is a hash of the
+    title would keep the alerts that were open during the upgrade.
+    """
     opening = Notice(old.id, min(level, CRITICAL), old.title)
     message = compose([opening], still_open=0, cluster_name=cluster_name, public_url=None, news={old.id: News.NEW})
     # The old daemon replaced each ampersand, not only those that start an entity.

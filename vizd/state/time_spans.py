@@ -39,7 +39,7 @@ class Span(NamedTuple):
 class Spans:
     """Spans that do not overlap, in order. They are stored as columns.
 
-    :cvar MAX: the maximum number of spans, about 15 kB. An hour with losses in every tenth second fits without merging.
+    :cvar MAX: the maximum number of spans, about 15 kB. An hour with a loss every 10 s fits without merging.
     """
 
     MAX = 600

@@ -38,8 +38,9 @@ __all__ = ["CATCH_UP_WINDOWS", "MAX_LAG_MS", "LiveCursor"]
 MAX_LAG_MS = 10_000
 """How far a client may be behind the head, unless it chooses another ``max_lag_ms``."""
 MAX_STATE_DELAY_MS = 1_000
-"""Each change of the filter restarts an incomplete state, so frequent changes could stop the live stream. If that has
-waited this long, by the log's time, the state is postponed until the stream has reached the head or sent a page."""
+"""How long live events may wait for states, by the log's time. Each change of the filter restarts an incomplete state,
+so frequent changes could stop the live events for good. After this time, the next change postpones its state: first
+the live events are sent up to the head, or one page of them."""
 
 CATCH_UP_WINDOWS = 100
 """The maximum of windows in a page for a client that is further behind. A page becomes one message."""
@@ -296,6 +297,7 @@ class LiveCursor:
         gap = self._skip_to(self._log.head, "trimmed")
         if gap is None:
             self._snapshot = None
+            self._delayed_since = None
         return gap
 
     def _has_waited_too_long(self) -> bool:

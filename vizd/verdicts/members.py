@@ -38,8 +38,8 @@ _RECONNECT_MS = 10_000
 _HEALING_MS = 6_000
 """When a confirmed node is back, the reports of Swim contradict each other for up to this time."""
 _CATCHING_UP_MS = 20_000
-"""A watched node that has restarted counts for majorities after this time. In a recording, its shards took writes again
-after up to 15 s."""
+"""A node that has restarted and has contact counts for majorities after this time, even if Swim still misses it. In a
+recording of watched nodes, its shards took writes again after up to 15 s."""
 _CURRENT_AFTER_MS = 2_000
 """After a loss or a wait, the events of a node count as complete again after this time. A node reports further losses
 within a second."""
@@ -299,7 +299,7 @@ class Members:
     def _process_second(self) -> None:
         # A copy, because the loop may forget members.
         for node, member in list(self.evidence.items()):
-            self._end_waits(node, member)
+            self._apply_deadlines(node, member)
             if member.stream == TALKING:
                 continue
             if member.stream == INTERRUPTED:
@@ -311,8 +311,8 @@ class Members:
         update_load(self._time, self.evidence.values())
         self._expire_former()
 
-    def _end_waits(self, node: int, member: Member) -> None:
-        """End the waits of a member whose time is up: for Swim to agree, for catching up, and for a closed port."""
+    def _apply_deadlines(self, node: int, member: Member) -> None:
+        """End the healing and the catching up of a member in time, and declare it dead if its port stays closed."""
         now_ms = self._time.now_ms
         if member.healed_ms is not None and now_ms - member.healed_ms >= _HEALING_MS:
             member.healed_ms = None
