@@ -30,6 +30,8 @@ FIRST_VERSION = "e5ddee8"
 VERSIONS_WITHOUT_EXACT_FILES = (FIRST_VERSION, "5dd41d1")
 OUTAGES = sorted(FOLDER.glob("*/outages"))
 """Of the versions that have an archive and notifications."""
+VERSION_WITH_UNSENT_OUTAGE = "0e6c0cfb"
+"""Its daemon with Redis had sent "db-3 died. All shards take writes.", and nothing when db-2 died too."""
 WINDOW_MS = 50
 AT_TIME = """
 import time
@@ -256,8 +258,8 @@ class OutagesTests(SynchronousTestCase):
             load_redis(server, self.with_receivers(commands, folder, confirming, failing))
             refuse_windows(server)
             daemon = self.daemon(f"--redis-url={server.url}", *options)
-            # This daemon had sent "db-3 died. All shards take writes.", and nothing when db-2 died too.
-            self.check_log(daemon, expected(folder)["redis_log"], confirming, failing, knows_outage=False)
+            knows_outage = folder.parent.name != VERSION_WITH_UNSENT_OUTAGE
+            self.check_log(daemon, expected(folder)["redis_log"], confirming, failing, knows_outage=knows_outage)
 
     def test_an_archive_has_the_same_outages_with_their_events(self) -> None:
         for folder in OUTAGES:
