@@ -9,8 +9,8 @@
    ``titles``, ``sentences``, ``steps``, ``effects``, ``changes`` and ``advice``. ``report`` writes it as Markdown.
 3. What to say about the cluster: ``summary`` chooses among the ``topics``, which are all that is wrong now.
 
-``descriptions`` keeps what is said now, ``store`` and ``versions`` keep what was said earlier, and ``keyframe`` saves
-the state for a restart.
+``descriptions`` keeps what is said now, ``store`` and ``versions`` keep what was said earlier, and ``answers`` reads
+both. ``keyframe`` saves the state for a restart.
 
 Sentences are made from templates such as ``{node} [is|are] back``. ``vizd.verdicts.phrases`` fills in the subject, and
 chooses the form for one subject or for several.

@@ -84,6 +84,10 @@ class Descriptions:
             self._incidents[record.id] = describe(record, self._cluster, change=change)
         return self._incidents[record.id]
 
+    def open_incidents(self) -> list[Incident]:
+        """Return all open incidents as they are now."""
+        return [self.incident(record) for record in self._groups.records.values()]
+
     def summary(self) -> Summary:
         """Return the summary as it is now. ``Summary.as_of`` still has to fill in how long ago something happened."""
         if self._summary is None:
@@ -94,7 +98,7 @@ class Descriptions:
 
     def _last_incident(self) -> Incident | None:
         """Return the incident whose problems have ended last. It may still be open."""
-        candidates = [self.incident(record) for record in self._groups.records.values()]
+        candidates = self.open_incidents()
         last_ended = self._store.last_ended()
         if last_ended is not None:
             candidates.append(last_ended)

@@ -14,10 +14,11 @@ agree. There is about one update a second.
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
-from typing import Literal, NamedTuple
+from typing import Literal
 
 from vizd.eventlog.window import Window
 from vizd.incidents.absences import Absences, current_links
+from vizd.incidents.answers import Answers, LiveAnswers, RewoundAnswers, ranked
 from vizd.incidents.describe import describe
 from vizd.incidents.descriptions import Descriptions
 from vizd.incidents.grouping import Groups
@@ -28,9 +29,8 @@ from vizd.incidents.measurements import Measurements
 from vizd.incidents.observation import Observer
 from vizd.incidents.record import Problem, Record
 from vizd.incidents.store import IncidentStore
-from vizd.incidents.summary import summarize_stored
 from vizd.incidents.topics import HeldTopics
-from vizd.insight.finding import SEVERITIES, Finding
+from vizd.insight.finding import Finding
 from vizd.insight.fold import Insight
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.reports import Reachability
@@ -44,13 +44,6 @@ _UPDATE_MS = 1_000
 
 _Transition = Literal["opened", "updated", "closed"]
 Listener = Callable[[Incident, _Transition], None]
-
-
-class _Rewound(NamedTuple):
-    """The instant that ``Incidents.rewind`` has made the present, and the summary of that instant."""
-
-    at_ms: int
-    summary: Summary
 
 
 class Incidents:
@@ -72,7 +65,6 @@ class Incidents:
         self._time = cluster.time
         self._closes_after_ms = closes_after_ms
         self._listeners: list[Listener] = []
-        self._rewound: _Rewound | None = None
 
         # What has happened.
         self._absences = Absences(cluster)
@@ -83,6 +75,7 @@ class Incidents:
         # What was said about it, and what is said now.
         self._store = IncidentStore()
         self._descriptions = Descriptions(cluster, insight, self._absences, self._groups, self._store)
+        self._answers: Answers = LiveAnswers(cluster, self._store, self._descriptions)
 
     # Folding.
 
@@ -330,9 +323,9 @@ class Incidents:
 
         No window may be folded afterwards. Records have no history, so all answers then come from the versions.
         """
-        self._rewound = _Rewound(at_ms, self.summary(at_ms))
         self._store.rewind(at_ms)
         self._groups.records.clear()
+        self._answers = RewoundAnswers(self._cluster, self._store, at_ms)
 
     # The newest versions.
 
@@ -346,15 +339,12 @@ class Incidents:
 
     def newest_summary(self) -> Summary:
         """Return the newest version of the summary. It is of the same instant as those of the incidents."""
-        newest = self._store.newest_summary
-        if newest is None or self._rewound is not None:
-            return self.summary()
-        return newest.as_of(self._time.now_ms)
+        return self._answers.newest_summary()
 
     def newest_open(self) -> list[Incident]:
         """Return the newest version of each open incident, in the order of ``open_incidents``."""
         now_ms = self._time.now_ms
-        return _ranked(incident.as_of(now_ms) for incident in self._store.newest.values() if incident.open)
+        return ranked(incident.as_of(now_ms) for incident in self._store.newest.values() if incident.open)
 
     # Answers about the present and the past.
 
@@ -367,10 +357,7 @@ class Incidents:
 
     def open_incidents(self) -> list[Incident]:
         """Return the open incidents: the worst first, and the newest first within a severity."""
-        if self._rewound is not None:
-            return _ranked(incident for incident in self._store.newest.values() if incident.open)
-        now_ms = self._time.now_ms
-        return _ranked(self._descriptions.incident(record).as_of(now_ms) for record in self._groups.records.values())
+        return self._answers.open_incidents()
 
     def between(self, from_ms: int | None, to_ms: int | None, *, only_open: bool = False) -> list[Incident]:
         """Return the incidents that overlap a time range.
@@ -379,61 +366,25 @@ class Incidents:
         """
         incidents = self.open_incidents()
         if not only_open:
-            incidents += _ranked(incident for incident in self._store.ended.values() if not incident.part_of)
+            incidents += ranked(incident for incident in self._store.ended.values() if not incident.part_of)
         return [incident for incident in incidents if incident.overlaps(from_ms, to_ms)]
 
     def at(self, at_ms: int) -> list[Incident]:
         """Return the incidents that were known at an instant, as they were then; in the order of ``between``."""
-        if not self._has_data(at_ms):
-            return []
-        known = []
-        for incident_id, history in self._store.histories.items():
-            # The newest version need not be decoded. After a rewind, its times are those of the new present.
-            is_newest = history.newest_ms <= at_ms and self._rewound is None
-            version = self._store.newest[incident_id] if is_newest else history.at(at_ms, Incident)
-            if version is not None and version.part_of is None:
-                known.append(version.as_of(at_ms))
-        return _ranked(known)
+        return self._answers.incidents_at(at_ms)
 
     def summary(self, at_ms: int | None = None) -> Summary:
         """Return the summary of the cluster as it was at an instant; ``None``: now, in the time of the log."""
-        if at_ms is None:
-            if self._rewound is not None:
-                return self._rewound.summary
-            return self._descriptions.summary().as_of(self._time.now_ms)
-        if not self._has_data(at_ms):
-            return summarize_stored(statuses=(), incidents=())
-        version = self._store.summaries.at(at_ms, Summary)
-        if version is None:
-            return summarize_stored(self._cluster.statuses.at(at_ms), self.at(at_ms))
-        return version.as_of(at_ms)
+        return self._answers.summary() if at_ms is None else self._answers.summary_at(at_ms)
 
     def reachability(self, at_ms: int | None = None) -> Reachability:
         """Return who can't reach whom at an instant; ``None``: now."""
-        if at_ms is None and self._rewound is not None:
-            at_ms = self._rewound.at_ms
-        if at_ms is not None and not self._has_data(at_ms):
-            return Reachability()
-        return self._cluster.members.reachability(at_ms)
+        return self._answers.reachability() if at_ms is None else self._answers.reachability_at(at_ms)
 
     def shard_copies(self) -> dict[int, tuple[int, ...]]:
         """Return the replicas of each shard that has some, by shard; both in the order of the numbers."""
         statuses = sorted(self._cluster.statuses.shards.items())
         return {shard: status.replicas for shard, status in statuses if status.replicas}
-
-    def _has_data(self, at_ms: int) -> bool:
-        """Return whether the log reaches back to an instant."""
-        return at_ms >= (self._cluster.coverage.oldest_ms or 0)
-
-
-def _ranked(incidents: Iterable[Incident]) -> list[Incident]:
-    """Return the open incidents by severity, and then the ended ones. Within each group, the newest is first."""
-    return sorted(incidents, key=_rank)
-
-
-def _rank(incident: Incident) -> tuple[int, int, str]:
-    group = SEVERITIES.index(incident.severity) if incident.open else len(SEVERITIES)
-    return group, -incident.from_ms, incident.id
 
 
 def _opening_order(finding: Finding) -> tuple[int, str]:
