@@ -73,6 +73,14 @@ class ReportTests(SynchronousTestCase):
         self.assertIn("| 7 events of node 1 had been lost. |", text)
         self.assertEqual(text, only_report(self.long_outage(3_600_000)))
 
+    def test_an_unknown_end_of_a_stream_is_no_loss_of_events(self) -> None:
+        cluster = LoggedCluster()
+        cluster.connect(1, 2, 3)
+        cluster.kill(2)
+        cluster.happen([], mark(3, connected=False, end="evicted"))
+        cluster.wait(1)
+        self.assertIn("| Node 3 had no stream. |", only_report(cluster))
+
     def test_it_does_not_change_after_the_end(self) -> None:
         cluster = self.long_outage(3_600_000)
         text = only_report(cluster)

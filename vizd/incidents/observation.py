@@ -50,7 +50,7 @@ _MAX_ROWS = 20
 class _BlindSpot(msgspec.Struct, array_like=True):
     """A time in which events of a node are missing.
 
-    :ivar kind: ``_LOST``, or a key of ``_TEMPLATES``.
+    :ivar kind: ``_LOST``, or the ``NodeStatus.stream`` of the node.
     :ivar to_ms: ``None`` while it lasts.
     :ivar events: for ``_LOST``, their number.
     """
@@ -229,12 +229,13 @@ class Observer:
 
     def _describe_group(self, spots: Sequence[_BlindSpot]) -> Unseen:
         first = spots[0]
-        if first.kind in _TEMPLATES:
-            template = _TEMPLATES[first.kind]
-        else:
+        if first.kind == _LOST:
             count = sum(spot.events for spot in spots)
             noun = "events" if count > 1 else "event"
             template = f"{count:,} {noun} of {{node}} had been lost"
+        else:
+            # A newer daemon may have stored a way for a stream to end that this one does not know.
+            template = _TEMPLATES.get(first.kind, _TEMPLATES[ENDED])
         labels = self._cluster.members.labels
         clause = labels.clause(template, {spot.node for spot in spots})
         to_ms = None
