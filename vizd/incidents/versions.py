@@ -88,8 +88,11 @@ class History(msgspec.Struct, array_like=True):
             self._merge_into_next(0)
 
     def rewind(self, at_ms: int) -> None:
-        """Remove the versions after an instant. ``append`` must not be called any more."""
-        del self.versions[self._count_until(at_ms) :]
+        """Remove the versions after an instant."""
+        kept_count = self._count_until(at_ms)
+        # The first version does not count for the size.
+        self.size_bytes -= sum(version.size_bytes for version in self.versions[max(kept_count, 1) :])
+        del self.versions[kept_count:]
 
     def copy(self) -> "History":
         """Return a copy that later versions do not change."""
