@@ -1,6 +1,6 @@
 """What an incident affects now: shards without writes or at risk, lost replicas, slow writes, sides of a partition.
 
-Nothing of this is stored. It is read from the current verdicts, so it agrees with all other answers of the daemon.
+The record has none of this. It is read from the current verdicts, so it agrees with all other answers of the daemon.
 In a template, ``[takes|take]`` has the forms for one shard and for several.
 """
 

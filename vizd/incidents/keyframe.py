@@ -29,7 +29,7 @@ _ROWS = 16
 
 
 class IncidentsHeader(msgspec.Struct, array_like=True, tag="place"):
-    """The first piece.
+    """The first piece. Its tag is a part of the stored format, so it does not follow the name of the class.
 
     :ivar changes: the number of versions of incidents so far.
     :ivar records: the open incidents.

@@ -254,7 +254,8 @@ def _versions_between(runs: Sequence[_VersionRun], from_ms: int, to_ms: int | No
 def _group_spots(spots: Iterable[_BlindSpot]) -> list[list[_BlindSpot]]:
     """Return the groups of spots that are described together, the earliest first.
 
-    It stops at one group more than ``_MAX_ROWS``, from which the caller sees that there are too many.
+    There is at most one group more than ``_MAX_ROWS``, from which the caller sees that there are too many. Spots that
+    fit none of these groups are left out.
     """
     groups: list[list[_BlindSpot]] = []
     for spot in sorted(spots, key=lambda spot: (spot.from_ms, spot.node)):

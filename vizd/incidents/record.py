@@ -300,7 +300,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         self.from_ms = min(self.from_ms, absence.since_ms)
 
     def include(self, other: "Record") -> None:
-        """Take over all of another incident."""
+        """Take over the problems, absences and impact of another incident. Its measurements are dropped."""
         for problem in other.problems:
             self.add_problem(problem)
         for absence in other.absences:

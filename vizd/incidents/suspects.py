@@ -37,6 +37,7 @@ class Suspects:
         if status is None:
             starts_ms = [absence.since_ms for absence in self._own_absences(problem)]
             if starts_ms:
+                # The problem that several nodes are away starts with the last of their absences.
                 problem.from_ms = min(problem.from_ms, max(starts_ms))
             return
 
