@@ -8,7 +8,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.processes.vizctl import VizctlCase
-from vizd.cli.spreadsheet import csv_line
+from vizd.cli.spreadsheet import csv_line, event_row
 from vizd.client.publisher import Publisher
 
 
@@ -24,6 +24,13 @@ class CellTests(SynchronousTestCase):
     def test_other_values_stay_as_they_are(self) -> None:
         values = [-1.5, 10**15 - 1, None, True, "db-1", 'a,"b', "2026-01-31T12:00:00.000Z"]
         self.assertEqual(csv_line(values), '-1.5,999999999999999,,true,db-1,"a,""b",2026-01-31T12:00:00.000Z\r\n')
+
+
+class EventRowTests(SynchronousTestCase):
+    def test_the_text_names_the_publisher_if_the_leader_is_reported_by_a_hash(self) -> None:
+        event = event_json("Raft.LeaderElected", publisher=2, term=3, node=987_654_321)
+        row = event_row(event, {2: "db-2"}, lambda node: f"N{node}")
+        self.assertEqual((row["text"], row["node"]), ("N2 elected, term 3", 987_654_321))
 
 
 class CommandTests(VizctlCase):

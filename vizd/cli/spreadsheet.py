@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from vizd.cli.event_text import NameOf, event_text, fields_of, kind_of
+from vizd.cli.event_text import NameOf, event_text, fields_of, kind_of, with_known_nodes
 from vizd.cli.text import escape_unprintable, without_isolates
 from vizd.client.incidents import Incident
 from vizd.client.timestamps import time_text
@@ -51,7 +51,7 @@ _NUMERIC = re.compile(r"\s*[\d.,][\d\s.,:/eE+%-]*")
 
 
 def event_row(event: Mapping[str, Any], names: Mapping[int, str], name_of: NameOf) -> dict[str, Any]:
-    """Return the values of an event by column.
+    """Return the values of an event by column. The fields are as published; only ``text`` corrects wrong node numbers.
 
     :param names: the full names of the nodes, for the column ``publisher_name``.
     :param name_of: returns the short name of a node, for the column ``text``.
@@ -65,7 +65,7 @@ def event_row(event: Mapping[str, Any], names: Mapping[int, str], name_of: NameO
         "type": event["event"]["type"],
         "kind": kind_of(event),
         "shard": event.get("shard", data.get("shard")),
-        "text": event_text(event, name_of),
+        "text": event_text(with_known_nodes(event, names), name_of),
     }
 
 
