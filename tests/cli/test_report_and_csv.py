@@ -2,14 +2,19 @@
 
 import csv
 import io
+from pathlib import Path
 
+import msgspec
+from click.testing import CliRunner
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.processes.vizctl import VizctlCase
+from vizd.cli.main import vizctl
 from vizd.cli.spreadsheet import csv_line, event_row
 from vizd.client.publisher import Publisher
+from vizd.incident_file.writer import IncidentWriter
 
 
 class CellTests(SynchronousTestCase):
@@ -31,6 +36,22 @@ class EventRowTests(SynchronousTestCase):
         event = event_json("Raft.LeaderElected", publisher=2, term=3, node=987_654_321)
         row = event_row(event, {2: "db-2"}, lambda node: f"N{node}")
         self.assertEqual((row["text"], row["node"]), ("N2 elected, term 3", 987_654_321))
+
+
+class DamagedFileTests(SynchronousTestCase):
+    def test_a_report_as_json_warns_that_the_end_of_the_file_is_missing(self) -> None:
+        name = self.mktemp()
+        window = {"window_start": 0, "window_end": 50, "events": [event_json("Swim.Alive", node=1)]}
+        with Path(name).open("wb") as file:
+            writer = IncidentWriter(file)
+            writer.start(
+                url="", from_ms=0, to_ms=50, at_ms=50, state_is_truncated=False, unknown=(), coverage={"nodes": []}
+            )
+            writer.add_window(msgspec.msgpack.encode(window), 0, 50, 1)
+            writer.end()
+            file.truncate(file.tell() - 1)
+        result = CliRunner().invoke(vizctl, ["report", name, "--json"])
+        self.assertIn("is damaged: the end is missing", result.output)
 
 
 class CommandTests(VizctlCase):

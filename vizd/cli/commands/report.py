@@ -96,10 +96,10 @@ def _load_file(output: Output, name: str) -> "LoadedFile":
         exit_with_error(f"{file_name_text(name)} cannot be read: {error.strerror or error}")
     except ValueError as error:
         exit_with_error(f"{file_name_text(name)} cannot be read: {error}")
+    # With --json, only warnings are printed.
+    print_defect = output.print_warning if output.is_json else output.print_message
     for damage in loaded.info.damage:
-        output.print_message(f"{file_name_text(name)} is damaged: {damage}")
+        print_defect(f"{file_name_text(name)} is damaged: {damage}")
     if not loaded.info.exact:
-        output.print_message(
-            f"{file_name_text(name)} has no verdicts of its daemon, so they were inferred from its events"
-        )
+        print_defect(f"{file_name_text(name)} has no verdicts of its daemon, so they were inferred from its events")
     return loaded
