@@ -8,7 +8,7 @@ import pty
 import re
 import signal
 import subprocess
-from contextlib import redirect_stdout
+from contextlib import redirect_stderr, redirect_stdout
 from pathlib import Path
 from typing import Any
 
@@ -16,15 +16,19 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import event_json
 from tests.support.file_content import read_content
+from tests.support.incident_maps import incident as incident_map
 from tests.support.processes import preloaded
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.processes.vizctl import VIZCTL, VizctlCase, environment
 from tests.support.programs import program
 from tests.support.tcp_proxy import Proxy
 from tests.support.web.scripted_daemon import ScriptedDaemon, closing
-from vizd.cli.commands import tail
+from vizd.cli.commands import incidents, tail
 from vizd.cli.filters import FilterOptions
+from vizd.cli.incident_text import FollowedIncidents
 from vizd.cli.options import CommonOptions
+from vizd.cli.output import Output
+from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.subscription import Subscription
 from vizd.wire.vizd_pb2 import (
@@ -297,6 +301,19 @@ class RareAnswerTests(VizctlCase):
         daemon = ScriptedDaemon(self, [closing(1001)], insight=[{}])
         _, messages = self.run_with(daemon, "findings", "--follow", status=1)
         self.assertRegex(messages[0], r"the daemon is shutting down; reconnecting in \d")
+
+    def test_incidents_with_follow_warns_if_it_cannot_ask_which_incidents_have_ended(self) -> None:
+        daemon = ScriptedDaemon(self, incidents=[503])
+        followed = FollowedIncidents()
+        followed.update(incident_map())
+
+        async def reconnect() -> None:
+            async with Api(daemon.url) as api:
+                await incidents._print_missed_ends(Output(is_json=False), api, followed)
+
+        with redirect_stderr(io.StringIO()) as messages:
+            asyncio.run(reconnect())
+        self.assertRegex(messages.getvalue(), "warning: incidents may have ended .*status 503")
 
     def test_top_ends_with_the_error_of_its_stream(self) -> None:
         daemon = ScriptedDaemon(self, ["no message"])

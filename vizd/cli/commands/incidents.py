@@ -127,8 +127,7 @@ async def _follow_incidents(options: CommonOptions, output: Output) -> None:
                 match message:
                     case Connected():
                         output.clock.set_from(message)
-                        for incident in await _ended_incidents(api, followed.open_ids):
-                            _print_changes(output, followed, incident)
+                        await _print_missed_ends(output, api, followed)
                     case IncidentUpdate():
                         # ``Incident`` is the map with the fields of this message.
                         incident = cast(Incident, msgspec.structs.asdict(message))
@@ -152,16 +151,20 @@ def _print_changes(output: Output, followed: FollowedIncidents, incident: Incide
         _print_incident(output, incident, new_lines)
 
 
-async def _ended_incidents(api: Api, ids: set[str]) -> list[Incident]:
-    """Return the incidents among ``ids`` that have ended; none if the request fails.
+async def _print_missed_ends(output: Output, api: Api, followed: FollowedIncidents) -> None:
+    """Print the followed incidents that have ended while there was no connection. Warn if the request fails.
 
-    A new connection sends only the open incidents, so it would not report one that has ended in between.
+    A new connection sends only the open incidents, so it does not report these.
     """
-    if not ids:
-        return []
+    open_ids = followed.open_ids
+    if not open_ids:
+        return
     try:
         answer = await api.incidents()
-    except DaemonError:
-        # A lost connection is reported by the stream, and this is called again after the next one is made.
-        return []
-    return [incident for incident in answer["incidents"] if incident["id"] in ids and not incident["open"]]
+    except DaemonError as error:
+        # The stream may still work, so the command continues.
+        output.print_warning(f"incidents may have ended while there was no connection: {error}")
+        return
+    for incident in answer["incidents"]:
+        if incident["id"] in open_ids and not incident["open"]:
+            _print_changes(output, followed, incident)
