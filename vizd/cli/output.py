@@ -185,7 +185,11 @@ class Output:
         """Warn if the answer says that the daemon stores no new events. Call it before the answer is printed."""
         stale = answer.get("stale")
         if stale:
-            self.print_warning(f"nothing is known about the time after {time_text(stale['since_ms'])}. {stale['text']}")
+            self.print_stale_warning(stale)
+
+    def print_stale_warning(self, stale: Mapping[str, Any]) -> None:
+        """Warn that the daemon stores no new events, from the field ``stale`` of an answer or a summary."""
+        self.print_warning(f"nothing is known about the time after {time_text(stale['since_ms'])}. {stale['text']}")
 
     def warn_if_outside_history(self, answer: Mapping[str, Any]) -> None:
         """Warn if the answer says that its time range is outside the daemon's history."""

@@ -134,7 +134,7 @@ async def _follow_incidents(options: CommonOptions, output: Output) -> None:
                         _print_changes(output, followed, incident)
                     case Summary(stale=stale):
                         if stale and not was_stale:
-                            output.warn_if_stale({"stale": stale})
+                            output.print_stale_warning(stale)
                         elif was_stale and not stale:
                             output.print_message("the daemon stores events again")
                         was_stale = bool(stale)

@@ -8,7 +8,7 @@ import shutil
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 from http import HTTPStatus
-from typing import Any
+from typing import Any, NamedTuple
 
 import click
 
@@ -25,6 +25,17 @@ from vizd.client.errors import DaemonError
 from vizd.client.incidents import Incident
 
 __all__ = ["shards"]
+
+
+class _Shards(NamedTuple):
+    """What the daemon knows about its shards.
+
+    :ivar rows: the rows of the table, not yet sorted.
+    :ivar measured_spans: a text about the spans that the measurements cover; ``None``: there are no measurements.
+    """
+
+    rows: list[dict[str, Any]]
+    measured_spans: str | None
 
 
 @click.command()
@@ -48,33 +59,33 @@ async def _print_shards(options: CommonOptions, column: str, at: Time | None) ->
     output = Output(options.is_json)
     async with options.api() as api:
         at_ms = await resolve_time(api, at)
-        answer = await _read_shards(output, api, at_ms)
+        known_shards = await _read_shards(output, api, at_ms)
         state = await read_state_without_events(api, at_ms)
         incidents = await api.incidents(at_ms=at_ms, only_open=True)
     nodes = state.get("nodes", ())
     table = _new_table(nodes, incidents["incidents"])
-    rows = table.sort(answer["shards"], column)
+    rows = table.sort(known_shards.rows, column)
 
-    output.warn_if_stale(answer)
     if output.is_json:
         for row in rows:
             output.print_json(row)
     elif rows:
         _print_table(table, rows, column)
-        output.print_message(_footer(answer))
+        output.print_message(_footer(known_shards))
     else:
         output.print_message("no node has reported a shard")
     if any(node.get("watched") for node in nodes):
         output.print_message(watched_note(api.address.url))
 
 
-async def _read_shards(output: Output, api: Api, at_ms: int | None) -> dict[str, Any]:
-    """Return the answer of ``/api/shards``. If the daemon is too old for it, warn and return only the shards' statuses.
+async def _read_shards(output: Output, api: Api, at_ms: int | None) -> _Shards:
+    """Return the shards of ``/api/shards``, or only their statuses if the daemon is too old for it.
 
+    :param output: receives a warning if the daemon is that old, or stores no new events.
     :raises DaemonError: the request has failed, or the daemon is also too old for ``/api/cluster``.
     """
     try:
-        return await api.shards(at_ms=at_ms)
+        answer = await api.shards(at_ms=at_ms)
     except DaemonError as refusal:
         if refusal.status != HTTPStatus.NOT_FOUND:
             raise
@@ -83,8 +94,11 @@ async def _read_shards(output: Output, api: Api, at_ms: int | None) -> dict[str,
         except DaemonError:
             # The error of ``/api/shards`` is more useful: it tells the user to update the daemon.
             raise refusal from None
-    output.print_warning("this norikv-vizd is an older version, which knows only the leaders of shards")
-    return {"shards": [status for status in cluster["statuses"] if "shard" in status]}
+        output.print_warning("this norikv-vizd is an older version, which knows only the leaders of shards")
+        statuses = [status for status in cluster["statuses"] if "shard" in status]
+        return _Shards(statuses, measured_spans=None)
+    output.warn_if_stale(answer)
+    return _Shards(answer["shards"], measured_spans_text(answer))
 
 
 def _new_table(nodes: Iterable[Mapping[str, Any]], incidents: Iterable[Incident]) -> ShardTable:
@@ -111,10 +125,9 @@ def _print_table(table: ShardTable, rows: Sequence[Mapping[str, Any]], sorted_co
         click.secho(line.plain, fg=colour)
 
 
-def _footer(answer: Mapping[str, Any]) -> str:
+def _footer(known_shards: _Shards) -> str:
     """Return the number of shards, and the spans that their measurements cover."""
-    count = quantity_text(len(answer["shards"]), "shard")
-    # The statuses of an older daemon have no measurements.
-    if "to_ms" not in answer:
+    count = quantity_text(len(known_shards.rows), "shard")
+    if known_shards.measured_spans is None:
         return count
-    return f"{count}; {measured_spans_text(answer)}"
+    return f"{count}; {known_shards.measured_spans}"
