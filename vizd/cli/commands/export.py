@@ -5,14 +5,13 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import asdict
-from functools import partial
 from pathlib import Path
 from typing import BinaryIO
 
 from vizd.cli.lookup import daemon_now_ms, resolve_span
 from vizd.cli.options import CommonOptions
 from vizd.cli.output import Output
-from vizd.cli.progress import UpdateProgress, progress_bar
+from vizd.cli.progress import progress_bar
 from vizd.cli.running import STDOUT_FD, exit_with_error
 from vizd.cli.text import file_name_text, quantity_text
 from vizd.cli.times import Time
@@ -25,11 +24,16 @@ from vizd.incident_file.export import download, export
 __all__ = ["export_file", "is_standard_output"]
 
 
-class _CountedFile:
-    """Counts the bytes that are written to a file. A pipe can't tell its size afterwards."""
+class _Destination:
+    """Writes to an open file, and records how far the export has come.
+
+    :ivar size_bytes: the number of bytes written. A pipe can't tell its size afterwards.
+    :ivar reached_ms: the time that the export has reached, for an error message; 0 until it is known.
+    """
 
     def __init__(self, file: BinaryIO) -> None:
         self.size_bytes = 0
+        self.reached_ms = 0
         self._file = file
 
     def write(self, data: bytes) -> None:
@@ -47,36 +51,20 @@ async def export_file(
     :raises DaemonError: a request has failed, or the daemon has nothing to export.
     :raises ValueError: an option is invalid.
     """
-    is_stream = False
-    reached_ms = 0
+    with _open_destination(name, force) as destination, progress_bar() as update_bar:
+        async with options.api() as api:
+            from_ms, to_ms = await resolve_span(api, start, end)
+            bar_end_ms = await _end_of_bar_ms(api, to_ms)
 
-    def show_progress(update_bar: UpdateProgress, end_ms: int, at_ms: int, start_ms: int) -> None:
-        """Move the bar to ``at_ms``, and remember that time for an error message."""
-        nonlocal reached_ms
-        reached_ms = at_ms
-        update_bar(at_ms, start_ms, end_ms)
+            def show_progress(at_ms: int, start_ms: int) -> None:
+                destination.reached_ms = at_ms
+                update_bar(at_ms, start_ms, bar_end_ms)
 
-    try:
-        # Even this check can raise ``OSError``: for a name that is too long, or a directory that the user may not read.
-        is_stream = _is_stream(name)
-        destination = _open_stream(name) if is_stream else new_file(Path(name), force)
-        with progress_bar() as update_bar, destination as opened:
-            file = _CountedFile(opened)
-            async with options.api() as api:
-                from_ms, to_ms = await resolve_span(api, start, end)
-                progress = partial(show_progress, update_bar, await _end_of_bar_ms(api, to_ms))
-                if incident_id is None:
-                    exported = await export(api, file, from_ms=from_ms, to_ms=to_ms, progress=progress)
-                else:
-                    exported = await download(api, incident_id, file, progress)
-    except FileExistsError as error:
-        exit_with_error(str(error))
-    except BrokenPipeError:
-        # The reader of the pipe has ended. ``run_to_end`` then exits without a message.
-        raise
-    except OSError as error:
-        exit_with_error(_write_error_text(name, error, reached_ms, is_deleted=not is_stream))
-    _print_result(Output(options.is_json), exported, file.size_bytes)
+            if incident_id is None:
+                exported = await export(api, destination, from_ms=from_ms, to_ms=to_ms, progress=show_progress)
+            else:
+                exported = await download(api, incident_id, destination, show_progress)
+    _print_result(Output(options.is_json), exported, destination.size_bytes)
 
 
 async def _end_of_bar_ms(api: Api, to_ms: int | None) -> int:
@@ -87,6 +75,26 @@ async def _end_of_bar_ms(api: Api, to_ms: int | None) -> int:
     if sys.stderr.isatty():
         return await daemon_now_ms(api)
     return 0
+
+
+@contextmanager
+def _open_destination(name: str, force: bool) -> Iterator[_Destination]:
+    """Open the file of an export. Exit if it cannot be opened, written or completed."""
+    is_stream = _is_stream(name)
+    destination = None
+    try:
+        opening = _open_stream(name) if is_stream else new_file(Path(name), force)
+        with opening as file:
+            destination = _Destination(file)
+            yield destination
+    except FileExistsError as error:
+        exit_with_error(str(error))
+    except BrokenPipeError:
+        # The reader of the pipe has ended. ``run_to_end`` then exits without a message.
+        raise
+    except OSError as error:
+        reached_ms = destination.reached_ms if destination else 0
+        exit_with_error(_write_error_text(name, error, reached_ms, is_deleted=not is_stream))
 
 
 def is_standard_output(name: str) -> bool:
@@ -104,7 +112,11 @@ def _is_stream(name: str) -> bool:
 
     These are written directly. Any other file is written under a temporary name, and then renamed.
     """
-    return is_standard_output(name) or Path(name).is_fifo()
+    try:
+        return is_standard_output(name) or Path(name).is_fifo()
+    except OSError:
+        # The name is too long, or the user may not read its directory. Opening the file reports this.
+        return False
 
 
 @contextmanager
