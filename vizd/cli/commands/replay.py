@@ -5,7 +5,7 @@ It has its own module because it loads gRPC, which is slow.
 
 import concurrent.futures
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import asdict
 from functools import partial
@@ -37,39 +37,38 @@ _MAX_WAIT_S = 0.2
 
 
 class _CheckedIncident(IncidentReader):
-    """Reads an incident file, and refuses the items of nodes that are connected: a replay would replace such a node."""
+    """Reads an incident file, and refuses the items of protected nodes."""
 
-    def __init__(self, file: BinaryIO, target: str, protected_nodes: Callable[[], dict[int, str]]) -> None:
-        """Check the start of the file, and then ask which nodes are connected.
-
-        In this order, a wrong file is reported even if there is no daemon.
-
-        :param target: the daemon's gRPC port, for the error message.
-        :param protected_nodes: returns the names of the connected nodes that must not be replaced, by number.
-        :raises NotAnIncident: the file is not an incident file, or has another version.
-        """
+    def __init__(self, file: BinaryIO, target: str) -> None:
+        """:param target: the daemon's gRPC port, for the error message."""
         super().__init__(file)
-        self.check()
         self._target = target
-        self._connected = protected_nodes()
+        self._protected: dict[int, str] = {}
+
+    def protect(self, connected: dict[int, str]) -> None:
+        """Refuse the items of connected nodes, which a replay would replace.
+
+        :param connected: their names, by number.
+        """
+        self._protected = connected
 
     def items(self) -> Iterator[Item]:
         """Yield the items of the file, as ``IncidentReader`` does.
 
-        :raises CannotReplay: a node in the file is connected.
+        :raises CannotReplay: a node in the file is protected.
         """
         for kind, item in super().items():
             # The coverage is early in the file, and lists all nodes. The other checks matter if it is damaged.
             if kind == "coverage":
-                self._refuse_connected({node["node"] for node in item["nodes"]})
+                self._refuse_protected({node["node"] for node in item["nodes"]})
             elif kind == "state":
-                self._refuse_connected({item["node"]})
+                self._refuse_protected({item["node"]})
             elif kind == "window":
-                self._refuse_connected({event["node"] for event in item["events"]})
+                self._refuse_protected({event["node"] for event in item["events"]})
             yield kind, item
 
-    def _refuse_connected(self, nodes: set[int]) -> None:
-        conflict = conflict_message(self._target, self._connected, nodes)
+    def _refuse_protected(self, nodes: set[int]) -> None:
+        conflict = conflict_message(self._target, self._protected, nodes)
         if conflict is not None:
             raise CannotReplay(conflict)
 
@@ -96,12 +95,12 @@ def replay_file(
     with _exit_on_errors(name):
         token = grpc_token(options, publish_token_file)
         credentials = grpc_credentials(options)
-
-        def protected_nodes() -> dict[int, str]:
-            return {} if force else _connected_nodes(options, target, token, credentials)
-
         with open_source(name) as source:
-            incident = _CheckedIncident(source, target, protected_nodes)
+            incident = _CheckedIncident(source, target)
+            # The file is checked first, so that a wrong one is reported even if there is no daemon.
+            incident.check()
+            if not force:
+                incident.protect(_connected_nodes(options, target, token, credentials))
             with progress_bar() as update_bar:
                 replay = Replay(
                     incident,
