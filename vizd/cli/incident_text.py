@@ -19,6 +19,7 @@ __all__ = [
     "detail_lines",
     "impact_texts",
     "is_over",
+    "is_shell_command",
     "silence_text",
     "title_line",
 ]
@@ -30,6 +31,8 @@ _LABEL_WIDTH = len("12:34:56.789")
 _LABEL_MARGIN = "  "
 DETAIL_INDENT = len(_LABEL_MARGIN) + _LABEL_WIDTH + len(_LABEL_MARGIN)
 """Where the text starts in each of ``detail_lines``."""
+_PROMPT = "$ "
+"""Precedes a command in the advice."""
 
 
 def is_over(incident: Incident) -> bool:
@@ -66,6 +69,11 @@ def detail_lines(incident: Incident) -> list[str]:
     return lines
 
 
+def is_shell_command(line: str) -> bool:
+    """Return whether one of ``detail_lines`` is a command that the user can run."""
+    return line[DETAIL_INDENT:].startswith(_PROMPT)
+
+
 def _labelled_details(incident: Incident) -> Iterator[tuple[str, str]]:
     """Yield the label and the text of each detail."""
     first_day = time_text(incident["from_ms"])[DATE]
@@ -82,7 +90,7 @@ def _labelled_details(incident: Incident) -> Iterator[tuple[str, str]]:
     for advice in incident.get("advice", ()):
         yield "to do", advice["text"]
         if "command" in advice:
-            yield "", f"$ {advice['command']}"
+            yield "", _PROMPT + advice["command"]
     if incident["omitted"]:
         yield "left out", ", ".join(f"{count:,} {name}" for name, count in incident["omitted"].items())
 

@@ -18,7 +18,7 @@ from rich.table import Table
 from rich.text import Text
 
 from vizd.cli.event_text import TYPE_LABELS, event_class_of, event_text, subject_text, with_known_nodes
-from vizd.cli.incident_text import DETAIL_INDENT, SEVERITY_WIDTH
+from vizd.cli.incident_text import DETAIL_INDENT, SEVERITY_WIDTH, is_shell_command
 from vizd.cli.spreadsheet import csv_line, event_row, gap_row
 from vizd.cli.text import escape_unprintable, wrap
 from vizd.cli.times import TIME_OF_DAY, DaemonClock, with_span
@@ -139,9 +139,8 @@ class Output:
         """Print the title of an incident, and the lines with its details."""
         self.print_finding(title, severity, is_open)
         for line in details:
-            is_shell_command = line[DETAIL_INDENT:].startswith("$ ")
             # A command is not wrapped, so that it can be copied.
-            if is_shell_command:
+            if is_shell_command(line):
                 click.echo(escape_unprintable(line))
             else:
                 click.echo(_wrapped(line, sys.stdout, indent=DETAIL_INDENT))

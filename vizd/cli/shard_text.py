@@ -21,9 +21,9 @@ __all__ = [
     "SHARD_COLUMNS",
     "WRITES_TEXTS",
     "ShardTable",
+    "measured_spans_text",
     "shard_problems",
     "shard_text",
-    "measured_spans_text",
     "writes_of",
 ]
 

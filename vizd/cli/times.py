@@ -11,7 +11,7 @@ from vizd.client.messages import Connected
 from vizd.client.timestamps import MAX_MS, time_text
 from vizd.util.time_units import DAY_MS
 
-__all__ = ["DATE", "TIME_TYPE", "TIME_OF_DAY", "UNITS_MS", "DaemonClock", "Time", "two_units_text", "with_span"]
+__all__ = ["DATE", "TIME_OF_DAY", "TIME_TYPE", "UNITS_MS", "DaemonClock", "Time", "two_units_text", "with_span"]
 
 # The parts of a ``time_text`` such as 2026-01-31T12:00:00.000Z.
 DATE = slice(0, 10)

@@ -49,7 +49,10 @@ async def _print_findings(options: CommonOptions, output: Output) -> None:
 
 
 async def _follow_findings(options: CommonOptions, output: Output) -> None:
-    """Print the open findings, and then each one that opens, changes or closes."""
+    """Print the open findings, and then each one that opens, changes or closes.
+
+    After a lost connection, the open findings are printed again. One that has closed in between is not reported.
+    """
     # The answer is not used. The request only checks the address and the token before the stream is opened.
     async with options.api() as api:
         await api.insight()

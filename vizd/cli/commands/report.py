@@ -11,6 +11,7 @@ from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import exit_with_error, run_to_end
 from vizd.cli.text import file_name_text
+from vizd.incident_file.chunks import NotAnIncident
 
 if TYPE_CHECKING:
     from vizd.daemon.loaded_file import LoadedFile
@@ -94,7 +95,7 @@ def _load_file(output: Output, name: str) -> "LoadedFile":
         loaded = load_path(name)
     except OSError as error:
         exit_with_error(f"{file_name_text(name)} cannot be read: {error.strerror or error}")
-    except ValueError as error:
+    except NotAnIncident as error:
         exit_with_error(f"{file_name_text(name)} cannot be read: {error}")
     # With --json, only warnings are printed.
     print_defect = output.print_warning if output.is_json else output.print_message

@@ -79,6 +79,24 @@ def silence(
         _print_started(output, started, reason)
 
 
+def _parse_duration(text: str) -> int:
+    """Return a duration such as ``1h30m`` in milliseconds.
+
+    :raises click.UsageError: it has another form, or is too short or too long.
+    """
+    quote = repr(text[:_MAX_QUOTE_LENGTH])
+    unparsed = _DURATION_PART.sub("", text)
+    if unparsed or not text:
+        raise click.UsageError(
+            f"{quote} is not a duration: begin with one such as 30m, 2h or 1h30m (s, m, h, d), or off"
+        )
+    parts_ms = [float(number) * UNITS_MS[unit] for number, unit in _DURATION_PART.findall(text)]
+    duration_ms = round(sum(parts_ms))
+    if duration_ms not in _DURATIONS_MS:
+        raise click.UsageError(f"{quote}: a silence lasts from 1s to {_LONGEST_DAYS}d")
+    return duration_ms
+
+
 @contextmanager
 def _exit_on_errors() -> Iterator[None]:
     """Turn the errors of a request into a message and the exit status 1."""
@@ -104,24 +122,6 @@ def _print_started(output: Output, started: "BeginSilenceResponse", reason: str)
         output.print_json(fields)
     else:
         click.echo(escape_unprintable(silence_text(fields)))
-
-
-def _parse_duration(text: str) -> int:
-    """Return a duration such as ``1h30m`` in milliseconds.
-
-    :raises click.UsageError: it has another form, or is too short or too long.
-    """
-    quote = repr(text[:_MAX_QUOTE_LENGTH])
-    unparsed = _DURATION_PART.sub("", text)
-    if unparsed or not text:
-        raise click.UsageError(
-            f"{quote} is not a duration: begin with one such as 30m, 2h or 1h30m (s, m, h, d), or off"
-        )
-    parts_ms = [float(number) * UNITS_MS[unit] for number, unit in _DURATION_PART.findall(text)]
-    duration_ms = round(sum(parts_ms))
-    if duration_ms not in _DURATIONS_MS:
-        raise click.UsageError(f"{quote}: a silence lasts from 1s to {_LONGEST_DAYS}d")
-    return duration_ms
 
 
 def _print_ended(output: Output, count: int) -> None:
