@@ -50,7 +50,7 @@ class FilterOptions(NamedTuple):
 # The options.
 
 
-class _List(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.2.
+class _List(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.4.
     """The type of an option whose value is a list of items with commas between them."""
 
     name = "list"

@@ -88,7 +88,7 @@ class Time(NamedTuple):
         return after_ms + (self.ms - after_ms) % DAY_MS
 
 
-class _TimeType(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.2.
+class _TimeType(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.4.
     """Converts the text of an option into a ``Time``."""
 
     name = "time"

@@ -44,7 +44,7 @@ def export(
     run_to_end(export_file(options, file, start=start, end=end, incident_id=incident_id, force=force))
 
 
-class _Speed(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.2.
+class _Speed(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.4.
     """The type of ``--speed``: a multiple of real time, or ``None`` for ``max``."""
 
     name = "speed"
