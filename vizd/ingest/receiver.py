@@ -122,14 +122,18 @@ class EventReceiver:
             # After a heartbeat, the events that have been received are acked immediately.
             call.ack_needed.set()
         account = self._registry.account_message(stream, piece.first_seq, count, piece.dropped)
-        first_new_seq = piece.first_seq + account.duplicates
-        has_new_events = count > account.duplicates
-        decoded = self._decode_piece(call, known, piece, decoder, account.duplicates)
+        new_events = count - account.duplicates
+        try:
+            decoded = self._decode_piece(call, known, piece, decoder, account.duplicates)
+        except Exception:
+            # An internal error. The seqs stay received, because a resend would fail again and block all later events.
+            self._inbox.append_mark(self._registry.mark_undecoded(stream, account, new_events))
+            raise
 
         is_waiting = self._turns.is_behind(call.usage)
         has_waiting_changed = is_waiting != call.is_marked_waiting
         has_skew_changed = _has_skew_changed(known.skew_ms, skew_ms)
-        if not (has_new_events or account.lost or has_skew_changed or has_waiting_changed):
+        if not (new_events or account.lost or has_skew_changed or has_waiting_changed):
             return
         call.is_marked_waiting = is_waiting
         if is_waiting:
@@ -138,12 +142,10 @@ class EventReceiver:
         elif has_skew_changed:
             known.skew_ms = skew_ms
 
-        if not has_new_events:
-            # The range of seqs in the mark is then empty.
-            first_new_seq = known.received_through + 1
         mark = PublisherMark(
             publisher=known.publisher,
-            first_seq=first_new_seq,
+            # Without new events, the range of seqs is empty.
+            first_seq=known.received_through + 1 - new_events,
             last_seq=known.received_through,
             events=len(decoded.fragments),
             lost=account.lost,

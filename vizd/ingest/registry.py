@@ -163,7 +163,7 @@ class Totals:
     :ivar duplicates: those that were received before.
     :ivar invalid: rejected ones.
     :ivar unknown: those of a kind that this version does not know.
-    :ivar lost: those that never arrived.
+    :ivar lost: those that never arrived, or that an internal error has kept from being decoded.
     """
 
     received: int = 0
@@ -354,6 +354,20 @@ class Registry:
     def mark_waiting(self, stream: Stream) -> PublisherMark:
         """Mark that the daemon starts to make a node wait."""
         return self._mark(stream.known, is_waiting=True)
+
+    def mark_undecoded(self, stream: Stream, account: MessageAccount, new_events: int) -> PublisherMark:
+        """Count the new events of a message as lost, because the daemon has failed to decode them.
+
+        :param account: what ``account_message`` has returned for it. The mark includes these losses too.
+        """
+        known = stream.known
+        return PublisherMark(
+            known.publisher,
+            first_seq=known.received_through + 1,
+            last_seq=known.received_through,
+            lost=account.lost + self._count_lost(known, new_events),
+            given_up=known.given_up,
+        )
 
     def check_message(self, stream: Stream, first_seq: int, count: int, dropped: int) -> None:
         """Check the numbers of a message of ``count`` events.
