@@ -2,6 +2,7 @@
 
 import logging
 import socket
+import threading
 from collections.abc import Iterator
 
 import grpc
@@ -12,6 +13,7 @@ from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 from twisted.trial.unittest import TestCase
 
 from tests.support.durations import timed
+from tests.support.eventlog.drafts import mark
 from tests.support.grpc.server import PATIENCE_S, RawNode, ServerTests
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
@@ -70,6 +72,23 @@ class Ports(TestCase):
         port = server.start(["127.0.0.1"], 0)
         server.stop(1.0).result(PATIENCE_S)
         self.assertEqual(self.started(["127.0.0.1"], port), port)
+
+    def test_stored_marks_are_ignored_while_the_thread_ends(self) -> None:
+        server = self.server()
+        closed, may_end = threading.Event(), threading.Event()
+        self.addCleanup(may_end.set)
+        close = server._loop.close
+
+        def close_and_wait() -> None:
+            close()
+            closed.set()
+            may_end.wait(PATIENCE_S)
+
+        self.patch(server._loop, "close", close_and_wait)
+        server.start(["127.0.0.1"], 0)
+        server.stop(1.0).result(PATIENCE_S)
+        self.assertTrue(closed.wait(PATIENCE_S))
+        server.acknowledge_marks([mark(1, 1)])
 
     def test_an_address_of_another_machine_is_an_error(self) -> None:
         with self.assertRaises(OSError) as raised:

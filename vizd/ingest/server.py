@@ -7,6 +7,7 @@ with its handler and its access control, and shuts the server down. The handlers
 """
 
 import asyncio
+import contextlib
 import logging
 import socket
 import threading
@@ -238,7 +239,8 @@ class GrpcServer:
 
     def _call_soon(self, function: Callable[..., object], *arguments: object) -> None:
         """Call a function in the gRPC thread. After the stop, the loop is closed and nothing is called."""
-        if self._thread.is_alive():
+        # A closed loop raises this error. A check before the call would not do: the other thread can close it any time.
+        with contextlib.suppress(RuntimeError):
             self._loop.call_soon_threadsafe(function, *arguments)
 
     def stop_reading(self) -> "Future[None]":
