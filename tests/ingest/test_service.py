@@ -10,7 +10,7 @@ from twisted.trial.unittest import TestCase
 from tests.support.eventlog.drafts import draft, mark
 from tests.support.grpc.server import NOW_MS, PATIENCE_S, Node
 from vizd.eventlog.window import PublisherId, Window
-from vizd.ingest import service
+from vizd.ingest import ack_pacer
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
@@ -65,7 +65,7 @@ class IngestTests(TestCase):
             await self.end(ingest)
 
     async def test_the_events_of_stored_windows_are_acked_at_intervals(self) -> None:
-        self.patch(service, "ACK_INTERVAL_S", HOUR_S)
+        self.patch(ack_pacer, "ACK_INTERVAL_S", HOUR_S)
         ingest = self.ingest()
         ingest.startService()
         node = Node(ingest.port)

@@ -4,7 +4,7 @@
 
 ``publish`` handles the streams of the nodes by the rules of ``registry``, and ``receiver`` appends their events to the
 ``inbox``. Each tick of a timer moves them from there to the log. ``allowance`` and ``turns`` decide how much each node
-may deliver in a tick.
+may deliver in a tick, and ``ack_pacer`` when the stored events are acked.
 
 ``forget``, ``silence`` and ``node_queries`` handle the other calls.
 """

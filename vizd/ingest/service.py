@@ -13,10 +13,10 @@ from typing import Any, TypeVar
 
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred, maybeDeferred
-from twisted.internet.interfaces import IDelayedCall
 
 from vizd.eventlog.window import PublisherMark, Window
 from vizd.ingest.access import AccessRules
+from vizd.ingest.ack_pacer import AckPacer
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.members import ClusterMember
 from vizd.ingest.ownership import INodeOwnership, NodeClaims
@@ -30,10 +30,6 @@ __all__ = ["IngestService"]
 
 STOP_TIMEOUT_S = 5.0
 """Time for nodes to receive their last acks before their streams are cut."""
-ACK_INTERVAL_S = 0.25
-"""Time between acks while nodes send few events. An ack costs as much as a message with events."""
-MAX_UNACKED_EVENTS = 250
-"""When this many events of all nodes together are stored, they are acked at once, so that no node's buffer fills up."""
 
 _T = TypeVar("_T")
 
@@ -101,10 +97,7 @@ class IngestService(Service):
         self._list_members = list_members
         self._list_silences = list_silences
         self._describe_members = describe_members
-        self._unacked_marks: list[PublisherMark] = []
-        self._unacked_events = 0
-        self._acked_s = float("-inf")
-        self._next_ack: IDelayedCall | None = None
+        self._ack_pacer = AckPacer(reactor, self._send_acks)
 
     def startService(self) -> None:
         """Open the port. gRPC is not used before this, because its threads would not survive twistd's fork.
@@ -133,37 +126,12 @@ class IngestService(Service):
         super().startService()
 
     def acknowledge_window(self, window: Window) -> None:
-        """Schedule the acks for the events of a stored window.
+        """Schedule the acks for the events of a stored window."""
+        self._ack_pacer.add_window(window)
 
-        Even urgent acks wait for the next iteration of the reactor, so that the dashboards get the window first. The
-        gRPC thread would otherwise compete with that for the interpreter lock.
-        """
-        if not window.marks:
-            return
-        self._unacked_marks += window.marks
-        self._unacked_events += len(window.fragments)
-        wait_s = 0.0
-        if self._unacked_events < MAX_UNACKED_EVENTS:
-            wait_s = max(0.0, self._acked_s + ACK_INTERVAL_S - self._reactor.seconds())
-        if self._next_ack is None:
-            self._next_ack = self._reactor.callLater(wait_s, self._acknowledge)
-        elif wait_s == 0 and self._next_ack.getTime() > self._reactor.seconds():
-            # The ack was delayed while there were few events. Now there are many.
-            self._next_ack.reset(0)
-
-    def _cancel_ack(self) -> None:
-        if self._next_ack is not None and self._next_ack.active():
-            self._next_ack.cancel()
-        self._next_ack = None
-
-    def _acknowledge(self) -> None:
-        self._cancel_ack()
-        stored_marks = self._unacked_marks
-        self._unacked_marks = []
-        self._unacked_events = 0
-        self._acked_s = self._reactor.seconds()
+    def _send_acks(self, marks: Sequence[PublisherMark]) -> None:
         if self._server is not None:
-            self._server.acknowledge_marks(stored_marks)
+            self._server.acknowledge_marks(marks)
 
     def _report_refusals(self, counts: Counter[str], last_peer: str) -> None:
         """Pass refused calls to the reactor's thread. Called in the gRPC thread."""
@@ -199,13 +167,17 @@ class IngestService(Service):
     async def end_streams(self) -> None:
         """Send the last acks, end the streams, and close the port."""
         if self._server is not None and self.running:
-            self._acknowledge()
+            self._ack_pacer.flush()
             await self._to_deferred(self._server.stop(STOP_TIMEOUT_S))
 
     def stopService(self) -> None:
-        """Cancel the next ack. No stream is left to receive it."""
+        """Cancel the scheduled acks.
+
+        This does not stop the server: the caller has to call ``stop_reading`` and ``end_streams`` first. If it has not,
+        the port stays open until the process ends.
+        """
         super().stopService()
-        self._cancel_ack()
+        self._ack_pacer.cancel()
 
     def _to_deferred(self, future: "Future[None]") -> Deferred[None]:
         """Return a Deferred that fires in the reactor's thread when the gRPC thread has completed ``future``."""
