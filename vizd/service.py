@@ -56,6 +56,7 @@ from vizd.ingest.limits import Limits
 from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import Registry
+from vizd.ingest.server import ClusterCallbacks, ServerSettings
 from vizd.ingest.service import IngestService
 from vizd.monitoring.announcements import FindingsLogger, IncidentsLogger, ShortHistoryWarning
 from vizd.monitoring.health import DaemonStatus
@@ -337,21 +338,22 @@ class Vizd(MultiService):
             node_handover = NodeHandover(shared.log, shared.folds, self._coalescer.tick, self._reactor)
             # During a stall, this daemon does not know which nodes publish to the others, so it refuses to answer.
             describe_members = queries.list_members
+        settings = ServerSettings(
+            hosts=config.grpc_interface,
+            port=config.grpc_port,
+            wall_ms=self._wall_ms,
+            access=AccessRules(credentials.publishers, credentials.grpc, trusted_proxies=config.trusted_proxies),
+            windows=WindowTimes(config.coalesce_ms, lambda: self._coalescer.seconds_to_next_tick),
+            has_local_port=bool(config.watch and credentials.grpc),
+        )
         ingest = IngestService(
             registry=self._registry,
             inbox=self._inbox,
-            hosts=config.grpc_interface,
-            port=config.grpc_port,
+            settings=settings,
+            cluster=ClusterCallbacks(queries.list_members, queries.list_silences, describe_members),
             reactor=self._reactor,
-            wall_ms=self._wall_ms,
-            access=AccessRules(credentials.publishers, credentials.grpc, trusted_proxies=config.trusted_proxies),
             refusal_log=RefusalLog(self._refusals, self._monotonic),
             node_ownership=node_handover,
-            windows=WindowTimes(config.coalesce_ms, lambda: self._coalescer.seconds_to_next_tick),
-            list_members=queries.list_members,
-            list_silences=queries.list_silences,
-            describe_members=describe_members,
-            has_local_port=bool(config.watch and credentials.grpc),
         )
         if shared is not None:
             shared.log.nodes.claims.on_lost = ingest.release_node

@@ -14,10 +14,10 @@ from twisted.trial.unittest import TestCase
 
 from tests.support.durations import timed
 from tests.support.eventlog.drafts import mark
-from tests.support.grpc.server import PATIENCE_S, RawNode, ServerTests
+from tests.support.grpc.server import EMPTY_CLUSTER, PATIENCE_S, RawNode, ServerTests, ask_directly
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
-from vizd.ingest.server import SERVICE, GrpcServer
+from vizd.ingest.server import SERVICE, GrpcServer, ServerSettings
 from vizd.wire.vizd_pb2 import Hello, PublishRequest
 
 SERVING = health_pb2.HealthCheckResponse.SERVING
@@ -25,19 +25,22 @@ NOT_SERVING = health_pb2.HealthCheckResponse.NOT_SERVING
 
 
 class Ports(TestCase):
-    def server(self) -> GrpcServer:
-        return GrpcServer(Registry(), Inbox(), lambda: 1)
+    def server(self, hosts: list[str], port: int = 0) -> GrpcServer:
+        settings = ServerSettings(hosts, port, lambda: 1)
+        return GrpcServer(
+            Registry(), Inbox(), settings, EMPTY_CLUSTER, ask_reactor=ask_directly, on_refused=lambda *_: None
+        )
 
     def started(self, hosts: list[str], port: int = 0) -> int:
-        server = self.server()
-        port = server.start(hosts, port)
+        server = self.server(hosts, port)
+        port = server.start()
         self.addCleanup(lambda: server.stop(1.0).result(PATIENCE_S))
         return port
 
     def refused(self, port: int) -> str:
-        server = self.server()
+        server = self.server(["127.0.0.1"], port)
         with self.assertRaises(OSError) as raised:
-            server.start(["127.0.0.1"], port)
+            server.start()
         server._thread.join(PATIENCE_S)
         self.assertFalse(server._thread.is_alive(), "the thread has ended")
         return raised.exception.strerror or ""
@@ -68,13 +71,13 @@ class Ports(TestCase):
             self.assertRaises(OSError, stranger.bind, ("127.0.0.1", port))
 
     def test_the_port_can_be_opened_again_after_the_server_has_stopped(self) -> None:
-        server = self.server()
-        port = server.start(["127.0.0.1"], 0)
+        server = self.server(["127.0.0.1"])
+        port = server.start()
         server.stop(1.0).result(PATIENCE_S)
         self.assertEqual(self.started(["127.0.0.1"], port), port)
 
     def test_stored_marks_are_ignored_while_the_thread_ends(self) -> None:
-        server = self.server()
+        server = self.server(["127.0.0.1"])
         closed, may_end = threading.Event(), threading.Event()
         self.addCleanup(may_end.set)
         close = server._loop.close
@@ -85,14 +88,14 @@ class Ports(TestCase):
             may_end.wait(PATIENCE_S)
 
         self.patch(server._loop, "close", close_and_wait)
-        server.start(["127.0.0.1"], 0)
+        server.start()
         server.stop(1.0).result(PATIENCE_S)
         self.assertTrue(closed.wait(PATIENCE_S))
         server.acknowledge_marks([mark(1, 1)])
 
     def test_an_address_of_another_machine_is_an_error(self) -> None:
         with self.assertRaises(OSError) as raised:
-            self.server().start(["192.0.2.1"], 0)
+            self.server(["192.0.2.1"]).start()
         self.assertIn("can't listen on 192.0.2.1:0 for gRPC", str(raised.exception))
 
 

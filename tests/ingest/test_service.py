@@ -8,7 +8,7 @@ from twisted.internet.task import deferLater
 from twisted.trial.unittest import TestCase
 
 from tests.support.eventlog.drafts import draft, mark
-from tests.support.grpc.server import NOW_MS, PATIENCE_S, Node
+from tests.support.grpc.server import PATIENCE_S, Node, ingest_service
 from vizd.eventlog.window import PublisherId, Window
 from vizd.ingest import ack_pacer
 from vizd.ingest.inbox import Inbox
@@ -32,7 +32,7 @@ class IngestTests(TestCase):
 
     def ingest(self, port: int = 0) -> IngestService:
         self.inbox = Inbox()
-        return IngestService(Registry(), self.inbox, ["127.0.0.1"], port, reactor, lambda: NOW_MS)
+        return ingest_service(Registry(), self.inbox, reactor, port)
 
     async def end(self, ingest: IngestService) -> None:
         await ingest.stop_reading()

@@ -10,6 +10,7 @@ from tests.support.eventlog.disk import InlineWorker
 from tests.support.eventlog.state_machine import now
 from tests.support.events.decoded import draft, fsyncs, memory_log
 from tests.support.folds.windows import mark
+from tests.support.grpc.server import ingest_service
 from tests.support.web.schemas import Described
 from vizd import __version__
 from vizd.coalescer import Coalescer
@@ -19,7 +20,6 @@ from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
-from vizd.ingest.service import IngestService
 from vizd.monitoring.health import DaemonStatus
 from vizd.monitoring.log_time import LogTimeCheck
 from vizd.schema.schema import ref
@@ -40,7 +40,7 @@ class StatusTests(SynchronousTestCase):
         clients = Clients(self.log, 10, self.clock, self.clock.seconds)
         coalescer = Coalescer(inbox, WindowBuilder(self.log, 0, 0), 50, self.clock, self.clock.seconds, lambda: 0)
         coalescer.startService()
-        self.ingest = IngestService(self.registry, inbox, ["127.0.0.1"], 0, self.clock, lambda: 0)
+        self.ingest = ingest_service(self.registry, inbox, self.clock)
         self.admission = Admission()
         folds = Folds(3_600_000)
         folds.subscribe_to(self.log)

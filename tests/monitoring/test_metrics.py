@@ -11,6 +11,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.durations import timed
 from tests.support.events.decoded import WindowEvent, draft, fsyncs, memory_log, window_event
 from tests.support.folds.windows import mark
+from tests.support.grpc.server import ingest_service
 from tests.support.watch.requests import requests_event
 from tests.support.web.fake_sockets import FakeSocketClient, FakeSocketServer
 from tests.support.web.scrape import Scrape
@@ -21,7 +22,6 @@ from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
-from vizd.ingest.service import IngestService
 from vizd.monitoring import cluster_metrics
 from vizd.monitoring.health import DaemonStatus
 from vizd.monitoring.metric_definitions import METRICS, MetricType
@@ -48,7 +48,7 @@ class CollectorTests(SynchronousTestCase):
         clock = Clock()
         inbox = Inbox()
         self.coalescer = Coalescer(inbox, WindowBuilder(self.log, 0, 0), 50, clock, clock.seconds, lambda: 0)
-        ingest = IngestService(self.registry, inbox, ["127.0.0.1"], 0, clock, lambda: 0)
+        ingest = ingest_service(self.registry, inbox, clock)
         folds = Folds(3_600_000)
         folds.subscribe_to(self.log)
         status = DaemonStatus(

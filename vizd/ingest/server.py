@@ -14,6 +14,8 @@ import threading
 from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import Future
+from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
 import grpc
@@ -40,7 +42,7 @@ from vizd.ingest.tls import ServerTls
 from vizd.state.silences import Silence
 from vizd.wire import vizd_pb2
 
-__all__ = ["LOCAL_HOST", "SERVICE", "GrpcServer"]
+__all__ = ["LOCAL_HOST", "SERVICE", "ClusterCallbacks", "GrpcServer", "ServerSettings"]
 
 LOCAL_HOST = "127.0.0.1"
 """The address of ``GrpcServer.local_port``."""
@@ -55,9 +57,39 @@ LAST_TASKS_TIMEOUT_S = 1.0
 SERVICE = vizd_pb2.DESCRIPTOR.services_by_name["VizIngestService"].full_name
 
 
-async def _list_nothing() -> tuple[()]:
-    """The default of the callbacks that ask the rest of the daemon."""
-    return ()
+@dataclass(frozen=True, slots=True)
+class ServerSettings:
+    """Where the server listens, who may call it, and its clocks.
+
+    :ivar hosts: the addresses to listen on.
+    :ivar port: 0: any free port.
+    :ivar wall_ms: a wall clock, in milliseconds since the Unix epoch.
+    :ivar access: the conditions for calls. By default, every client that can reach the port may call.
+    :ivar windows: when the windows of the log end, for the nodes. By default, this is unknown.
+    :ivar has_local_port: also open ``GrpcServer.local_port``, unless clients need a certificate.
+    """
+
+    hosts: Sequence[str]
+    port: int
+    wall_ms: Callable[[], int]
+    access: AccessRules = field(default_factory=AccessRules)
+    windows: WindowTimes = field(default_factory=WindowTimes)
+    has_local_port: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterCallbacks:
+    """What the handlers ask the daemon. Each is called in the reactor's thread, and may raise ``CallError``.
+
+    :ivar list_members: returns the members of the cluster, for the requests of operators.
+    :ivar list_silences: returns the silences that have not ended.
+    :ivar describe_members: as ``list_members``, for ``DescribeNode``. Unlike that, it may answer while the log stores
+        nothing.
+    """
+
+    list_members: Callable[[], Sequence[ClusterMember]]
+    list_silences: Callable[[], Sequence[Silence]]
+    describe_members: Callable[[], Sequence[ClusterMember]]
 
 
 class GrpcServer:
@@ -73,43 +105,34 @@ class GrpcServer:
         self,
         registry: Registry,
         inbox: Inbox,
-        now_ms: Callable[[], int],
+        settings: ServerSettings,
+        cluster: ClusterCallbacks,
         *,
-        access: AccessRules | None = None,
-        on_refused: Callable[[Counter[str], str], object] = lambda counts, last: None,
-        windows: WindowTimes | None = None,
+        ask_reactor: Callable[[Callable[[], Any]], Awaitable[Any]],
+        on_refused: Callable[[Counter[str], str], object],
         claims: NodeClaims | None = None,
-        list_members: Callable[[], Awaitable[Sequence[ClusterMember]]] = _list_nothing,
-        list_silences: Callable[[], Awaitable[Sequence[Silence]]] = _list_nothing,
-        describe_members: Callable[[], Awaitable[Sequence[ClusterMember]]] = _list_nothing,
     ) -> None:
-        """All callbacks are called in the gRPC thread.
-
-        :param now_ms: a wall clock, in milliseconds since the Unix epoch.
-        :param access: the conditions for calls; ``None``: every client that can reach the port may call.
-        :param on_refused: called from time to time with the number of refused calls by reason, and the address of the
-            last one.
-        :param windows: when the windows of the log end, for the nodes; ``None``: unknown.
+        """
+        :param ask_reactor: awaited in the gRPC thread; calls a function in the reactor's, and returns its result.
+        :param on_refused: called in the gRPC thread from time to time, with the number of refused calls by reason, and
+            the address of the last one.
         :param claims: ``None``: no other daemon shares the log.
-        :param list_members: returns the members of the cluster, for the requests of operators.
-        :param list_silences: returns the silences that have not ended.
-        :param describe_members: as ``list_members``, for ``DescribeNode``. Unlike that, it may answer while the log
-            stores nothing.
         """
         self.local_port: int | None = None
         self._registry = registry
         self._inbox = inbox
-        self._now_ms = now_ms
-        self._windows = windows or WindowTimes()
+        self._settings = settings
         self._claims = claims
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._run, name="grpc", daemon=True)
 
-        self._access = access or AccessRules()
         self._refusal_counter = RefusalCounter(self._loop.call_later, on_refused)
-        self._access_control = AccessControl(self._access, self._refusal_counter.count_refusal, self._loop.time)
+        self._access_control = AccessControl(settings.access, self._refusal_counter.count_refusal, self._loop.time)
 
         check_name = self._access_control.check_node_name
+        list_members = partial(ask_reactor, cluster.list_members)
+        list_silences = partial(ask_reactor, cluster.list_silences)
+        describe_members = partial(ask_reactor, cluster.describe_members)
         self._health = health.aio.HealthServicer()
         self._node_queries = NodeQueries(registry, claims, describe_members)
         self._operator_marks = OperatorMarks(inbox)
@@ -121,19 +144,16 @@ class GrpcServer:
         self._calls: PublishCalls | None = None
         self._marking_silent_nodes: asyncio.Task[None] | None = None
 
-    def start(self, hosts: Sequence[str], port: int, *, with_local_port: bool = False) -> int:
+    def start(self) -> int:
         """Listen, and return the port. Blocks until the port is open or an error is known.
 
-        :param port: 0: any free port.
-        :param with_local_port: also open ``local_port``, unless clients need a certificate.
         :raises OSError: the port cannot be opened; the message names it.
         :raises TimeoutError: it is not open after ``START_TIMEOUT_S``.
         """
         logging.getLogger("grpc._cython.cygrpc").addFilter(_should_log)
         self._thread.start()
         try:
-            starting = self._start(hosts, port, with_local_port=with_local_port)
-            return asyncio.run_coroutine_threadsafe(starting, self._loop).result(START_TIMEOUT_S)
+            return asyncio.run_coroutine_threadsafe(self._start(), self._loop).result(START_TIMEOUT_S)
         except BaseException:
             self._loop.call_soon_threadsafe(self._loop.stop)
             raise
@@ -146,25 +166,28 @@ class GrpcServer:
             self._loop.run_until_complete(asyncio.wait(remaining_tasks, timeout=LAST_TASKS_TIMEOUT_S))
         self._loop.close()
 
-    async def _start(self, hosts: Sequence[str], port: int, *, with_local_port: bool) -> int:
+    async def _start(self) -> int:
+        settings = self._settings
         calls = PublishCalls(
             registry=self._registry,
             inbox=self._inbox,
-            now_ms=self._now_ms,
+            now_ms=settings.wall_ms,
             check_name=self._access_control.check_node_name,
-            windows=self._windows,
+            windows=settings.windows,
             claims=self._claims,
         )
         self._calls = calls
-        limits = self._access.limits
-        self._server = grpc.aio.server(maximum_concurrent_rpcs=limits.calls, options=limits.channel_options(len(hosts)))
+        limits = settings.access.limits
+        options = limits.channel_options(len(settings.hosts))
+        self._server = grpc.aio.server(maximum_concurrent_rpcs=limits.calls, options=options)
         self._server.add_generic_rpc_handlers(self._handlers(calls))
 
-        for host in hosts:
+        port = settings.port
+        for host in settings.hosts:
             # With port 0, the first address gets a free port, and the others then use the same.
-            port = _bind(self._server, host, port, self._access.tls)
+            port = _bind(self._server, host, port, settings.access.tls)
         # The local port has no TLS, so it would bypass client certificates.
-        if with_local_port and not self._access.requires_certificate:
+        if settings.has_local_port and not settings.access.requires_certificate:
             self.local_port = _bind(self._server, LOCAL_HOST, port=0, tls=None)
         await self._server.start()
 

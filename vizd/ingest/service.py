@@ -8,23 +8,18 @@ import asyncio
 from collections import Counter
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
-from functools import partial
 from typing import Any, TypeVar
 
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred, maybeDeferred
 
 from vizd.eventlog.window import PublisherMark, Window
-from vizd.ingest.access import AccessRules
 from vizd.ingest.ack_pacer import AckPacer
 from vizd.ingest.inbox import Inbox
-from vizd.ingest.members import ClusterMember
 from vizd.ingest.ownership import INodeOwnership, NodeClaims
-from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import Registry
-from vizd.ingest.server import LOCAL_HOST, GrpcServer
-from vizd.state.silences import Silence
+from vizd.ingest.server import LOCAL_HOST, ClusterCallbacks, GrpcServer, ServerSettings
 
 __all__ = ["IngestService"]
 
@@ -52,51 +47,30 @@ class IngestService(Service):
         self,
         registry: Registry,
         inbox: Inbox,
-        hosts: Sequence[str],
-        port: int,
+        settings: ServerSettings,
+        cluster: ClusterCallbacks,
         reactor: Any,
-        wall_ms: Callable[[], int],
         *,
-        access: AccessRules | None = None,
-        refusal_log: RefusalLog | None = None,
+        refusal_log: RefusalLog,
         node_ownership: INodeOwnership | None = None,
-        windows: WindowTimes | None = None,
-        list_members: Callable[[], Sequence[ClusterMember]] = tuple,
-        list_silences: Callable[[], Sequence[Silence]] = tuple,
-        describe_members: Callable[[], Sequence[ClusterMember]] = tuple,
-        has_local_port: bool = False,
     ) -> None:
-        """The callbacks about members and silences are called in the reactor's thread. By default they list nothing.
-
+        """
         :param reactor: provides IReactorFromThreads and IReactorTime.
-        :param wall_ms: a wall clock, in milliseconds since the Unix epoch.
-        :param access: the conditions for calls; ``None``: every client that can reach the port may call.
         :param refusal_log: counts and logs refused calls.
         :param node_ownership: claims nodes; ``None``: no other daemon shares the log.
-        :param windows: when the windows of the log end, for the nodes; ``None``: unknown.
-        :param list_members: returns the members of the cluster, for the requests of operators.
-        :param list_silences: returns the silences that have not ended.
-        :param describe_members: as ``list_members``, for ``DescribeNode``. Unlike that, it may answer while the log
-            stores nothing.
-        :param has_local_port: also listen on ``local_target``, unless clients need a certificate.
         """
-        self.hosts = hosts
-        self.port = port
+        self.hosts = settings.hosts
+        self.port = settings.port
         self.local_target: str | None = None
         self.is_listening = False
-        self._has_local_port = has_local_port
         self._registry = registry
         self._inbox = inbox
-        self._wall_ms = wall_ms
-        self._access = access
+        self._settings = settings
+        self._cluster = cluster
+        self._reactor = reactor
         self._refusal_log = refusal_log
         self._node_ownership = node_ownership
         self._server: GrpcServer | None = None
-        self._reactor = reactor
-        self._windows = windows
-        self._list_members = list_members
-        self._list_silences = list_silences
-        self._describe_members = describe_members
         self._ack_pacer = AckPacer(reactor, self._send_acks)
 
     def startService(self) -> None:
@@ -110,16 +84,13 @@ class IngestService(Service):
         self._server = GrpcServer(
             self._registry,
             self._inbox,
-            self._wall_ms,
-            access=self._access,
+            self._settings,
+            self._cluster,
+            ask_reactor=self._ask_reactor,
             on_refused=self._report_refusals,
-            windows=self._windows,
             claims=claims,
-            list_members=partial(self._ask_reactor, self._list_members),
-            list_silences=partial(self._ask_reactor, self._list_silences),
-            describe_members=partial(self._ask_reactor, self._describe_members),
         )
-        self.port = self._server.start(self.hosts, self.port, with_local_port=self._has_local_port)
+        self.port = self._server.start()
         if self._server.local_port is not None:
             self.local_target = f"{LOCAL_HOST}:{self._server.local_port}"
         self.is_listening = True
@@ -135,8 +106,7 @@ class IngestService(Service):
 
     def _report_refusals(self, counts: Counter[str], last_peer: str) -> None:
         """Pass refused calls to the reactor's thread. Called in the gRPC thread."""
-        if self._refusal_log is not None:
-            self._reactor.callFromThread(self._refusal_log.add_counts, counts, last_peer)
+        self._reactor.callFromThread(self._refusal_log.add_counts, counts, last_peer)
 
     def release_node(self, node: int) -> None:
         """End the stream of a node that belongs to another daemon now."""

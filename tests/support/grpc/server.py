@@ -21,8 +21,10 @@ from vizd.eventlog.window import PublisherMark, Window
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.ingest.access import AccessRules
 from vizd.ingest.inbox import Inbox
+from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import Registry
-from vizd.ingest.server import SERVICE, GrpcServer
+from vizd.ingest.server import SERVICE, ClusterCallbacks, GrpcServer, ServerSettings
+from vizd.ingest.service import IngestService
 from vizd.wire.vizd_pb2 import Ack, Events, Hello, PublishRequest, PublishResponse, VizEvent, Welcome
 
 PATIENCE_S = 60.0
@@ -31,6 +33,19 @@ PUBLISH = f"/{SERVICE}/Publish"
 Metadata = Sequence[tuple[str, str]]
 NOW_MS = 1_764_547_200_000
 """The time of the daemon's wall clock, which stands still."""
+EMPTY_CLUSTER = ClusterCallbacks(list_members=tuple, list_silences=tuple, describe_members=tuple)
+
+
+async def ask_directly(question: Callable[[], Any]) -> Any:
+    """Replace ``ask_reactor`` for a server without a reactor."""
+    return question()
+
+
+def ingest_service(registry: Registry, inbox: Inbox, reactor: Any, port: int = 0) -> IngestService:
+    """Return a service for a port on loopback, which is not started yet."""
+    settings = ServerSettings(["127.0.0.1"], port, lambda: NOW_MS)
+    refusal_log = RefusalLog(Counter(), reactor.seconds)
+    return IngestService(registry, inbox, settings, EMPTY_CLUSTER, reactor, refusal_log=refusal_log)
 
 
 class Daemon:
@@ -42,7 +57,10 @@ class Daemon:
         self.registry = Registry()
         self.log = MemoryLog("here", 3_600_000, 1 << 30)
         self.windows: list[Window] = []
-        self.server = GrpcServer(self.registry, self.inbox, lambda: NOW_MS, access=access, on_refused=self._refused)
+        settings = ServerSettings(["127.0.0.1"], 0, lambda: NOW_MS, access or AccessRules())
+        self.server = GrpcServer(
+            self.registry, self.inbox, settings, EMPTY_CLUSTER, ask_reactor=ask_directly, on_refused=self._refused
+        )
         self.log.listen(self.windows.append)
         self.log.listen(lambda window: self.server.acknowledge_marks(window.marks))
         self._builder = WindowBuilder(self.log, NOW_MS, 0)
@@ -58,7 +76,7 @@ class Daemon:
 
     def start(self) -> "Daemon":
         """Listen on a free port."""
-        self.port = self.server.start(["127.0.0.1"], 0)
+        self.port = self.server.start()
         self._thread.start()
         return self
 
