@@ -5,6 +5,7 @@ They use a small filesystem of their own if it can be mounted, otherwise the one
 
 import os
 import subprocess
+from contextlib import closing
 from pathlib import Path
 
 from twisted.internet.task import Clock
@@ -15,7 +16,9 @@ from tests.support.eventlog.small_blocks import seal_early
 from tests.support.eventlog.state_machine import Wanted, now
 from tests.support.events.decoded import draft, fsyncs
 from tests.support.programs import program
+from vizd.eventlog.disk.free_space import MAX_RELEASED_PAGES
 from vizd.eventlog.disk.log import RETRY_S, DiskLog
+from vizd.eventlog.disk.store import Store
 from vizd.eventlog.segment import Segment
 
 MIB = 1 << 20
@@ -26,6 +29,20 @@ def with_random_field(fragment: bytes) -> bytes:
     """Return the JSON of an event with one more field, which compresses badly."""
     noise = os.urandom(64).hex().encode()
     return fragment.removesuffix(b"}") + b',"x":"%s"}' % noise
+
+
+class ReleasePagesTests(SynchronousTestCase):
+    def test_a_transaction_releases_as_many_pages_as_it_may(self) -> None:
+        with closing(Store(Path(self.mktemp()))) as store, closing(store.connect()) as connection:
+            free_space = store.free_space(min_free_bytes=1 << 62, monotonic=Clock().seconds)
+            free_space.measure_if_due(connection)
+            connection.execute("BEGIN")
+            connection.execute("INSERT INTO keyframes VALUES (1, 'state', 0, zeroblob(?))", (2 * MIB,))
+            connection.execute("DELETE FROM keyframes")
+            [unused_before] = connection.execute("PRAGMA freelist_count").fetchone()
+            free_space.release_pages(connection)
+            [unused_after] = connection.execute("PRAGMA freelist_count").fetchone()
+        self.assertEqual(unused_before - unused_after, MAX_RELEASED_PAGES)
 
 
 class FreeSpaceTests(SynchronousTestCase):
