@@ -241,6 +241,29 @@ class SingleDamageTests(DamageCase):
         self.assertIn(f"history is damaged: row {WINDOWS}, whole", block_line)
         now(log.close())
 
+    def hide_newest_rows(self) -> None:
+        """Raise the last key in the root page of the blocks. A scan still finds all rows, but a search does not."""
+        with closing(sqlite3.connect(self.file)) as connection:
+            [root] = connection.execute("SELECT rootpage FROM sqlite_master WHERE name = 'blocks'").fetchone()
+            [page_bytes] = connection.execute("PRAGMA page_size").fetchone()
+        content = bytearray(self.file.read_bytes())
+        # The offsets are from https://www.sqlite.org/fileformat.html#b_tree_pages.
+        page = memoryview(content)[(root - 1) * page_bytes :]
+        self.assertEqual(page[0], 5, "an interior page of a table")
+        cells = int.from_bytes(page[3:5])
+        last_pointer = 12 + 2 * (cells - 1)
+        last_cell = int.from_bytes(page[last_pointer : last_pointer + 2])
+        page[last_cell + 4] = WINDOWS
+        self.file.write_bytes(content)
+
+    def test_a_table_with_a_wrong_key_is_repaired(self) -> None:
+        self.hide_newest_rows()
+        log = self.open()
+        gaps, windows = self.read(log)
+        self.assertEqual((gaps, len(windows)), ([], WINDOWS))
+        self.assertTrue((self.directory / "log.sqlite3.damaged-1").exists())
+        now(log.close())
+
     def test_a_repair_keeps_the_keyframes(self) -> None:
         log = self.open()
         keyframe = now(log.read_keyframe(self.head))

@@ -147,8 +147,13 @@ def _read_window(connection: sqlite3.Connection, header: BlockHeader, facets: Fa
     """Return the only window of a row.
 
     :raises Damaged: the row is damaged.
+    :raises sqlite3.DatabaseError: the table is damaged.
     """
     seq = header.before.seq + 1
-    rest, whole = connection.execute("SELECT rest, whole FROM blocks WHERE seq = ?", (seq,)).fetchone()
+    row = connection.execute("SELECT rest, whole FROM blocks WHERE seq = ?", (seq,)).fetchone()
+    if row is None:
+        # The scan for the headers has read this row, so the keys of the B-tree are wrong. SQLite does not notice that.
+        raise sqlite3.DatabaseError(f"row {seq} can't be found by its key")
+    rest, whole = row
     block = decode_block(header, rest, whole, "whole", facets)
     return to_plain_window(block)
