@@ -1,6 +1,8 @@
 """Tests of ``vizd.eventlog.disk.store``."""
 
 import contextlib
+import errno
+import fcntl
 import os
 import shutil
 import sqlite3
@@ -51,6 +53,13 @@ class StoreTests(SynchronousTestCase):
     def test_a_second_daemon_is_refused(self) -> None:
         self.open()
         self.assertIn("another daemon uses", self.refusal())
+
+    def test_a_filesystem_without_locks_is_not_reported_as_a_second_daemon(self) -> None:
+        def fail(descriptor: int, operation: int) -> None:
+            raise OSError(errno.ENOLCK, "No locks available")
+
+        self.patch(fcntl, "flock", fail)
+        self.assertIn("can't be locked: No locks available", self.refusal())
 
     def test_the_epoch_is_kept(self) -> None:
         first = Store(self.directory)

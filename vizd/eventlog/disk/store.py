@@ -211,7 +211,7 @@ class Store:
 def _lock_directory(directory: Path) -> int:
     """Create ``directory`` if necessary, and return the descriptor of its locked file.
 
-    :raises UnusableDirectory: it is not writable, or another daemon has the lock.
+    :raises UnusableDirectory: it is not writable, it can't be locked, or another daemon has the lock.
     """
     try:
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -220,9 +220,11 @@ def _lock_directory(directory: Path) -> int:
         raise UnusableDirectory(f"{directory} can't be used: {why.strerror}; use a writable directory") from None
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError:
+    except OSError as why:
         os.close(descriptor)
-        raise UnusableDirectory(f"another daemon uses {directory}: each needs a directory of its own") from None
+        if isinstance(why, BlockingIOError):
+            raise UnusableDirectory(f"another daemon uses {directory}: each needs a directory of its own") from None
+        raise UnusableDirectory(f"{directory} can't be locked: {why.strerror}; use a local filesystem") from None
     return descriptor
 
 
