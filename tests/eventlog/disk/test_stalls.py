@@ -9,7 +9,7 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.eventlog.disk import HeldWorker, InlineWorker, opened_here
-from tests.support.eventlog.drafts import draft
+from tests.support.eventlog.drafts import draft, mark
 from tests.support.eventlog.small_blocks import numbered_draft, seal_early
 from tests.support.eventlog.state_machine import Wanted, now
 from tests.support.events.decoded import memory_log
@@ -226,6 +226,14 @@ class StallTests(SynchronousTestCase):
         self.clock.advance(RETRY_S)
         self.writer_thread.go()
         self.assertEqual(self.log.head.seq, 1)
+
+    def test_an_unexpected_error_of_a_write_is_logged_once_with_its_traceback(self) -> None:
+        unencodable = mark(last_seq=1 << 64, events=1 << 64)
+        self.log.append(draft(0, marks=[unencodable]))
+        self.writer_thread.go()
+        self.clock.advance(RETRY_S)
+        self.writer_thread.go()
+        self.assertEqual(len(self.flushLoggedErrors(OverflowError)), 1)
 
     def damage_database(self) -> None:
         database = next(self.log._store._directory.glob("log.sqlite3"))

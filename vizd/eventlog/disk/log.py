@@ -23,8 +23,8 @@ from zope.interface import implementer
 
 from vizd.eventlog.disk.base_log import BaseDiskLog, StoredKeyframe
 from vizd.eventlog.disk.contents import Contents
-from vizd.eventlog.disk.errors import is_damage
-from vizd.eventlog.disk.free_space import MIN_FREE_BYTES
+from vizd.eventlog.disk.errors import SQLITE_ERRORS, is_damage
+from vizd.eventlog.disk.free_space import MIN_FREE_BYTES, NoFreeSpace
 from vizd.eventlog.disk.reader import READER_THREADS, BlockCache
 from vizd.eventlog.disk.store import DamagedDatabase, Store
 from vizd.eventlog.disk.waiting import WaitingWindows
@@ -326,6 +326,8 @@ class DiskLog(BaseDiskLog):
             why += f": the history is damaged; {advice}"
         if self.write_error is None:
             _logger.error("the log can't be written: {why}; no events are acked", why=why)
+            if not failure.check(OSError, NoFreeSpace, *SQLITE_ERRORS):
+                _logger.failure("unexpected error in the writer of the log", failure)
         self.write_error = why
         self._finish_flush()
         self._notify_if_stalled()
