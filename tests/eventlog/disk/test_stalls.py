@@ -130,6 +130,12 @@ class FullDiskTests(SynchronousTestCase):
         self.assertEqual(again.head.seq, committed)
         now(again.close())
 
+    def test_a_closed_log_does_not_repeat_the_failed_write(self) -> None:
+        self.fill()
+        now(self.log.close())
+        self.clock.advance(RETRY_S)
+        self.assertEqual(self.clock.getDelayedCalls(), [])
+
     def test_when_there_is_space_again_each_waiting_window_is_stored_once(self) -> None:
         committed = self.fill()
         for number in range(committed + 1, committed + 30):

@@ -200,8 +200,8 @@ class DiskLog(BaseDiskLog):
         self._notify_if_stalled()
 
     def _write_next_batch(self) -> None:
-        """Give the writer thread the next batch, if it is idle."""
-        if self._batch is not None:
+        """Give the writer thread the next batch, if it runs and is idle."""
+        if self._batch is not None or not self.is_started:
             return
         self._batch = self._next_batch()
         if self._batch is not None:
@@ -319,7 +319,7 @@ class DiskLog(BaseDiskLog):
     def _handle_failure(self, batch: WriteBatch, failure: Failure) -> None:
         """Repeat the same batch later. With another batch, a block could be sealed twice."""
         # This comes first, so that an error of a listener does not end the retries.
-        self._reactor.callLater(RETRY_S, self._write_batch, batch)
+        self._reactor.callLater(RETRY_S, self._repeat_batch, batch)
         why = str(failure.value)
         if is_damage(failure.value):
             advice = self._request_repair()
@@ -331,6 +331,11 @@ class DiskLog(BaseDiskLog):
         self.write_error = why
         self._finish_flush()
         self._notify_if_stalled()
+
+    def _repeat_batch(self, batch: WriteBatch) -> None:
+        # ``close`` does not wait for a batch that has failed.
+        if self.is_started:
+            self._write_batch(batch)
 
     def _request_repair(self) -> str:
         """Mark the database for a repair at the next start. Return what the operator has to do."""
