@@ -21,32 +21,6 @@ from vizd.eventlog.window import START, Gap, Position, Window, WindowDraft
 
 __all__ = ["BaseLog", "Retention"]
 
-
-@dataclass(frozen=True, slots=True)
-class Retention:
-    """The limits of a log.
-
-    :ivar max_age_ms: windows that ended longer than this before the end of the newest one are trimmed.
-    :ivar max_bytes: the limit for ``ILog.memory_bytes``. The newest window stays even if it is larger.
-    """
-
-    max_age_ms: int
-    max_bytes: int
-
-    def reason_to_trim(self, end_ms: int, newest_end_ms: int, memory_bytes: int) -> Literal["age", "size"] | None:
-        """Return why the oldest windows have to be trimmed; ``None``: the log keeps them.
-
-        :param end_ms: when the last of these windows ended.
-        :param newest_end_ms: when the newest window of the log ended.
-        :param memory_bytes: the size of the log with these windows.
-        """
-        if end_ms < newest_end_ms - self.max_age_ms:
-            return "age"
-        if memory_bytes > self.max_bytes:
-            return "size"
-        return None
-
-
 PLAIN_MS = 12_000
 """The windows of this time stay plain, so that live clients, which may lag by 10 s by default, decompress nothing."""
 PLAIN_WINDOWS = 40
@@ -73,6 +47,31 @@ less than a millisecond.
 """
 MIN_SEGMENTS = 32
 """A segment is full at 1/MIN_SEGMENTS of the limit in bytes, so that a small log is trimmed in small steps."""
+
+
+@dataclass(frozen=True, slots=True)
+class Retention:
+    """The limits of a log.
+
+    :ivar max_age_ms: windows that ended longer than this before the end of the newest one are trimmed.
+    :ivar max_bytes: the limit for ``ILog.memory_bytes``. The newest window stays even if it is larger.
+    """
+
+    max_age_ms: int
+    max_bytes: int
+
+    def reason_to_trim(self, end_ms: int, newest_end_ms: int, memory_bytes: int) -> Literal["age", "size"] | None:
+        """Return why the oldest windows have to be trimmed; ``None``: the log keeps them.
+
+        :param end_ms: when the last of these windows ended.
+        :param newest_end_ms: when the newest window of the log ended.
+        :param memory_bytes: the size of the log with these windows.
+        """
+        if end_ms < newest_end_ms - self.max_age_ms:
+            return "age"
+        if memory_bytes > self.max_bytes:
+            return "size"
+        return None
 
 
 @dataclass(slots=True)

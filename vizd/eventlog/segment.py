@@ -88,6 +88,7 @@ class SegmentBoundaries:
     ) -> None:
         """
         :param keyframe: returns the pieces of a keyframe. It is called when the folds have processed the whole log.
+            If a piece raises an error, the keyframe is left out. Logging that error is the task of the iterator.
         :param max_segment_bytes: the size at which a segment is full.
         :param keyframe_class: is called with the head and the pieces.
         """
@@ -138,7 +139,7 @@ class SegmentBoundaries:
         try:
             has_more = self._unfinished.make_pieces(PIECES_PER_APPEND)
         except ValueError:
-            # The log continues without this keyframe, which now has ``has_failed``.
+            # The iterator of the pieces has logged the error. Readers skip the keyframe, which now has ``has_failed``.
             has_more = False
         if not has_more:
             self._unfinished = None

@@ -43,7 +43,10 @@ class LoadedBlock(NamedTuple):
 
 
 class Reader:
-    """Reads blocks and keyframes over one connection. All methods are called in one thread."""
+    """Reads blocks and keyframes over one connection. Only one thread at a time may use it.
+
+    Any error of SQLite is raised as ``Damaged``, also an I/O error. It affects only that read, and causes no repair.
+    """
 
     def __init__(self, connection: sqlite3.Connection, facets: Facets | None = None) -> None:
         """:param facets: may be shared between threads without a lock: at worst, two of them create the same facet."""

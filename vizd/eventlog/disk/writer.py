@@ -92,7 +92,7 @@ class WriteResult:
 
 
 class LogWriter:
-    """Writes batches to the database. All methods are called in the writer thread."""
+    """Writes batches to the database. ``write`` is called in the writer thread, and ``close`` after that has ended."""
 
     def __init__(
         self, connection: sqlite3.Connection, part_retention_ms: Mapping[str, int | None], free_space: FreeSpace
