@@ -35,7 +35,7 @@ def answers(folds: Folds) -> dict[str, Any]:
         "earlier": [incidents.at(at_ms) for at_ms in instants],
         "summaries": [incidents.summary(at_ms) for at_ms in (None, *instants)],
         "reachability": [incidents.reachability(at_ms) for at_ms in (None, *instants)],
-        "copies": incidents.shard_copies(),
+        "copies": folds.cluster.statuses.replicas_by_shard(),
     }
 
 

@@ -74,7 +74,7 @@ class LeaderTests(ShardTests):
         cluster.open_shards(4, 5, 6)
         cluster.replace_leader(3, 4, term=1)
         self.assertEqual(cluster.reasons(), {"majority": 12})
-        self.assertEqual(set(cluster.incidents.shard_copies().values()), {(4, 5, 6)})
+        self.assertEqual(set(cluster.statuses.replicas_by_shard().values()), {(4, 5, 6)})
 
     def test_a_later_election_in_a_lower_term_counts_when_the_process_of_the_higher_one_ends(self) -> None:
         cluster = self.cluster
@@ -218,7 +218,7 @@ class WritesTests(ShardTests):
 class ReplicaTests(ShardTests):
     def replicas(self) -> set[tuple[int, ...]]:
         """Return the different sets of replicas that the shards have."""
-        return set(self.cluster.incidents.shard_copies().values())
+        return set(self.cluster.statuses.replicas_by_shard().values())
 
     def test_all_replicas_are_known_in_a_busy_cluster(self) -> None:
         cluster = self.cluster = ScriptedCluster(shards=1_024, has_storage=False)
@@ -275,7 +275,7 @@ class ReplicaTests(ShardTests):
             cluster.open_shards(1, 2, 3)
             cluster.open_shards(4, 5, shards=[0])
             cluster.wait(10)
-        self.assertEqual(cluster.incidents.shard_copies(), {0: (1, 2, 3, 4, 5), 1: (1, 2, 3)})
+        self.assertEqual(cluster.statuses.replicas_by_shard(), {0: (1, 2, 3, 4, 5), 1: (1, 2, 3)})
 
     def test_the_replication_factor_can_be_configured(self) -> None:
         for factor, reason in ((None, "no-majority"), (1, "majority")):

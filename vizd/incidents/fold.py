@@ -381,11 +381,6 @@ class Incidents:
         """Return who can't reach whom at an instant; ``None``: now."""
         return self._answers.reachability() if at_ms is None else self._answers.reachability_at(at_ms)
 
-    def shard_copies(self) -> dict[int, tuple[int, ...]]:
-        """Return the replicas of each shard that has some, by shard; both in the order of the numbers."""
-        statuses = sorted(self._cluster.statuses.shards.items())
-        return {shard: status.replicas for shard, status in statuses if status.replicas}
-
 
 def _opening_order(finding: Finding) -> tuple[int, str]:
     """Return the seq of the window in which a finding opened, and its id."""

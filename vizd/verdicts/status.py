@@ -276,6 +276,10 @@ class Statuses:
         """The number of shards that take no writes, except those whose nodes have all left in order."""
         return sum(self.shards_by_reason[reason] for reason in STOPPED_REASONS)
 
+    def replicas_by_shard(self) -> dict[int, tuple[int, ...]]:
+        """Return the replicas of each shard that has some; shards and replicas in the order of their numbers."""
+        return {shard: status.replicas for shard, status in sorted(self.shards.items()) if status.replicas}
+
     def newest(self) -> list[SubjectStatus]:
         """Return the newest status of each node, then of each shard; both in the order in which they changed."""
         return [*self.nodes.values(), *self.shards.values()]

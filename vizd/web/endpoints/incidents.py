@@ -244,7 +244,7 @@ class CopiesEndpoint(SlicedEndpoint):
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
-        copies = [{"shard": shard, "nodes": nodes} for shard, nodes in self.parts.incidents.shard_copies().items()]
+        copies = [{"shard": shard, "nodes": nodes} for shard, nodes in self.parts.statuses.replicas_by_shard().items()]
         yield b'{"copies":['
         yield from json_items(copies, _SHARDS_PER_SLICE)
         yield b"]}"
