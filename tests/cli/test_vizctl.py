@@ -302,6 +302,24 @@ class RareAnswerTests(VizctlCase):
         _, messages = self.run_with(daemon, "findings", "--follow", status=1)
         self.assertRegex(messages[0], r"the daemon is shutting down; reconnecting in \d")
 
+    def test_findings_with_follow_repeats_no_finding_after_a_lost_connection_and_reports_those_that_closed(
+        self,
+    ) -> None:
+        connected = {"type": "connected", "version": ""}
+        fields = {"type": "finding", "rule": "node-dead", "severity": "warning", "subject": {}, "detail": ""}
+        fields |= {"first_ms": 1, "last_ms": 1, "open": True, "conclusive": True}
+        lasting = fields | {"id": "lasting"}
+        ending = fields | {"id": "ending"}
+        daemon = ScriptedDaemon(
+            self,
+            [connected, lasting, ending, closing(1001)],
+            [connected, lasting, "no message"],
+            insight=[{"findings": [lasting, ending | {"open": False}]}],
+        )
+        lines, _ = self.run_with(daemon, "findings", "--follow", "--json", status=1)
+        printed = [(finding["id"], finding["open"]) for finding in map(json.loads, lines)]
+        self.assertEqual(printed, [("lasting", True), ("ending", True), ("ending", False)])
+
     def test_incidents_with_follow_warns_if_it_cannot_ask_which_incidents_have_ended(self) -> None:
         daemon = ScriptedDaemon(self, incidents=[503])
         followed = FollowedIncidents()

@@ -15,6 +15,8 @@ from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
 from vizd.cli.times import two_units_text
+from vizd.client.api import Api
+from vizd.client.errors import DaemonError
 from vizd.client.messages import Connected, Disconnected, FindingUpdate
 from vizd.client.subscription import Subscription
 from vizd.client.timestamps import time_text
@@ -49,24 +51,54 @@ async def _print_findings(options: CommonOptions, output: Output) -> None:
 
 
 async def _follow_findings(options: CommonOptions, output: Output) -> None:
-    """Print the open findings, and then each one that opens, changes or closes.
-
-    After a lost connection, the open findings are printed again. One that has closed in between is not reported.
-    """
-    # The answer is not used. The request only checks the address and the token before the stream is opened.
+    """Print the open findings, and then each one that opens, changes or closes."""
+    followed = _FollowedFindings(output)
     async with options.api() as api:
+        # The answer is not used. The request only checks the address and the token before the stream is opened.
         await api.insight()
-    async with options.subscriber(Subscription(state="none", findings=True)) as stream:
-        # The events are not needed. A paused stream leaves them out, and still sends findings.
-        await stream.pause()
-        async for message in stream:
-            match message:
-                case FindingUpdate():
-                    _print_finding(output, msgspec.structs.asdict(message))
-                case Connected():
-                    output.clock.set_from(message)
-                case Disconnected():
-                    output.print_disconnected(message)
+        async with options.subscriber(Subscription(state="none", findings=True)) as stream:
+            # The events are not needed. A paused stream leaves them out, and still sends findings.
+            await stream.pause()
+            async for message in stream:
+                match message:
+                    case FindingUpdate():
+                        followed.print_if_changed(msgspec.structs.asdict(message))
+                    case Connected():
+                        output.clock.set_from(message)
+                        await followed.print_missed_ends(api)
+                    case Disconnected():
+                        output.print_disconnected(message)
+
+
+class _FollowedFindings:
+    """Prints each version of a finding once, although each new connection sends the open findings again."""
+
+    def __init__(self, output: Output) -> None:
+        self._output = output
+        self._open: dict[str, Mapping[str, Any]] = {}
+        """The last printed version of each open finding, by id."""
+
+    def print_if_changed(self, finding: Mapping[str, Any]) -> None:
+        """Print a version of a finding, unless it is the one that was printed last."""
+        printed = self._open.pop(finding["id"], None)
+        if finding["open"]:
+            self._open[finding["id"]] = finding
+        if finding != printed:
+            _print_finding(self._output, finding)
+
+    async def print_missed_ends(self, api: Api) -> None:
+        """Print the open findings that have closed while there was no connection. Warn if the request fails."""
+        if not self._open:
+            return
+        try:
+            answer = await api.insight()
+        except DaemonError as error:
+            # The stream may still work, so the command continues.
+            self._output.print_warning(f"findings may have closed while there was no connection: {error}")
+            return
+        for finding in answer["findings"]:
+            if finding["id"] in self._open and not finding["open"]:
+                self.print_if_changed(finding)
 
 
 def _print_finding(output: Output, finding: Mapping[str, Any]) -> None:
