@@ -32,7 +32,8 @@ _DROP_ORDER = (EventClass.GAUGE, EventClass.LOG, EventClass.PHASE, EventClass.TR
 """A dropped gauge is replaced by the next one. Transitions are the state of the cluster, and are dropped last."""
 
 _Entry = tuple[int, bytes]
-"""The ordinal of an event, and the event."""
+"""An ordinal and an event. The ordinal is the event's own, with one exception: an event that has overtaken waiting
+gauges has that of the oldest of them."""
 _RESTATED = 0
 """The ordinal that all restated events share. Those of the other events start at 1."""
 
@@ -136,8 +137,8 @@ class SendBuffer:
     def oldest(self) -> int:
         """The ordinal of the oldest event that is neither acked nor dropped; ``emitted + 1`` if there is none.
 
-        All events with a lower ordinal are done, which is what a flush waits for. While a restated event is the oldest,
-        the result is 0.
+        All events with a lower ordinal are done, which is what a flush waits for. The result can be too low. It is 0
+        while a restated event is the oldest, and it can stay at a dropped gauge that an unacked event has overtaken.
         """
         for entries in (self._sent, self._to_resend):
             if entries:
@@ -225,15 +226,15 @@ class SendBuffer:
                 else:
                     self._drop_waiting(event, event_class)
 
-    def _replace_larger_unacked(self, max_event_bytes: int, replacement: bytes) -> None:
+    def _replace_larger_unacked(self, max_event_bytes: int, instead: bytes) -> None:
         # After ``rewind``, all unacked events are in this queue.
         for _ in range(len(self._to_resend)):
             ordinal, event = self._to_resend.popleft()
             if len(event) > max_event_bytes:
-                saved_bytes = len(event) - len(replacement)
+                saved_bytes = len(event) - len(instead)
                 self._buffered_bytes -= saved_bytes
                 self._unacked_bytes -= saved_bytes
-                event = replacement
+                event = instead
             self._to_resend.append((ordinal, event))
 
     def refuse(self, event_class: EventClass) -> None:
@@ -338,14 +339,7 @@ class SendBuffer:
         events = self._take_to_resend(limit, max_bytes, restated)
         # New sequence numbers can only follow when all older ones are sent.
         if not self._to_resend:
-            resent_count = len(events)
-            free_unacked = self._max_unacked_events - len(self._sent)
-            max_length = min(limit, resent_count + free_unacked)
-            free_bytes = max_bytes - sum(map(len, events))
-            self._take_waiting(events, max_length, free_bytes, restated)
-            new_events = events[resent_count:]
-            self.waiting -= len(new_events)
-            self._unacked_bytes += sum(map(len, new_events))
+            self._take_waiting(events, limit, max_bytes, restated)
         self._sent_through += len(events)
         self.last_seq = max(self.last_seq, self._sent_through)
         return Batch(first_seq, events, restated=restated and bool(events))
@@ -369,25 +363,31 @@ class SendBuffer:
             size += len(event)
         return events
 
-    def _take_waiting(self, batch: list[bytes], max_length: int, free_bytes: int, restated: bool) -> None:
+    def _take_waiting(self, batch: list[bytes], max_events: int, max_bytes: int, restated: bool) -> None:
         """Append waiting events to ``batch``, the oldest first, and move them to ``_sent``.
 
         A *run* is a series of events from the same queue. Gauges form long runs, so the outer loop compares the queues
         only once for each run. The inner loop runs for each event, and uses only local variables.
 
+        :param batch: has the resent events, which count towards ``max_events`` and ``max_bytes``.
         :param restated: as for ``_take_to_resend``.
         """
         sent = self._sent
         gauges = self._waiting[EventClass.GAUGE]
+        resent_count = len(batch)
+        free_unacked = self._max_unacked_events - len(sent)
+        max_length = min(max_events, resent_count + free_unacked)
+        free_bytes = max_bytes - sum(map(len, batch))
         free_unacked_bytes = self._max_unacked_bytes - self._unacked_bytes
-        while len(batch) < max_length:
+        is_at_byte_limit = False
+        while len(batch) < max_length and not is_at_byte_limit:
             queues = sorted(self._next_queues(), key=_first_ordinal)
             if not queues:
-                return
+                break
             queue = queues[0]
             is_restated = _first_ordinal(queue) == _RESTATED
             if is_restated != restated:
-                return
+                break
             run_end = self._end_of_run(queues, restated)
             while queue and len(batch) < max_length:
                 entry = queue[0]
@@ -397,7 +397,8 @@ class SendBuffer:
                 size = len(event)
                 # The first event of a batch, and the only unacked one, may exceed these limits.
                 if (batch and size > free_bytes) or (sent and size > free_unacked_bytes):
-                    return
+                    is_at_byte_limit = True
+                    break
                 queue.popleft()
                 if queue is not gauges and gauges:
                     # While events are unacked, ``oldest`` looks only at them. So an event that overtakes a gauge
@@ -409,6 +410,8 @@ class SendBuffer:
                 batch.append(event)
                 free_bytes -= size
                 free_unacked_bytes -= size
+        self.waiting -= len(batch) - resent_count
+        self._unacked_bytes = self._max_unacked_bytes - free_unacked_bytes
 
     def _end_of_run(self, queues: list[deque[_Entry]], restated: bool) -> int:
         """Return the ordinal at which the run of ``queues[0]`` ends. The queues are sorted by their first ordinals."""
