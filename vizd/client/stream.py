@@ -83,10 +83,7 @@ def _ended_by_daemon() -> StreamEnded:
 
 
 class PublishStream:
-    """One call of ``Publish``.
-
-    :ivar rejected: the number of events that the daemon rejected on this stream.
-    """
+    """One call of ``Publish``."""
 
     def __init__(
         self,
@@ -106,19 +103,13 @@ class PublishStream:
         :param cleared: is awaited before each batch, and before each heartbeat of an idle stream. It can keep the
             stream silent.
         """
-        self.rejected = 0
         self._outbox = outbox
         self._timing = timing
         self._now_ms = now_ms
-        self._log = log
-        self._cleared = cleared
-        self._node_name = ""
-        self._closing = False
-        self._clearance_wait: asyncio.Timeout | None = None
-        """Encloses a running wait for ``cleared``, so that ``close`` can end it."""
+        self._clearance = _Clearance(cleared)
+        self._rejections = _Rejections(log)
         self._windows = WindowClock()
-        self._rejections_logged_s = float("-inf")
-        self._rejected_unlogged = 0
+        self._closing = False
         publish = channel.stream_stream(
             PUBLISH_METHOD,
             request_serializer=None,  # Messages are already encoded.
@@ -127,13 +118,16 @@ class PublishStream:
         self._call = publish(metadata=metadata)
         self._status = _ReceivedStatus(self._call)
 
+    @property
+    def rejected(self) -> int:
+        """The number of events that the daemon rejected on this stream."""
+        return self._rejections.total
+
     def close(self) -> None:
         """Send no more messages and end the stream, so that ``run`` returns."""
         self._closing = True
         self._outbox.wake.set()
-        if self._clearance_wait is not None and not self._clearance_wait.expired():
-            # A deadline in the past ends the wait at once.
-            self._clearance_wait.reschedule(0)
+        self._clearance.end_wait()
 
     async def run(self, hello: Hello, on_welcome: Callable[[Welcome], object]) -> None:
         """Publish until ``close`` is called.
@@ -141,7 +135,6 @@ class PublishStream:
         :param on_welcome: is called when the daemon has accepted the stream.
         :raises StreamEnded: the stream ended before.
         """
-        self._node_name = hello.node_name
         try:
             await self._exchange_messages(hello, on_welcome)
         # gRPC raises InvalidStateError for a write to a call that has ended.
@@ -160,7 +153,7 @@ class PublishStream:
         self._process_welcome(welcome, round_trip_s)
         on_welcome(welcome)
         tasks = [
-            asyncio.create_task(self._read_acks()),
+            asyncio.create_task(self._read_acks(hello.node_name)),
             asyncio.create_task(self._write_batches(welcome.max_message_bytes)),
         ]
         try:
@@ -212,7 +205,7 @@ class PublishStream:
             self._windows.start(welcome.window_ms, round_trip_s)
             self._windows.synchronize(welcome.window_left_ms, asyncio.get_running_loop().time())
 
-    async def _read_acks(self) -> None:
+    async def _read_acks(self, node_name: str) -> None:
         loop = asyncio.get_running_loop()
         while (response := await self._call.read()) is not grpc.aio.EOF:
             # A newer daemon can send other types of messages.
@@ -221,27 +214,12 @@ class PublishStream:
             ack = response.ack
             self._windows.synchronize(ack.window_left_ms, loop.time())
             if ack.rejected_count:
-                self._count_rejected(ack)
+                self._rejections.add(ack, node_name)
             self._outbox.follow_advice(ack.advised_in_flight, is_backed_up=ack.backed_up)
             try:
                 self._outbox.acknowledge(ack.stored_through, ack.received_through)
             except ValueError as error:
                 raise _ProtocolError(str(error)) from None
-
-    def _count_rejected(self, ack: Ack) -> None:
-        """Count the rejected events of an ack, and log those since the last warning if it is time for another."""
-        self.rejected += ack.rejected_count
-        self._rejected_unlogged += ack.rejected_count
-        now_s = time.monotonic()
-        if now_s - self._rejections_logged_s < REJECTIONS_LOGGED_EVERY_S:
-            return
-        example = "no example"
-        if ack.rejected:
-            first = ack.rejected[0]
-            example = f"seq {first.seq}, {first.field}: {first.reason}"
-        self._log.warning("%s: the daemon rejected %d events (%s)", self._node_name, self._rejected_unlogged, example)
-        self._rejections_logged_s = now_s
-        self._rejected_unlogged = 0
 
     async def _write_batches(self, max_message_bytes: int) -> None:
         loop = asyncio.get_running_loop()
@@ -249,9 +227,8 @@ class PublishStream:
         written_s = loop.time()
         while True:
             await self._wait_until_due(loop, written_s)
-            # Most streams have nothing to wait for, and are spared the timeout for each message.
-            if not self._closing and self._cleared is not at_once:
-                await self._wait_until_cleared()
+            if not self._closing:
+                await self._clearance.wait()
             if self._closing:
                 return
             # A batch without events is a heartbeat.
@@ -271,16 +248,6 @@ class PublishStream:
     async def _write_heartbeat(self) -> None:
         empty_batch, dropped = self._outbox.take(max_events=0, max_bytes=0)
         await self._call.write(events_message(empty_batch.first_seq, self._now_ms(), dropped))
-
-    async def _wait_until_cleared(self) -> None:
-        """Wait for ``cleared``, or for ``close``."""
-        try:
-            with contextlib.suppress(TimeoutError):
-                # This timeout has no deadline until ``close`` sets one.
-                async with asyncio.timeout(None) as self._clearance_wait:
-                    await self._cleared()
-        finally:
-            self._clearance_wait = None
 
     async def _wait_until_due(self, loop: asyncio.AbstractEventLoop, written_s: float) -> None:
         """Wait until it is time for a batch or a heartbeat, or until ``close``.
@@ -320,6 +287,58 @@ class PublishStream:
         if due_s is None:
             return written_s + linger_s
         return due_s
+
+
+class _Clearance:
+    """The wait for the ``cleared`` of a stream, which another task can end."""
+
+    def __init__(self, cleared: Callable[[], Awaitable[object]]) -> None:
+        self._cleared = cleared
+        self._timeout: asyncio.Timeout | None = None
+        """Encloses the current wait. It has no deadline until ``end_wait`` sets one."""
+
+    async def wait(self) -> None:
+        """Wait until ``cleared`` returns, or until ``end_wait`` is called."""
+        # Most streams have nothing to wait for, and are spared the timeout for each message.
+        if self._cleared is at_once:
+            return
+        try:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(None) as self._timeout:
+                    await self._cleared()
+        finally:
+            self._timeout = None
+
+    def end_wait(self) -> None:
+        """End the current call of ``wait``, if there is one."""
+        if self._timeout is not None and not self._timeout.expired():
+            # A deadline in the past ends the wait at once.
+            self._timeout.reschedule(0)
+
+
+class _Rejections:
+    """Counts the events that the daemon rejects on one stream, and warns about them at a limited rate."""
+
+    def __init__(self, log: logging.Logger) -> None:
+        self.total = 0
+        self._log = log
+        self._unlogged = 0
+        self._logged_s = float("-inf")
+
+    def add(self, ack: Ack, node_name: str) -> None:
+        """Count the rejected events of an ack, and log those since the last warning if it is time for another."""
+        self.total += ack.rejected_count
+        self._unlogged += ack.rejected_count
+        now_s = time.monotonic()
+        if now_s - self._logged_s < REJECTIONS_LOGGED_EVERY_S:
+            return
+        example = "no example"
+        if ack.rejected:
+            first = ack.rejected[0]
+            example = f"seq {first.seq}, {first.field}: {first.reason}"
+        self._log.warning("%s: the daemon rejected %d events (%s)", node_name, self._unlogged, example)
+        self._logged_s = now_s
+        self._unlogged = 0
 
 
 class _ReceivedStatus:
