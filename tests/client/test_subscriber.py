@@ -62,6 +62,22 @@ class Cases:
         self.addCleanup(proxy.close)  # type: ignore[attr-defined]
         return proxy
 
+    def serve_once(self, answer: bytes) -> str:
+        """Return the URL of a server that sends ``answer`` to the first client and closes the connection."""
+        listening = socket.create_server(("127.0.0.1", 0))
+        self.addCleanup(listening.close)  # type: ignore[attr-defined]
+
+        def serve() -> None:
+            connection, _ = listening.accept()
+            with connection:
+                connection.recv(1 << 16)
+                connection.sendall(answer)
+
+        thread = threading.Thread(target=serve)
+        thread.start()
+        self.addCleanup(thread.join)  # type: ignore[attr-defined]
+        return f"http://127.0.0.1:{listening.getsockname()[1]}"
+
     async def until(self, stream: Any, is_it: Callable[[Message], bool]) -> Message:
         """Return the next message for which ``is_it`` is true."""
         async for message in stream:
@@ -278,6 +294,21 @@ class Cases:
             ) as refused:
                 await self.make(f"http://127.0.0.1:{silent.getsockname()[1]}", timeout_s=0.2).__aenter__()
             self.assertTrue(refused.exception.retryable)
+
+        return self.run_with(talk())
+
+    def test_a_connection_that_is_closed_before_the_answer_is_retried(self) -> Any:
+        async def talk() -> None:
+            async with self.make(self.serve_once(b""), wait=True) as stream:
+                self.assertIsInstance(await anext(aiter(stream)), Disconnected)
+
+        return self.run_with(talk())
+
+    def test_an_answer_that_is_not_http_is_not_retried(self) -> Any:
+        async def talk() -> None:
+            async with self.make(self.serve_once(b"SSH-2.0-OpenSSH\r\n"), wait=True) as stream:
+                with self.assertRaisesRegex(DaemonError, "is not a WebSocket endpoint"):
+                    await anext(aiter(stream))
 
         return self.run_with(talk())
 

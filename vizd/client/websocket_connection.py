@@ -68,7 +68,10 @@ def handshake_error(address: Address, error: Exception, timeout_s: float) -> Dae
             body = bytes(response.body or b"")
             return from_refusal(url, response.status_code, body, response.headers.get("Retry-After"))
         case InvalidHandshake():
-            return DaemonError(f"{url} is not a WebSocket endpoint ({error}); is this norikv-vizd?")
+            # A daemon that dies, or a TCP proxy without its daemon, closes the connection before the answer.
+            was_closed = isinstance(error.__cause__, EOFError)
+            text = f"{url} is not a WebSocket endpoint ({error}); is this norikv-vizd?"
+            return DaemonError(text, retryable=was_closed)
         case TimeoutError():
             return DaemonError(f"no answer from {url} within {timeout_s:g} s", retryable=True)
         case ssl.SSLError():
