@@ -312,6 +312,16 @@ class Cases:
 
         return self.run_with(talk())
 
+    def test_a_redirect_to_a_login_page_is_reported_as_a_refusal(self) -> Any:
+        login = ScriptedDaemon(self).url.encode()
+        url = self.serve_once(b"HTTP/1.1 302 Found\r\nLocation: %s/login\r\nContent-Length: 0\r\n\r\n" % login)
+
+        async def talk() -> None:
+            with self.assertRaisesRegex(DaemonError, "refused the request with status 302"):
+                await self.make(url).__aenter__()
+
+        return self.run_with(talk())
+
     def test_messages_of_a_newer_daemon_are_skipped_and_an_invalid_one_ends_the_stream(self) -> Any:
         def binary(**message: Any) -> Any:
             return lambda connection: connection.send(msgspec.msgpack.encode(message))

@@ -14,7 +14,7 @@ import contextlib
 from typing import cast
 
 from websockets.asyncio.client import ClientConnection, connect
-from websockets.exceptions import ConnectionClosed, InvalidHandshake
+from websockets.exceptions import ConnectionClosed, InvalidHandshake, InvalidURI
 
 from vizd.client.follower import Follower
 from vizd.client.websocket_connection import (
@@ -107,7 +107,7 @@ class Subscriber(Follower):
                 max_size=MAX_MESSAGE_BYTES,
                 max_queue=MAX_WAITING_MESSAGES,
             )
-        except (InvalidHandshake, OSError) as error:  # TimeoutError is a subclass of OSError.
+        except (InvalidHandshake, InvalidURI, OSError) as error:  # TimeoutError is a subclass of OSError.
             raise handshake_error(self._address, error, self._timeout_s) from None
         return _Connection(socket)
 

@@ -7,7 +7,7 @@ module so that a program meets the same limits and the same errors with both.
 import ssl
 from typing import Protocol
 
-from websockets.exceptions import InvalidHandshake, InvalidStatus
+from websockets.exceptions import InvalidHandshake, InvalidStatus, InvalidURI
 from websockets.frames import CloseCode
 
 from vizd.client.address import Address
@@ -67,6 +67,9 @@ def handshake_error(address: Address, error: Exception, timeout_s: float) -> Dae
         case InvalidStatus(response=response):
             body = bytes(response.body or b"")
             return from_refusal(url, response.status_code, body, response.headers.get("Retry-After"))
+        case InvalidURI(__context__=InvalidStatus() as redirect):
+            # ``websockets`` has tried to follow a redirect to an HTTP URL, such as a login page.
+            return handshake_error(address, redirect, timeout_s)
         case InvalidHandshake():
             # A daemon that dies, or a TCP proxy without its daemon, closes the connection before the answer.
             was_closed = isinstance(error.__cause__, EOFError)
