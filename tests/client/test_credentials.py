@@ -4,16 +4,27 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+from twisted.trial.unittest import SynchronousTestCase
+
 from tests.support.certificates import Authority, key_pem
 from tests.support.events.protobuf import alive
 from tests.support.grpc.scripted_peer import QUICK
 from tests.support.grpc.server import PATIENCE_S, ServerTests
 from vizd.access.tokens import TokenFile
 from vizd.client.backoff import Backoff
-from vizd.client.credentials import first_token, tls_credentials
+from vizd.client.credentials import bearer_authorization, first_token, tls_credentials
 from vizd.client.publisher import Publisher
 from vizd.ingest.access import AccessRules
 from vizd.ingest.tls import ServerTls
+
+
+class AuthorizationTests(SynchronousTestCase):
+    def test_white_space_around_a_token_is_ignored(self) -> None:
+        self.assertEqual(bearer_authorization(" secret \r\n"), "Bearer secret")
+
+    def test_a_token_with_several_lines_is_refused_and_not_shown(self) -> None:
+        error = self.assertRaises(ValueError, bearer_authorization, "secret-one\nsecret-two\n")
+        self.assertNotIn("secret", str(error))
 
 
 class CredentialsTests(ServerTests):

@@ -43,7 +43,7 @@ class Address:
     def headers(self) -> dict[str, str]:
         """Return the ``Authorization`` header, if there is a token.
 
-        :raises DaemonError: the token file cannot be read.
+        :raises DaemonError: the token file cannot be read, or the token has several lines.
         """
         try:
             authorization = bearer_authorization(self.token)

@@ -23,13 +23,20 @@ Token = str | Callable[[], str]
 def bearer_authorization(token: Token | None) -> str | None:
     """Return the value of the ``Authorization`` header, for HTTP and gRPC; ``None`` without a token.
 
-    :raises ValueError: ``token`` is a function that raises it, as ``first_token`` does for an unreadable file.
+    White space around the token is ignored, such as the line break at the end of a file.
+
+    :raises ValueError: the token has several lines, or it is a function that raises this error, as ``first_token``
+        does for an unreadable file.
     """
     if callable(token):
         token = token()
-    if not token:
+    # The libraries for HTTP and gRPC refuse a header with a line break, and their errors would show the token.
+    lines = (token or "").strip().splitlines()
+    if not lines:
         return None
-    return f"Bearer {token}"
+    if len(lines) > 1:
+        raise ValueError("the token has several lines: pass a single token, such as that of first_token")
+    return f"Bearer {lines[0]}"
 
 
 def first_token(path: Path) -> str:

@@ -71,7 +71,7 @@ def _open_channel(target: str, credentials: grpc.ChannelCredentials | None) -> g
 def token_metadata(token: Token | None) -> Metadata:
     """Return the metadata that authenticates a call.
 
-    :raises ValueError: the token file cannot be read.
+    :raises ValueError: the token file cannot be read, or the token has several lines.
     """
     authorization = bearer_authorization(token)
     if authorization is None:
@@ -80,7 +80,7 @@ def token_metadata(token: Token | None) -> Metadata:
 
 
 def call_metadata(token: Token | None) -> Metadata:
-    """The same as ``token_metadata``, but an unreadable token file raises the ``DaemonError`` of a refused call."""
+    """The same as ``token_metadata``, but its error is the ``DaemonError`` of a refused call."""
     try:
         return token_metadata(token)
     except ValueError as error:
