@@ -47,7 +47,7 @@ class Api:
     """A client of one daemon.
 
     All times are milliseconds since the Unix epoch. ``from_ms`` and ``to_ms`` limit an answer to a time range, and
-    ``nodes``, ``types`` and ``shards`` filter it. What is ``None`` or empty is left to the default of the endpoint.
+    ``nodes``, ``types`` and ``shards`` filter it. For an omitted argument, the endpoint uses its default.
     """
 
     def __init__(
@@ -193,7 +193,7 @@ class Api:
 
     async def availability_csv(self, *, from_ms: int | None = None, to_ms: int | None = None) -> str:
         """Return the days of ``availability`` as CSV."""
-        body = await self._get_body("/api/availability", {"from": from_ms, "to": to_ms, "format": "csv"})
+        body = await self._get_newer_body("/api/availability", {"from": from_ms, "to": to_ms, "format": "csv"})
         return body.decode(errors="replace")
 
     async def reachability(self, *, at_ms: int | None = None) -> Reachability:
@@ -305,9 +305,13 @@ class Api:
         return _decode_map(self._url(path), body)
 
     async def _get_newer_map(self, path: str, parameters: _Parameters) -> dict[str, Any]:
-        """The same as ``_get_map``, for a path that older daemons do not have. The error then says so."""
+        body = await self._get_newer_body(path, parameters)
+        return _decode_map(self._url(path), body)
+
+    async def _get_newer_body(self, path: str, parameters: _Parameters) -> bytes:
+        """The same as ``_get_body``, for a path that older daemons do not have. The error then says so."""
         try:
-            return await self._get_map(path, parameters)
+            return await self._get_body(path, parameters)
         except DaemonError as error:
             # Without an error code, the 404 is from another server, and an update would not help.
             if error.status == HTTPStatus.NOT_FOUND and error.code is not None:
