@@ -16,6 +16,7 @@ take their events from its ``Outbox``, which has the ``SendBuffer``.
 import asyncio
 import logging
 import secrets
+import threading
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from concurrent.futures import Future
@@ -144,6 +145,8 @@ class Publisher:
         self._rejected_on_earlier_streams = 0
         self._fenced = False
         self._last_error: str | None = None
+        self._rejected_lock = threading.Lock()
+        """Keeps ``stats`` from counting the rejected events of a stream twice while that stream ends."""
 
     def start(self) -> None:
         """Start to send events. The daemon can start later. Further calls have no effect.
@@ -220,11 +223,10 @@ class Publisher:
     @property
     def stats(self) -> PublisherStats:
         """The current counters and the last error."""
-        # ``_stream`` is read only once, because the publisher's thread can replace it at any time.
-        stream = self._stream
-        rejected = self._rejected_on_earlier_streams
-        if stream is not None:
-            rejected += stream.rejected
+        with self._rejected_lock:
+            rejected = self._rejected_on_earlier_streams
+            if self._stream is not None:
+                rejected += self._stream.rejected
         return PublisherStats(
             events=self._outbox.counts(),
             rejected=rejected,
@@ -348,8 +350,9 @@ class Publisher:
             try:
                 await self._stream.run(hello, self._on_welcome)
             finally:
-                self._rejected_on_earlier_streams += self._stream.rejected
-                self._stream = None
+                with self._rejected_lock:
+                    self._rejected_on_earlier_streams += self._stream.rejected
+                    self._stream = None
 
     def _metadata(self) -> Metadata:
         try:
