@@ -319,6 +319,20 @@ class PublisherTests(PeerTestCase):
         self.assertEqual((events.emitted, events.acked, events.dropped_total), (3, 2, 1))
         self.assertFalse(publisher.stats.connected)
 
+    def test_a_cancelled_wait_leaves_no_task(self) -> None:
+        publisher = Publisher(self.converse().target, 1, "node-1")
+        self.addCleanup(publisher.close, 0)
+        publisher.emit(alive(1))
+
+        async def cancel_wait() -> None:
+            with self.assertRaises(TimeoutError):
+                async with asyncio.timeout(0):
+                    await publisher.wait_received()
+            others = asyncio.all_tasks() - {asyncio.current_task()}
+            self.assertEqual([task for task in others if not task.cancelling()], [])
+
+        asyncio.run(cancel_wait())
+
     def test_close_returns_false_if_an_event_was_rejected_or_dropped(self) -> None:
         async def rejects_the_first(talk: Conversation) -> None:
             await talk.welcome()

@@ -260,11 +260,11 @@ class Publisher:
         tasks = [task]
         if self._task is not None:
             tasks.append(self._task)
-        await asyncio.wait(tasks, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
-        if task.done():
-            return True
-        task.cancel()
-        return False
+        try:
+            await asyncio.wait(tasks, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
+            return task.done()
+        finally:
+            task.cancel()
 
     async def wait_closed(self, timeout_s: float) -> bool:
         """The same as ``close``, for code on the event loop of the publisher's thread. It does not stop the thread."""
