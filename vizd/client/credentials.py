@@ -30,7 +30,7 @@ def bearer_authorization(token: Token | None) -> str | None:
     """
     if callable(token):
         token = token()
-    # The libraries for HTTP and gRPC refuse a header with a line break, and their errors would show the token.
+    # httpx and websockets refuse a header with a line break, and their errors would show the token.
     lines = (token or "").strip().splitlines()
     if not lines:
         return None
