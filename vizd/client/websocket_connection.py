@@ -70,11 +70,11 @@ def handshake_error(address: Address, error: Exception, timeout_s: float) -> Dae
         case InvalidURI(__context__=InvalidStatus() as redirect):
             # ``websockets`` has tried to follow a redirect to an HTTP URL, such as a login page.
             return handshake_error(address, redirect, timeout_s)
+        case InvalidHandshake(__cause__=EOFError()):
+            # A daemon that dies does this, and so does a TCP proxy without its daemon.
+            return DaemonError(f"{url} has closed the connection before it answered", retryable=True)
         case InvalidHandshake():
-            # A daemon that dies, or a TCP proxy without its daemon, closes the connection before the answer.
-            was_closed = isinstance(error.__cause__, EOFError)
-            text = f"{url} is not a WebSocket endpoint ({error}); is this norikv-vizd?"
-            return DaemonError(text, retryable=was_closed)
+            return DaemonError(f"{url} is not a WebSocket endpoint ({error}); is this norikv-vizd?")
         case TimeoutError():
             return DaemonError(f"no answer from {url} within {timeout_s:g} s", retryable=True)
         case ssl.SSLError():
