@@ -105,6 +105,22 @@ class IncidentFileTests(SynchronousTestCase):
             self.assertEqual(len(found), WINDOWS)
             self.assertIn(text, damage[0])
 
+    def test_a_coverage_or_a_window_without_its_fields_is_reported_and_skipped(self) -> None:
+        for kind, item, text in (
+            ("coverage", 5, "the coverage is invalid"),
+            ("coverage", {"nodes": [{"node": 1, "name": "a"}]}, "the coverage is invalid .*`disconnected`"),
+            ("windows", {"events": []}, "a window is invalid .*`window_end`"),
+            ("windows", {"window_end": 50, "events": None}, "a window is invalid .*events"),
+        ):
+            file = io.BytesIO()
+            write_file_header(file)
+            write_chunk(file, Head(number=0, kind=kind), [item])
+            write_chunk(file, Head(number=1, kind="windows"), [window(1)])
+            file.seek(0)
+            incident = IncidentReader(file)
+            self.assertEqual(list(incident.items()), [("window", window(1))])
+            self.assertRegex(incident.damage[0], f"at byte 12: {text}")
+
     def test_the_report_of_a_damaged_body_contains_the_missing_time_span(self) -> None:
         content = bytearray(FILE)
         content[BORDERS[5] - 1] ^= 1

@@ -6,6 +6,8 @@ import threading
 from pathlib import Path
 from typing import Any
 
+from twisted.trial.unittest import SynchronousTestCase
+
 from tests.support.events.decoded import window_event
 from tests.support.folds.logged_cluster import LoggedCluster
 from tests.support.folds.windows import mark
@@ -183,6 +185,30 @@ class ReplayErrorTests(ReplayCase):
         file = file_of({"window_start": 1, "window_end": 2, "events": [alive(5, 5), newer, alive(5, 5)]})
         player = self.replay(file, self.daemon())
         self.assertEqual((player.result.events, player.result.skipped), (2, 1))
+
+
+class InvalidEventTests(SynchronousTestCase):
+    """No stream is opened, so these need no daemon."""
+
+    def replay(self, *events: Any) -> Replay:
+        file = file_of({"window_start": 1, "window_end": 2, "events": events})
+        player = Replay(IncidentReader(file), f"127.0.0.1:{reserved_port()}", speed=None)
+        self.addCleanup(player.close)
+        player.start().result(TIMEOUT_S)
+        return player
+
+    def test_events_without_a_node_are_skipped(self) -> None:
+        without_node = alive(5, 5)
+        del without_node["node"]
+        player = self.replay(without_node, alive(5, 5) | {"node": None}, alive(5, 5) | {"node": "five"}, None)
+        self.assertEqual((player.result.events, player.result.skipped), (0, 4))
+
+    def test_an_event_whose_shifted_time_is_too_large_is_skipped(self) -> None:
+        self.assertEqual(self.replay(alive(5, 2**64 - 1)).result.skipped, 1)
+
+    def test_a_node_that_cannot_publish_ends_the_replay_with_the_reason(self) -> None:
+        with self.assertRaisesRegex(CannotReplay, "node -1: an unsigned 32-bit number"):
+            self.replay(alive(5, 5) | {"node": -1})
 
 
 class WatcherTests(ReplayCase):

@@ -14,6 +14,8 @@ from itertools import chain, islice
 from pathlib import Path
 from typing import Any, BinaryIO, Literal
 
+import msgspec
+
 from vizd.client.timestamps import time_text
 from vizd.incident_file.chunks import Chunk, DamagedPart, Head, PackedChunk, find_chunks
 
@@ -24,6 +26,30 @@ MAX_DAMAGES = 100
 
 Item = tuple[Literal["coverage", "state", "window", "gap"], Any]
 """The kind of an item of a file, and its decoded content."""
+
+
+class _Span(msgspec.Struct):
+    from_ms: float
+    to_ms: float
+
+
+class _Node(msgspec.Struct):
+    node: int
+    name: str
+    disconnected: list[_Span]
+
+
+class _Coverage(msgspec.Struct):
+    """The fields that the coverage must have."""
+
+    nodes: list[_Node]
+
+
+class _Window(msgspec.Struct):
+    """The fields that a window must have."""
+
+    window_end: float
+    events: list[Any]
 
 
 @contextmanager
@@ -132,6 +158,9 @@ class IncidentReader:
     def items(self) -> Iterator[Item]:
         """Yield each item with its kind: the ``coverage``, each event of the ``state``, and each ``window`` or ``gap``.
 
+        A coverage or a window that lacks a field of ``_Coverage`` or ``_Window`` is reported and skipped. Events are
+        not checked: they can be any value.
+
         :raises NotAnIncident: as ``chunks``.
         """
         for packed in self.chunks():
@@ -140,23 +169,32 @@ class IncidentReader:
                 if isinstance(chunk, DamagedPart):
                     self.report(chunk)
                 else:
-                    yield from self._items_of(chunk)
+                    yield from self._items_of(chunk, packed.offset)
 
-    def _items_of(self, chunk: Chunk) -> Iterator[Item]:
-        """Yield the items of a chunk. A header is stored instead."""
+    def _items_of(self, chunk: Chunk, offset: int) -> Iterator[Item]:
+        """Yield the items of the chunk that starts at byte ``offset``. A header is stored instead."""
         for item in chunk.items:
             match chunk.head.kind:
                 case "header" if isinstance(item, dict):
                     self.header = item
-                case "coverage":
+                case "coverage" if self._check_fields(item, _Coverage, "the coverage", offset):
                     yield "coverage", item
                 case "state":
                     yield "state", item
                 case "windows" if isinstance(item, dict):
                     if "gap" in item:
                         yield "gap", item["gap"]
-                    else:
+                    elif self._check_fields(item, _Window, "a window", offset):
                         yield "window", item
+
+    def _check_fields(self, item: object, fields: type[msgspec.Struct], what: str, offset: int) -> bool:
+        """Return whether an item has these fields. If not, report that ``what`` is invalid."""
+        try:
+            msgspec.convert(item, fields)
+        except msgspec.ValidationError as error:
+            self.report(DamagedPart(offset, f"{what} is invalid ({error})"))
+            return False
+        return True
 
 
 def _damage_text(damaged: DamagedPart) -> str:

@@ -163,7 +163,7 @@ class Replay:
             elif kind == "window":
                 # The state waits for the first window, which decides how its times are shifted.
                 if not self.result.windows:
-                    self._start_clock(item["window_end"])
+                    self._start_clock(int(item["window_end"]))
                     await self._publish(state)
                     state.clear()
                 await self._publish_window(item)
@@ -234,13 +234,19 @@ class Replay:
         """Return the node that publishes an event, and the event; ``None`` if it is not published."""
         try:
             event = event_from_json(item)
+            # A time can't be negative, and the daemon would replace 0 with its own time.
+            event.ts_ms = max(1, event.ts_ms + self._shift_ms)
         except ValueError:
             self.result.skipped += 1
             return None
-        # A time can't be negative, and the daemon would replace 0 with its own time.
-        event.ts_ms = max(1, event.ts_ms + self._shift_ms)
+        # ``event_from_json`` does not check the publishing node.
+        try:
+            node = int(item["node"])
+        except (KeyError, TypeError, ValueError, OverflowError):
+            self.result.skipped += 1
+            return None
         if not is_of_watcher(item):
-            return int(item["node"]), event
+            return node, event
         # The watcher gets no stream, because it would become a member of the cluster. So each node reports its
         # requests itself, and the watcher's troubles are left out.
         if event.HasField("requests"):
@@ -255,7 +261,10 @@ class Replay:
         if len(self._publishers) >= MAX_NODES:
             raise CannotReplay(f"the incident has more than {MAX_NODES} nodes at the same time")
         is_only_stream = not self._publishers
-        publisher = self._create_publisher(node, self._node_name(node))
+        try:
+            publisher = self._create_publisher(node, self._node_name(node))
+        except ValueError as error:
+            raise CannotReplay(str(error)) from None
         self._publishers[node] = publisher
         # ``start`` must not be called in the thread of the publisher, and this event loop runs in that thread.
         await asyncio.to_thread(publisher.start)
