@@ -1,26 +1,25 @@
 """The archive as a service: it reads the directory at the start, and then works in *rounds*, one at a time.
 
 A round first tries the lock of the directory. With the lock, it lets ``IncidentSaver`` save the incidents that are due
-and delete old ones. It also saves the record of availability, which says when all shards took writes. Without the lock,
-the round only reads what another daemon has saved.
+and delete old ones. It also lets ``AvailabilitySaver`` save the record of when all shards took writes. Without the
+lock, the round only reads what another daemon has saved.
 """
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import partial
 from typing import Any, TypeVar
 
 from twisted.application.service import Service
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.logger import Logger
 
+from vizd.archive.availability_saver import AvailabilitySaver
 from vizd.archive.catalog import Catalog
 from vizd.archive.directory import Directory, describe_error
 from vizd.archive.expiry import Expiry
 from vizd.archive.saver import IncidentSaver, WriteFile
 from vizd.availability.fold import Availability
-from vizd.availability.record import Record
 from vizd.eventlog.disk.worker_thread import IWorkerThread
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Window
@@ -41,13 +40,6 @@ _STANDBY_INTERVAL_MS = 10_000
 
 Even the shortest log keeps its events for this time, so they are still there when this daemon takes over.
 """
-_AVAILABILITY_INTERVAL_MS = 300_000
-"""The record of availability is saved this often, and when the daemon stops.
-
-After a crash, a stored log has the rest. More saves would make a daemon that stands by read the directory more often.
-"""
-_COPY_INTERVAL_MS = 10_000
-"""The availability is copied from the log this often, before even the shortest log deletes it."""
 _STOP_TIMEOUT_S = 8.0
 """For saving the open incidents when the daemon stops; a part of ``vizd.service.DRAIN_TIMEOUT_S``."""
 
@@ -109,19 +101,17 @@ class Archive(Service):
         """:param start_thread: returns the thread for all work on the disk."""
         self.directory = directory
         self.catalog = Catalog(incidents)
-        self.availability = Record()
         self.error_count = 0
         self.last_error: str | None = None
         self._log = log
         self._incidents = incidents
-        self._availability_of_log = availability
         self._reactor = reactor
         self._start_thread = start_thread
-        self._expiry = Expiry(retention.max_age_ms, clocks.wall_ms, clocks.monotonic_ms)
+        expiry = Expiry(retention.max_age_ms, clocks.wall_ms, clocks.monotonic_ms)
         self._saver = IncidentSaver(
             directory=directory,
             catalog=self.catalog,
-            expiry=self._expiry,
+            expiry=expiry,
             max_bytes=retention.max_bytes,
             log=log,
             history_ms=retention.history_ms,
@@ -130,6 +120,14 @@ class Archive(Service):
             on_disk=self.on_disk,
             report_error=self.report_error,
         )
+        self._availability_saver = AvailabilitySaver(
+            directory=directory,
+            of_log=availability,
+            expiry=expiry,
+            on_disk=self.on_disk,
+            report_error=self.report_error,
+        )
+        self.availability = self._availability_saver.record
 
         self._round: Deferred[None] | None = None
         """The newest round, which may have ended."""
@@ -140,8 +138,6 @@ class Archive(Service):
         # When each periodic job last ran.
         self._checked_ms = 0
         self._cleaned_ms = 0
-        self._availability_copied_ms = 0
-        self._availability_saved_ms: int | None = None
 
     def report_error(self, text: str) -> None:
         """Log and count a failure."""
@@ -163,8 +159,7 @@ class Archive(Service):
         if not self._is_standby:
             self.directory.delete_leftover()
         self._load_catalog()
-        self._load_availability()
-        self._copy_availability()
+        self._availability_saver.load()
         for incident in self._incidents.between(None, None):
             self._saver.follow(incident)
         self._incidents.listen(lambda incident, _: self._saver.follow(incident))
@@ -177,12 +172,6 @@ class Archive(Service):
             problems = [f"the incidents in {self.directory.path} can't be read: {describe_error(error)}"]
         for problem in problems:
             self.report_error(problem)
-
-    def _load_availability(self) -> None:
-        try:
-            self.availability = Record(self.directory.read_availability())
-        except ValueError as error:
-            self.report_error(str(error))
 
     def stopService(self) -> Deferred[None]:
         """Save the incidents that are not final."""
@@ -209,9 +198,7 @@ class Archive(Service):
     def _start_due_work(self, window: Window) -> None:
         """Start the work that is due. This is called for each window, and looks at the incidents once a second."""
         now_ms = window.end_ms
-        if now_ms - self._availability_copied_ms >= _COPY_INTERVAL_MS:
-            self._availability_copied_ms = now_ms
-            self._copy_availability()
+        self._availability_saver.copy_if_due(now_ms)
 
         interval_ms = _STANDBY_INTERVAL_MS if self._is_standby else _CHECK_INTERVAL_MS
         is_working = self._round is not None and not self._round.called
@@ -236,7 +223,8 @@ class Archive(Service):
             self._saver.drop_final()
         else:
             await self._saver.save_all(incident_ids, is_stopping=not self.running)
-            await self._save_availability()
+            now_ms = self._log.head.end_ms or 0
+            await self._availability_saver.save_if_due(now_ms, is_stopping=not self.running)
 
     # Standing by.
 
@@ -258,30 +246,5 @@ class Archive(Service):
             if changed_ns != self._read_changed_ns:
                 self.catalog.entries, self.catalog.usage, _ = await self.on_disk(self.directory.read)
                 self._read_changed_ns = changed_ns
-                for period in await self.on_disk(self.directory.read_availability):
-                    self.availability.add(period)
+                await self._availability_saver.read_again()
         self._saver.refresh_entries()
-
-    # The record of availability.
-
-    def _copy_availability(self) -> None:
-        """Take over what the log knows about availability, before the log deletes it."""
-        for period in self._availability_of_log.record.periods:
-            self.availability.add(period)
-
-    async def _save_availability(self) -> None:
-        """Write the record of availability, if its interval has passed or the daemon stops."""
-        now_ms = self._log.head.end_ms or 0
-        saved_ms = self._availability_saved_ms
-        is_recent = saved_ms is not None and now_ms - saved_ms < _AVAILABILITY_INTERVAL_MS
-        if is_recent and self.running:
-            return
-        self._availability_saved_ms = now_ms
-        self._copy_availability()
-        self.availability.trim(self._expiry.cutoff_ms())
-        if not self.availability.periods:
-            return
-        try:
-            await self.on_disk(partial(self.directory.write_availability, list(self.availability.periods)))
-        except OSError as error:
-            self.report_error(f"the availability can't be saved in {self.directory.path}: {describe_error(error)}")

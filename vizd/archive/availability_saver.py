@@ -1,0 +1,95 @@
+"""Keeps the record of availability, which says when all shards took writes, for longer than the log does."""
+
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import Any
+
+from twisted.internet.defer import Deferred
+
+from vizd.archive.directory import Directory, describe_error
+from vizd.archive.expiry import Expiry
+from vizd.availability.fold import Availability
+from vizd.availability.record import Period, Record
+
+__all__ = ["AvailabilitySaver"]
+
+_SAVE_INTERVAL_MS = 300_000
+"""The record of availability is saved this often, and when the daemon stops.
+
+After a crash, a stored log has the rest. More saves would make a daemon that stands by read the directory more often.
+"""
+_COPY_INTERVAL_MS = 10_000
+"""The availability is copied from the log this often, before even the shortest log deletes it."""
+
+
+class AvailabilitySaver:
+    """Copies the record of the log, and saves it in the directory of the archive. Times are those of the log.
+
+    :ivar record: the saved record, and that of the log up to some seconds ago. It is changed in place.
+    """
+
+    def __init__(
+        self,
+        *,
+        directory: Directory,
+        of_log: Availability,
+        expiry: Expiry,
+        on_disk: Callable[[Callable[[], Any]], Deferred[Any]],
+        report_error: Callable[[str], None],
+    ) -> None:
+        """
+        :param of_log: the fold that has the record of the log.
+        :param on_disk: runs a blocking job in a thread, after all earlier jobs.
+        :param report_error: is called with a text for users.
+        """
+        self.record = Record()
+        self._directory = directory
+        self._of_log = of_log
+        self._expiry = expiry
+        self._on_disk = on_disk
+        self._report_error = report_error
+        self._copied_ms = 0
+        self._saved_ms: int | None = None
+
+    def load(self) -> None:
+        """Read the saved record, and add that of the log. This blocks. A file that can't be read is reported."""
+        try:
+            self._add(self._directory.read_availability())
+        except ValueError as error:
+            self._report_error(str(error))
+        self._copy()
+
+    async def read_again(self) -> None:
+        """Add what another daemon has saved.
+
+        :raises ValueError: the file is damaged or can't be read.
+        """
+        self._add(await self._on_disk(self._directory.read_availability))
+
+    def copy_if_due(self, now_ms: int) -> None:
+        """Add the record of the log, if ``_COPY_INTERVAL_MS`` has passed."""
+        if now_ms - self._copied_ms >= _COPY_INTERVAL_MS:
+            self._copied_ms = now_ms
+            self._copy()
+
+    async def save_if_due(self, now_ms: int, *, is_stopping: bool) -> None:
+        """Write the record, if ``_SAVE_INTERVAL_MS`` has passed or the daemon stops. A failure is reported."""
+        is_recent = self._saved_ms is not None and now_ms - self._saved_ms < _SAVE_INTERVAL_MS
+        if is_recent and not is_stopping:
+            return
+        self._saved_ms = now_ms
+        self._copy()
+        self.record.trim(self._expiry.cutoff_ms())
+        if not self.record.periods:
+            return
+        try:
+            await self._on_disk(partial(self._directory.write_availability, list(self.record.periods)))
+        except OSError as error:
+            self._report_error(f"the availability can't be saved in {self._directory.path}: {describe_error(error)}")
+
+    def _copy(self) -> None:
+        self._add(self._of_log.record.periods)
+
+    def _add(self, periods: Iterable[Period]) -> None:
+        for period in periods:
+            self.record.add(period)
