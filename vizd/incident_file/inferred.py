@@ -102,6 +102,49 @@ def _stream_changes(coverage: FileCoverage) -> list[_StreamChange]:
     return sorted(changes, key=lambda change: change.at_ms)
 
 
+class _Publishers:
+    """The publishers of a file, by number. It keeps a decoder for each, and makes their marks."""
+
+    def __init__(self, coverage: FileCoverage) -> None:
+        self._names = {node.node: node.name for node in coverage.nodes}
+        self._facets = Facets()
+        self._decoders: dict[int, Decoder] = {}
+        self._introduced_nodes: set[int] = set()
+        self._watchers: set[int] = set()
+        """The publishers that are no nodes, but watch them."""
+
+    def register(self, event: FileEvent) -> Decoder | None:
+        """Register the publisher of an event if it is new, and return its decoder.
+
+        Its first event decides whether it counts as a watcher.
+
+        :return: ``None`` if the event names no valid publisher, or there are too many.
+        """
+        node = event.get("node")
+        # ``isinstance`` would also accept a boolean.
+        if type(node) is not int or not 0 <= node < _NODE_LIMIT:
+            return None
+        if node not in self._decoders and len(self._decoders) < Coverage.MAX_NODES:
+            self._decoders[node] = Decoder(node, self._facets)
+            if _parse(event) and is_of_watcher(event):
+                self._watchers.add(node)
+        return self._decoders.get(node)
+
+    def introduce(self, node: int) -> list[PublisherMark]:
+        """Return a list with the mark that a node has connected. It is empty if the node was introduced before."""
+        if node in self._introduced_nodes:
+            return []
+        self._introduced_nodes.add(node)
+        return [self.mark(node, connected=True)]
+
+    def mark(self, node: int, **fields: Any) -> PublisherMark:
+        """Return a mark of a node with these further fields."""
+        incarnation = WATCHER if node in self._watchers else 1
+        publisher = PublisherId(node, self._names.get(node, f"node-{node}"), incarnation)
+        # The seqs are not known, so their range is empty. At 0, the process would count as one that has just started.
+        return PublisherMark(publisher, first_seq=2, last_seq=1, **fields)
+
+
 class InferredWindows:
     """Makes the windows of a file, in order: ``start``, ``add`` for each window with events, and ``end``.
 
@@ -110,17 +153,12 @@ class InferredWindows:
 
     def __init__(self, coverage: FileCoverage) -> None:
         self.skipped = 0
-        self._names = {node.node: node.name for node in coverage.nodes}
+        self._publishers = _Publishers(coverage)
         self._nodes_without_events = [node.node for node in coverage.nodes if not node.received]
         self._changes = deque(_stream_changes(coverage))
         """The changes of streams that no window has yet."""
         self._covered_to_ms = max((span.to_ms for node in coverage.nodes for span in node.disconnected), default=0)
         """The daemon has run at least until this time."""
-        self._facets = Facets()
-        self._decoders: dict[int, Decoder] = {}
-        self._introduced_nodes: set[int] = set()
-        self._watchers: set[int] = set()
-        """The publishers that are no nodes, but watch them."""
         self._empty_window_count = 0
         # The bounds of the newest window.
         self._start_ms = 0
@@ -132,9 +170,9 @@ class InferredWindows:
         :param state: the newest event first.
         """
         # All publishers are registered before the first mark is made, because a mark says whether one is a watcher.
-        publishing_nodes = [event["node"] for event in state if self._register_publisher(event)]
+        publishing_nodes = [event["node"] for event in state if self._publishers.register(event)]
         nodes = [*self._nodes_without_events, *publishing_nodes]
-        marks = [mark for node in nodes for mark in self._introduce(node)]
+        marks = [mark for node in nodes for mark in self._publishers.introduce(node)]
         draft = self._window(from_ms - 1, from_ms, reversed(state), restated=True)
         return replace(draft, marks=[*marks, *draft.marks])
 
@@ -183,7 +221,7 @@ class InferredWindows:
         fragments: list[bytes] = []
         for _, run in groupby(events, lambda event: event.get("node")):
             node_events = list(run)
-            decoder = self._register_publisher(node_events[0])
+            decoder = self._publishers.register(node_events[0])
             if decoder is None:
                 self.skipped += len(node_events)
                 continue
@@ -192,8 +230,8 @@ class InferredWindows:
             self.skipped += len(node_events) - len(decoded.facets)
             facets += decoded.facets
             fragments += decoded.fragments
-            marks += self._introduce(node)
-            marks.append(self._mark(node, events=len(decoded.facets), restated=restated))
+            marks += self._publishers.introduce(node)
+            marks.append(self._publishers.mark(node, events=len(decoded.facets), restated=restated))
         return WindowDraft(
             opened_ms=self._start_ms,
             length_ms=self._end_ms - self._start_ms,
@@ -211,8 +249,8 @@ class InferredWindows:
         closing_marks: dict[int, PublisherMark] = {}
         while self._changes and self._changes[0].at_ms <= until_ms:
             change = self._changes.popleft()
-            marks += self._introduce(change.node)
-            mark = self._mark(change.node, connected=change.connected, lost=change.lost)
+            marks += self._publishers.introduce(change.node)
+            mark = self._publishers.mark(change.node, connected=change.connected, lost=change.lost)
             if change.connected is False:
                 closing_marks[change.node] = mark
                 continue
@@ -220,37 +258,6 @@ class InferredWindows:
                 marks.append(closing_marks.pop(change.node))
             marks.append(mark)
         return marks, list(closing_marks.values())
-
-    def _register_publisher(self, event: FileEvent) -> Decoder | None:
-        """Register the publisher of an event if it is new, and return its decoder.
-
-        Its first event decides whether it counts as a watcher.
-
-        :return: ``None`` if the event names no valid publisher, or there are too many.
-        """
-        node = event.get("node")
-        # ``isinstance`` would also accept a boolean.
-        if type(node) is not int or not 0 <= node < _NODE_LIMIT:
-            return None
-        if node not in self._decoders and len(self._decoders) < Coverage.MAX_NODES:
-            self._decoders[node] = Decoder(node, self._facets)
-            if _parse(event) and is_of_watcher(event):
-                self._watchers.add(node)
-        return self._decoders.get(node)
-
-    def _introduce(self, node: int) -> list[PublisherMark]:
-        """Return a list with the mark that a node has connected. It is empty if the node was introduced before."""
-        if node in self._introduced_nodes:
-            return []
-        self._introduced_nodes.add(node)
-        return [self._mark(node, connected=True)]
-
-    def _mark(self, node: int, **fields: Any) -> PublisherMark:
-        """Return a mark of a node with these further fields."""
-        incarnation = WATCHER if node in self._watchers else 1
-        publisher = PublisherId(node, self._names.get(node, f"node-{node}"), incarnation)
-        # The seqs are not known, so their range is empty. At 0, the process would count as one that has just started.
-        return PublisherMark(publisher, first_seq=2, last_seq=1, **fields)
 
 
 def _parse(event: FileEvent) -> VizEvent | None:

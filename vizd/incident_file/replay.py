@@ -76,134 +76,38 @@ class ReplayResult:
     stored: bool = False
 
 
-class Replay:
-    """One replay of one incident.
+class _Streams:
+    """The streams of the nodes. One opens with the next event of its node, and ends when the node was disconnected."""
 
-    :ivar result: what has been published so far. It is complete when the future of ``start`` has ended.
-    """
-
-    def __init__(
-        self,
-        incident: IncidentReader,
-        target: str,
-        *,
-        speed: float | None = 1.0,
-        shift: bool = True,
-        token: Token | None = None,
-        credentials: grpc.ChannelCredentials | None = None,
-        tls_name: str | None = None,
-        progress: Callable[[int], None] = lambda _at_ms: None,
-    ) -> None:
+    def __init__(self, target: str, create_publisher: Callable[[int, str], Publisher]) -> None:
         """
-        :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
-        :param speed: a multiple of real time; ``None``: as fast as the daemon accepts the events.
-        :param shift: whether to move the times of the events so that the incident starts now.
-        :param token: is passed to each ``Publisher``, as are ``credentials`` and ``tls_name``.
-        :param progress: called in another thread, with the end of the next window.
+        :param target: the daemon's gRPC port, for error messages.
+        :param create_publisher: is called with the number and the name of a node.
         """
-        self._incident = incident
         self._target = target
-        self._speed = speed
-        self._shift = shift
-        self._progress = progress
-        self._thread = PublisherThread("vizd-replay")
-        self._create_publisher = partial(
-            Publisher,
-            target,
-            thread=self._thread,
-            token=token,
-            credentials=credentials,
-            tls_name=tls_name,
-            timing=_TIMING,
-            log=_log,
-        )
+        self._create_publisher = create_publisher
         self._publishers: dict[int, Publisher] = {}
         self._node_names: dict[int, str] = {}
         self._disconnects: dict[int, deque[_Disconnect]] = {}
         """By node, those that have not passed yet, in order."""
-        self._first_ms = 0
-        """The time of the file that was due at ``_started_s`` of the monotonic clock."""
-        self._started_s = 0.0
-        self._shift_ms = 0
-        """Is added to the time of each event."""
-        self.result = ReplayResult()
 
-    def start(self) -> "Future[None]":
-        """Start the replay. Cancel the returned future to stop it.
-
-        The future fails with ``CannotReplay`` or ``NotAnIncident``.
-        """
-        self._thread.start()
-        return self._thread.submit(self._run())
-
-    def close(self) -> None:
-        """Stop the thread. Call this after the replay has ended."""
-        self._thread.stop()
-
-    async def _run(self) -> None:
-        try:
-            await self._publish_file()
-            self.result.stored = await self._close_publishers(FLUSH_TIMEOUT_S)
-        except BaseException:
-            await self._close_publishers(timeout_s=0)
-            raise
-
-    async def _close_publishers(self, timeout_s: float) -> bool:
-        """Close all streams. Return whether the daemon has acked their events."""
-        closings = [publisher.wait_closed(timeout_s) for publisher in self._publishers.values()]
-        return all(await asyncio.gather(*closings))
-
-    async def _publish_file(self) -> None:
-        state: list[dict[str, Any]] = []
-        for kind, item in self._incident.items():
-            if kind == "coverage":
-                self._store_coverage(item)
-            elif kind == "state":
-                state.append(item)
-            elif kind == "window":
-                # The state waits for the first window, which decides how its times are shifted.
-                if not self.result.windows:
-                    self._start_clock(int(item["window_end"]))
-                    await self._publish(state)
-                    state.clear()
-                await self._publish_window(item)
-        if not self.result.windows:
-            reasons = self._incident.damage or ["it was exported without any; export a time span that has events"]
-            raise CannotReplay("the file has no undamaged window: " + "; ".join(reasons))
-
-    def _store_coverage(self, coverage: Any) -> None:
+    def store_coverage(self, coverage: Any) -> None:
+        """Note the names of the nodes, and when they were disconnected."""
         for node in coverage["nodes"]:
             spans = [_Disconnect(span["from_ms"], span["to_ms"]) for span in node["disconnected"]]
             self._node_names[node["node"]] = node["name"]
             self._disconnects[node["node"]] = deque(sorted(spans))
 
-    def _start_clock(self, first_ms: int) -> None:
-        """Make ``first_ms``, a time of the file, due now. All later times are measured from it."""
-        self._first_ms = first_ms
-        self._started_s = time.monotonic()
-        if self._shift:
-            self._shift_ms = time.time_ns() // 1_000_000 - first_ms
+    async def send(self, node: int, events: list[VizEvent]) -> None:
+        """Send events of one node, and wait until the daemon has received them."""
+        if node not in self._publishers:
+            await self._start_publisher(node)
+        publisher = self._publishers[node]
+        publisher.emit_all(events)
+        if not await publisher.wait_received():
+            raise CannotReplay(f"another process publishes as {self._node_name(node)}")
 
-    async def _publish_window(self, window: dict[str, Any]) -> None:
-        # The end of the window counts: in a quiet cluster, its start can be long before its first event.
-        end_ms = window["window_end"]
-        self._progress(end_ms)
-        await self._wait_until(end_ms)
-        await self._end_disconnected(end_ms)
-        await self._publish(window["events"])
-        self.result.windows += 1
-
-    async def _wait_until(self, at_ms: int) -> None:
-        """Wait until a time of the file is due at the requested speed."""
-        if self._speed is None:
-            return
-        due_s = self._started_s + (at_ms - self._first_ms) / 1_000 / self._speed
-        left_s = due_s - time.monotonic()
-        self.result.behind_s = max(self.result.behind_s, -left_s)
-        if left_s > 0:
-            await asyncio.sleep(left_s)
-
-    async def _end_disconnected(self, at_ms: int) -> None:
+    async def end_disconnected(self, at_ms: int) -> None:
         """End the streams of the nodes that were disconnected at this time. The time must never go back."""
         for node in list(self._publishers):
             disconnects = self._disconnects.get(node)
@@ -212,46 +116,10 @@ class Replay:
             if disconnects and disconnects[0].from_ms < at_ms:
                 await self._publishers.pop(node).wait_closed(FLUSH_TIMEOUT_S)
 
-    async def _publish(self, items: list[dict[str, Any]]) -> None:
-        """Publish events in their order. Consecutive ones of one node are sent together."""
-        nodes_and_events = filter(None, map(self._parse_event, items))
-        for node, run in groupby(nodes_and_events, key=itemgetter(0)):
-            events = [event for _, event in run]
-            for start in range(0, len(events), MAX_RUN_EVENTS):
-                await self._send(node, events[start : start + MAX_RUN_EVENTS])
-
-    async def _send(self, node: int, events: list[VizEvent]) -> None:
-        """Send events of one node, and wait until the daemon has received them."""
-        if node not in self._publishers:
-            await self._start_publisher(node)
-        publisher = self._publishers[node]
-        publisher.emit_all(events)
-        if not await publisher.wait_received():
-            raise CannotReplay(f"another process publishes as {self._node_name(node)}")
-        self.result.events += len(events)
-
-    def _parse_event(self, item: dict[str, Any]) -> tuple[int, VizEvent] | None:
-        """Return the node that publishes an event, and the event; ``None`` if it is not published."""
-        try:
-            event = event_from_json(item)
-            # A time can't be negative, and the daemon would replace 0 with its own time.
-            event.ts_ms = max(1, event.ts_ms + self._shift_ms)
-        except ValueError:
-            self.result.skipped += 1
-            return None
-        # ``event_from_json`` does not check the publishing node.
-        try:
-            node = int(item["node"])
-        except (KeyError, TypeError, ValueError, OverflowError):
-            self.result.skipped += 1
-            return None
-        if not is_of_watcher(item):
-            return node, event
-        # The watcher gets no stream, because it would become a member of the cluster. So each node reports its
-        # requests itself, and the watcher's troubles are left out.
-        if event.HasField("requests"):
-            return event.requests.node, event
-        return None
+    async def close(self, timeout_s: float) -> bool:
+        """Close all streams. Return whether the daemon has acked their events."""
+        closings = [publisher.wait_closed(timeout_s) for publisher in self._publishers.values()]
+        return all(await asyncio.gather(*closings))
 
     def _node_name(self, node: int) -> str:
         return self._node_names.get(node, f"node-{node}")
@@ -280,3 +148,149 @@ class Replay:
             if has_failed or time.monotonic() > give_up_s:
                 raise CannotReplay(f"no daemon at {self._target} accepted a stream ({error or 'no answer'})")
             await asyncio.sleep(_WELCOME_POLL_S)
+
+
+class Replay:
+    """One replay of one incident.
+
+    :ivar result: what has been published so far. It is complete when the future of ``start`` has ended.
+    """
+
+    def __init__(
+        self,
+        incident: IncidentReader,
+        target: str,
+        *,
+        speed: float | None = 1.0,
+        shift: bool = True,
+        token: Token | None = None,
+        credentials: grpc.ChannelCredentials | None = None,
+        tls_name: str | None = None,
+        progress: Callable[[int], None] = lambda _at_ms: None,
+    ) -> None:
+        """
+        :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
+        :param speed: a multiple of real time; ``None``: as fast as the daemon accepts the events.
+        :param shift: whether to move the times of the events so that the incident starts now.
+        :param token: is passed to each ``Publisher``, as are ``credentials`` and ``tls_name``.
+        :param progress: called in another thread, with the end of the next window.
+        """
+        self._incident = incident
+        self._speed = speed
+        self._shift = shift
+        self._progress = progress
+        self._thread = PublisherThread("vizd-replay")
+        create_publisher = partial(
+            Publisher,
+            target,
+            thread=self._thread,
+            token=token,
+            credentials=credentials,
+            tls_name=tls_name,
+            timing=_TIMING,
+            log=_log,
+        )
+        self._streams = _Streams(target, create_publisher)
+        self._first_ms = 0
+        """The time of the file that was due at ``_started_s`` of the monotonic clock."""
+        self._started_s = 0.0
+        self._shift_ms = 0
+        """Is added to the time of each event."""
+        self.result = ReplayResult()
+
+    def start(self) -> "Future[None]":
+        """Start the replay. Cancel the returned future to stop it.
+
+        The future fails with ``CannotReplay`` or ``NotAnIncident``.
+        """
+        self._thread.start()
+        return self._thread.submit(self._run())
+
+    def close(self) -> None:
+        """Stop the thread. Call this after the replay has ended."""
+        self._thread.stop()
+
+    async def _run(self) -> None:
+        try:
+            await self._publish_file()
+            self.result.stored = await self._streams.close(FLUSH_TIMEOUT_S)
+        except BaseException:
+            await self._streams.close(timeout_s=0)
+            raise
+
+    async def _publish_file(self) -> None:
+        state: list[dict[str, Any]] = []
+        for kind, item in self._incident.items():
+            if kind == "coverage":
+                self._streams.store_coverage(item)
+            elif kind == "state":
+                state.append(item)
+            elif kind == "window":
+                # The state waits for the first window, which decides how its times are shifted.
+                if not self.result.windows:
+                    self._start_clock(int(item["window_end"]))
+                    await self._publish(state)
+                    state.clear()
+                await self._publish_window(item)
+        if not self.result.windows:
+            reasons = self._incident.damage or ["it was exported without any; export a time span that has events"]
+            raise CannotReplay("the file has no undamaged window: " + "; ".join(reasons))
+
+    def _start_clock(self, first_ms: int) -> None:
+        """Make ``first_ms``, a time of the file, due now. All later times are measured from it."""
+        self._first_ms = first_ms
+        self._started_s = time.monotonic()
+        if self._shift:
+            self._shift_ms = time.time_ns() // 1_000_000 - first_ms
+
+    async def _publish_window(self, window: dict[str, Any]) -> None:
+        # The end of the window counts: in a quiet cluster, its start can be long before its first event.
+        end_ms = window["window_end"]
+        self._progress(end_ms)
+        await self._wait_until(end_ms)
+        await self._streams.end_disconnected(end_ms)
+        await self._publish(window["events"])
+        self.result.windows += 1
+
+    async def _wait_until(self, at_ms: int) -> None:
+        """Wait until a time of the file is due at the requested speed."""
+        if self._speed is None:
+            return
+        due_s = self._started_s + (at_ms - self._first_ms) / 1_000 / self._speed
+        left_s = due_s - time.monotonic()
+        self.result.behind_s = max(self.result.behind_s, -left_s)
+        if left_s > 0:
+            await asyncio.sleep(left_s)
+
+    async def _publish(self, items: list[dict[str, Any]]) -> None:
+        """Publish events in their order. Consecutive ones of one node are sent together."""
+        nodes_and_events = filter(None, map(self._parse_event, items))
+        for node, run in groupby(nodes_and_events, key=itemgetter(0)):
+            events = [event for _, event in run]
+            for start in range(0, len(events), MAX_RUN_EVENTS):
+                batch = events[start : start + MAX_RUN_EVENTS]
+                await self._streams.send(node, batch)
+                self.result.events += len(batch)
+
+    def _parse_event(self, item: dict[str, Any]) -> tuple[int, VizEvent] | None:
+        """Return the node that publishes an event, and the event; ``None`` if it is not published."""
+        try:
+            event = event_from_json(item)
+            # A time can't be negative, and the daemon would replace 0 with its own time.
+            event.ts_ms = max(1, event.ts_ms + self._shift_ms)
+        except ValueError:
+            self.result.skipped += 1
+            return None
+        # ``event_from_json`` does not check the publishing node.
+        try:
+            node = int(item["node"])
+        except (KeyError, TypeError, ValueError, OverflowError):
+            self.result.skipped += 1
+            return None
+        if not is_of_watcher(item):
+            return node, event
+        # The watcher gets no stream, because it would become a member of the cluster. So each node reports its
+        # requests itself, and the watcher's troubles are left out.
+        if event.HasField("requests"):
+            return event.requests.node, event
+        return None
