@@ -90,7 +90,11 @@ class _StreamChange(NamedTuple):
 
 
 def _stream_changes(coverage: FileCoverage) -> list[_StreamChange]:
-    """Return the losses, disconnects and reconnects of all nodes, in the order of time."""
+    """Return the losses, disconnects and reconnects of all nodes, in the order of time.
+
+    A loss of unknown size is left out, because a mark needs a number. Such a loss stands for windows that the daemon
+    could not read. The file has a gap there, from which the folds record the loss again, if events precede and follow.
+    """
     changes = []
     for node in coverage.nodes:
         changes += [_StreamChange(span.from_ms, node.node, lost=span.events) for span in node.lost if span.events]
