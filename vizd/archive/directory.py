@@ -31,7 +31,7 @@ from vizd.archive.catalog import NAME, PARTS, Entry, Usage
 from vizd.archive.lock import Lock
 from vizd.availability.record import Period
 
-__all__ = ["Directory", "describe_error"]
+__all__ = ["Directory", "Listing", "describe_error"]
 
 _ENTRY = "entry.json.gz"
 _SUFFIXES = (_ENTRY, *(f"{part}.vizd" for part in PARTS))

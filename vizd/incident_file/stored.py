@@ -2,6 +2,8 @@
 
 These are an index of the windows, and keyframes: the saved content of the folds, which compute the state, the verdicts
 and the incidents. Readers that only replay the events skip all of this. See ``docs/reference/incident-file.md``.
+
+The stored timeline covers only the time of the file. ``start_timeline`` begins it, for the export and for the reader.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
