@@ -30,7 +30,7 @@ from tests.support.processes.vizctl import VIZCTL
 from tests.support.web.served_log import serve_log, without_folds
 from vizd.daemon.opened_file import open_file
 from vizd.eventlog.memory import MemoryLog
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.incident_file.reader import IncidentReader
 from vizd.web.admission import Admission
 from vizd.web.file_export import write_file
@@ -58,7 +58,7 @@ def longest_slice_ms(work: Callable[[Callable[[], Any]], Coroutine[Any, Any, Any
 
 def make_file(events: int, rate: int) -> tuple[bytes, float]:
     """Return a file with this many events, and the longest slice of its export in ms."""
-    folds = Folds(DAY_MS)
+    folds = Folds(Settings(DAY_MS))
     log = MemoryLog("bench", DAY_MS, 1 << 40, keyframe=folds.state_pieces)
     folds.subscribe_to(log)
     filler, minutes = Filler(log, rate, minute_s=20), 0.0

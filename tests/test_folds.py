@@ -15,7 +15,7 @@ from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import START, PublisherId, PublisherMark, Window, WindowDraft
 from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.state.newest.keyframe import restore_projection
 from vizd.state.timeline.fold import Timeline
 
@@ -48,7 +48,7 @@ class FoldsTests(SynchronousTestCase):
     def setUp(self) -> None:
         seal_early(self.patch)
         self.patch(Segment, "MAX_AGE_MS", 300)
-        self.folds = Folds(self.MAX_AGE_MS)
+        self.folds = Folds(Settings(self.MAX_AGE_MS))
         self.log = MemoryLog("test", self.MAX_AGE_MS, 1 << 30, keyframe=self.folds.state_pieces)
         self.folds.subscribe_to(self.log)
         self.windows: list[Window] = []
@@ -155,7 +155,7 @@ class FoldsTests(SynchronousTestCase):
         self.add([window_event("Swim.Alive", node=1)])
         for _ in range(3):
             self.add(fsyncs(1))
-        again = Folds(self.MAX_AGE_MS)
+        again = Folds(Settings(self.MAX_AGE_MS))
         for window in (self.windows[0], self.windows[3]):
             again.fold(window, self.log.oldest_start_ms)
         view = again.projection.view()
@@ -167,7 +167,7 @@ class FoldsTests(SynchronousTestCase):
         self.add([], PublisherMark(one, 1, 0, connected=True), length_ms=1_000)
         for _ in range(2):
             self.add(fsyncs(1), length_ms=1_000)
-        again = Folds(self.MAX_AGE_MS)
+        again = Folds(Settings(self.MAX_AGE_MS))
         for window in (self.windows[0], self.windows[2]):
             again.fold(window, self.log.oldest_start_ms)
         self.assertEqual([lost["events"] for node in again.coverage.describe_nodes() for lost in node["lost"]], [None])

@@ -15,7 +15,7 @@ from tests.support.folds.windows import Windows, mark
 from tests.support.search import examples, given
 from vizd.eventlog.window import PublisherMark, Window
 from vizd.events.catalogue import KINDS
-from vizd.folds import PART_RETENTION_MS, Folds
+from vizd.folds import PART_RETENTION_MS, Folds, Settings
 from vizd.insight import keyframe as insight_keyframe
 from vizd.insight.cases import Cases
 from vizd.insight.finding import FindingStore
@@ -48,8 +48,8 @@ class AnyLogTests(SynchronousTestCase):
         :param alone: see ``Keyframes``.
         """
         chance = random.Random(seed)
-        original, keyframes = Folds(3_000, HASTY), Keyframes(alone=alone)
-        restored = Folds(3_000, HASTY)
+        original, keyframes = Folds(Settings(3_000, thresholds=HASTY)), Keyframes(alone=alone)
+        restored = Folds(Settings(3_000, thresholds=HASTY))
         for number, window in enumerate(windows):
             fold(original, window, kept_ms)
             fold(restored, window, kept_ms)
@@ -110,7 +110,7 @@ class Parts(SynchronousTestCase):
     """A keyframe with parts that are damaged, missing or incomplete."""
 
     def setUp(self) -> None:
-        self.folds, self.keyframes, self.windows = Folds(MAX_AGE_MS, HASTY), Keyframes(), Windows()
+        self.folds, self.keyframes, self.windows = Folds(Settings(MAX_AGE_MS, thresholds=HASTY)), Keyframes(), Windows()
         life = [elected(), window_event("Swim.Suspect", node=2), window_event("Wal.Fsync", node=1, ms=50), *fsyncs(20)]
         for second in range(30, 40):
             marks = [mark(1, events=len(life), connected=True), mark(2, lost=1, connected=second % 2 == 0)]
@@ -197,7 +197,7 @@ class DueTests(SynchronousTestCase):
     """What is due after the keyframe happens at the same time as without a restart."""
 
     def setUp(self) -> None:
-        self.folds, self.keyframes, self.windows = Folds(MAX_AGE_MS), Keyframes(), Windows()
+        self.folds, self.keyframes, self.windows = Folds(Settings(MAX_AGE_MS)), Keyframes(), Windows()
 
     def happen(self, at_ms: int, *events: WindowEvent, marks: tuple[PublisherMark, ...] = ()) -> Window:
         window = self.windows.make(at_ms, events, marks or [mark(1, events=len(events))])

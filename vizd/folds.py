@@ -70,7 +70,7 @@ PART_RETENTION_MS: Mapping[str, int | None] = {
 class Settings(msgspec.Struct, frozen=True):
     """The options of the daemon that its answers depend on. An incident file stores them.
 
-    :ivar max_age_ms: the maximum age of the log.
+    :ivar max_age_ms: the maximum age of the log; gauges expire after it, too.
     :ivar incident_end_ms: an incident ends when its problems have been over for this time.
     :ivar thresholds: those of the rules and the verdicts.
     :ivar coalesce_ms: the length of a window.
@@ -92,7 +92,7 @@ class Fold(Protocol):
 class Folds:
     """All folds over one log.
 
-    :ivar settings: the arguments, for incident files. No fold depends on ``coalesce_ms``, so it has its default here.
+    :ivar settings: the options of the daemon that writes the log.
     :ivar projection: the newest event of each key.
     :ivar coverage: when events of a node are missing.
     :ivar timeline: counts and measurements of each second.
@@ -105,16 +105,9 @@ class Folds:
     :ivar failed_ms: the end of the last window that a fold could not process; ``None``: there was none.
     """
 
-    def __init__(
-        self, max_age_ms: int, thresholds: Thresholds | None = None, incident_end_ms: int = CLOSES_AFTER_MS
-    ) -> None:
-        """
-        :param max_age_ms: the maximum age of the log; gauges expire after it, too.
-        :param thresholds: ``None``: the defaults of the rules.
-        :param incident_end_ms: an incident ends when its problems have been over for this time.
-        """
-        thresholds = thresholds or Thresholds()
-        self.settings = Settings(max_age_ms, incident_end_ms, thresholds)
+    def __init__(self, settings: Settings) -> None:
+        thresholds = settings.thresholds
+        self.settings = settings
         self.failed_ms: int | None = None
         self.projection = self.new_projection()
         self.coverage = Coverage()
@@ -129,7 +122,7 @@ class Folds:
         # The timeline and the cluster need each other. The timeline is created first, so it gets the members only now.
         self.timeline.members = self.cluster.members
         self.insight = Insight(self.cluster, thresholds)
-        self.incidents = Incidents(self.cluster, self.insight, incident_end_ms)
+        self.incidents = Incidents(self.cluster, self.insight, settings.incident_end_ms)
         self.availability = Availability(self.cluster.statuses)
         self.positions = StoredPublishers()
         self.silences = Silences()

@@ -28,7 +28,6 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
-import msgspec
 from twisted.application.service import MultiService, Service
 from twisted.internet.defer import Deferred, ensureDeferred, maybeDeferred
 from twisted.logger import Logger
@@ -161,7 +160,7 @@ class Vizd(MultiService):
         self._sessions = self._create_sessions()
         self._ingest = self._create_ingest()
         self.status = self._create_status()
-        parts = self._create_parts()
+        parts = create_parts(self._sessions, self._storage.folds, self.status, self._create_metrics())
         # The archive reads the parts, and then becomes one of them.
         archive = self._create_archive(parts)
         self.status.archive = archive
@@ -282,7 +281,6 @@ class Vizd(MultiService):
             reactor=self._reactor,
             monotonic=self._monotonic,
             wall_ms=self._wall_ms,
-            coalesce_ms=self._config.coalesce_ms,
             max_clients=self._config.max_clients,
             reactor_limit=lambda: self._left_by_nodes(SELECT_CLIENTS),
         )
@@ -405,11 +403,6 @@ class Vizd(MultiService):
         if self._heartbeat is not None:
             collector.heartbeats = self._heartbeat.counts
         return Exposition(collector)
-
-    def _create_parts(self) -> DaemonParts:
-        folds = self._storage.folds
-        settings = msgspec.structs.replace(folds.settings, coalesce_ms=self._config.coalesce_ms)
-        return create_parts(self._sessions, folds, self.status, self._create_metrics(), settings)
 
     def _create_archive(self, parts: DaemonParts) -> Archive | None:
         try:

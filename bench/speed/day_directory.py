@@ -26,7 +26,7 @@ from vizd.eventlog.disk.writer import LogWriter, WriteBatch
 from vizd.eventlog.keyframe import STATE, MultipartKeyframe
 from vizd.eventlog.window import START, Position, Window, WindowDraft
 from vizd.eventlog.zstd import compress, decompress
-from vizd.folds import PART_RETENTION_MS, Folds
+from vizd.folds import PART_RETENTION_MS, Folds, Settings
 
 __all__ = ["DAY_MS", "MAX_MB", "RATE", "REAL_MINUTES", "write_directory"]
 
@@ -46,7 +46,7 @@ def write_directory(directory: Path, begin_ms: int, minutes: int) -> int:
     """Write ``minutes`` of history, more than ``REAL_MINUTES``. Return the number of events."""
     repeated_s = (minutes - REAL_MINUTES) * 60
     _write_repeated(directory, begin_ms, repeated_s)
-    folds = Folds(DAY_MS)
+    folds = Folds(Settings(DAY_MS))
     log = DiskLog(directory, "bench", DAY_MS, MAX_MB << 20, Clock(), folds.keyframe_parts, PART_RETENTION_MS)
     with log.open_restored_history() as restored:
         folds.restore(restored.position, restored.newest_pieces, restored.pieces_by_keyframe)
@@ -69,7 +69,7 @@ def _write_repeated(directory: Path, begin_ms: int, seconds: int) -> None:
     rows = [
         encode_row(Block(START, minute[at : at + _WINDOWS], FacetTable())) for at in range(0, len(minute), _WINDOWS)
     ]
-    store, folds, before = Store(directory), Folds(DAY_MS), START
+    store, folds, before = Store(directory), Folds(Settings(DAY_MS)), START
     with closing(store.connect()) as connection:
         connection.execute("PRAGMA synchronous = OFF")  # Faster, and this data may be lost.
         writer = LogWriter(connection, PART_RETENTION_MS, store.free_space(0, lambda: 0.0))

@@ -23,7 +23,7 @@ from vizd.eventlog import segment
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import PublisherMark, SilenceRequest, WindowDraft
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.ingest.registry import Registry
 
 HOUR_MS = 3_600_000
@@ -39,7 +39,7 @@ class RestartTests(SynchronousTestCase):
 
     def open(self, directory: Path, buffer_minutes: int = 60) -> tuple[DiskLog, Folds]:
         config = Config.read({"data-dir": str(directory), "buffer-minutes": str(buffer_minutes)}, {})
-        folds = Folds(config.buffer_minutes * 60_000)
+        folds = Folds(Settings(config.buffer_minutes * 60_000))
         log = open_log(config, folds, Registry(), Clock())
         assert isinstance(log, DiskLog)
         return log, folds

@@ -11,7 +11,7 @@ from tests.support.folds.strategies import HASTY, LOUD, SPICES, Step, WindowWrit
 from tests.support.search import examples, given
 from tests.support.sim.incidents import run
 from vizd.eventlog.window import Window
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.incidents import keyframe, record, versions
 from vizd.incidents.grouping import Groups
 from vizd.incidents.store import IncidentStore
@@ -40,7 +40,7 @@ def answers(folds: Folds) -> dict[str, Any]:
 
 
 def folded(windows: list[Window]) -> Folds:
-    folds = Folds(KEPT_MS)
+    folds = Folds(Settings(KEPT_MS))
     for window in windows:
         fold(folds, window, KEPT_MS)
     return folds
@@ -84,8 +84,8 @@ class ScenarioTests(SynchronousTestCase):
 class ReaderTests(SynchronousTestCase):
     def test_answers_do_not_depend_on_earlier_questions(self) -> None:
         """Daemons with the same log have the same incidents, whatever their clients ask for."""
-        asked = Folds(KEPT_MS)
-        other = Folds(KEPT_MS)
+        asked = Folds(Settings(KEPT_MS))
+        other = Folds(Settings(KEPT_MS))
         for number, window in enumerate(run("slow-disk", 30, 500).windows):
             fold(asked, window, KEPT_MS)
             fold(other, window, KEPT_MS)
@@ -106,8 +106,8 @@ class AnyLogTests(SynchronousTestCase):
     def check(self, windows: list[Window], kept_ms: int, seed: int) -> None:
         chance = random.Random(seed)
         keyframes = Keyframes(alone=True)
-        original = Folds(3_000, HASTY)
-        restored = Folds(3_000, HASTY)
+        original = Folds(Settings(3_000, thresholds=HASTY))
+        restored = Folds(Settings(3_000, thresholds=HASTY))
         for number, window in enumerate(windows):
             fold(original, window, kept_ms)
             fold(restored, window, kept_ms)

@@ -8,7 +8,7 @@ from tests.support.grpc.server import PATIENCE_S, ServerTests
 from vizd.client.operator_requests import FORGET_METHOD
 from vizd.eventlog.redis.ownership import Claim, Claims, NodeOwners
 from vizd.eventlog.window import FORGOTTEN, PublisherId, PublisherMark, Window, WindowDraft
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.ingest import operator_marks
 from vizd.ingest.errors import CallError
 from vizd.ingest.forget import ForgetCalls
@@ -92,13 +92,13 @@ class NotStoredTests(SynchronousTestCase):
 
 class MarkTests(SynchronousTestCase):
     def test_it_adds_no_node(self) -> None:
-        folds = Folds(60_000)
+        folds = Folds(Settings(60_000))
         folds.fold(window(1, FORGET), None)
         found = (folds.coverage, folds.positions, folds.projection.view().nodes, folds.cluster.statuses.nodes)
         self.assertEqual(list(map(list, found)), [[], [], [], []])
 
     def test_it_does_not_affect_a_node_that_has_connected_before_it_was_stored(self) -> None:
-        folds, owners, claims = Folds(60_000), NodeOwners(0.0), Claims("this")
+        folds, owners, claims = Folds(Settings(60_000)), NodeOwners(0.0), Claims("this")
         claims.add_claim(2, Claim(1, 1))
         windows = window(1, PublisherMark(NODE, 1, 0, connected=True)), window(2, FORGET)
         for each in windows:

@@ -15,7 +15,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import WindowEvent, draft, elected
 from tests.support.folds.windows import mark
 from vizd.eventlog.window import Position, PublisherMark, Window, WindowDraft
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.insight.keyframe import StoredInsight
 from vizd.legacy.insight_v1 import OldHeader, codec, read_insight
 from vizd.verdicts.leaders import RaftEvidence
@@ -34,7 +34,7 @@ class OldKeyframeTests(SynchronousTestCase):
             return [parts[part]]
 
         self.position = Position(*made["position"])
-        self.folds = Folds(HOUR_MS)
+        self.folds = Folds(Settings(HOUR_MS))
         self.folds.restore(self.position, parts.__getitem__, history)
         self.assertEqual(self.flushLoggedErrors(), [])
 

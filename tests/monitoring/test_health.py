@@ -17,7 +17,7 @@ from vizd.coalescer import Coalescer
 from vizd.eventlog.disk.log import RETRY_S, DiskLog
 from vizd.eventlog.window import PublisherId, WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.monitoring.health import DaemonStatus
@@ -42,7 +42,7 @@ class StatusTests(SynchronousTestCase):
         coalescer.startService()
         self.ingest = ingest_service(self.registry, inbox, self.clock)
         self.admission = Admission()
-        folds = Folds(3_600_000)
+        folds = Folds(Settings(3_600_000))
         folds.subscribe_to(self.log)
         self.status = DaemonStatus(
             log=self.log,

@@ -19,7 +19,7 @@ from vizd.coalescer import Coalescer
 from vizd.config.options import Config
 from vizd.eventlog.window import PublisherId, PublisherMark, SilenceRequest, Window, WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.monitoring import cluster_metrics
@@ -49,7 +49,7 @@ class CollectorTests(SynchronousTestCase):
         inbox = Inbox()
         self.coalescer = Coalescer(inbox, WindowBuilder(self.log, 0, 0), 50, clock, clock.seconds, lambda: 0)
         ingest = ingest_service(self.registry, inbox, clock)
-        folds = Folds(3_600_000)
+        folds = Folds(Settings(3_600_000))
         folds.subscribe_to(self.log)
         status = DaemonStatus(
             log=self.log,

@@ -5,7 +5,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.folds.restored import MAX_AGE_MS, Keyframes, fold
 from tests.support.folds.windows import Windows
 from vizd.eventlog.window import SilenceRequest
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.state.silences import Silence, Silences
 
 MINUTE_MS = 60_000
@@ -13,7 +13,7 @@ MINUTE_MS = 60_000
 
 class SilencesTests(SynchronousTestCase):
     def setUp(self) -> None:
-        self.folds = Folds(MAX_AGE_MS)
+        self.folds = Folds(Settings(MAX_AGE_MS))
         self.silences = self.folds.silences
         self.windows = Windows()
 

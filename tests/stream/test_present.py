@@ -9,7 +9,7 @@ from tests.support.events.decoded import memory_log
 from tests.support.folds.windows import mark
 from tests.support.web.served_log import serve_log
 from vizd.eventlog.window import PublisherMark, SilenceRequest, WindowDraft
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.staleness import Staleness
 from vizd.stream.encoding import JSON
 
@@ -19,7 +19,7 @@ NOW_MS = 60_000
 class PresentTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.log = memory_log()
-        folds = Folds(3_600_000)
+        folds = Folds(Settings(3_600_000))
         folds.subscribe_to(self.log)
         self.served = serve_log(self.log, folds, NOW_MS)
         self.present = self.served.parts.present

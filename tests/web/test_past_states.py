@@ -20,7 +20,7 @@ from tests.support.stream.conversation import now
 from tests.support.web.memory_http import step
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import START, Position, Window
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.state.newest import keyframe as keyframe_module
 from vizd.state.newest.projection import Projection
 from vizd.state.newest.view import View
@@ -33,7 +33,7 @@ class CorruptTests(SynchronousTestCase):
 
     def test_a_state_after_a_damaged_block_is_truncated(self) -> None:
         seal_early(self.patch)
-        directory, folds = Path(self.mktemp()), Folds(HOUR_MS)
+        directory, folds = Path(self.mktemp()), Folds(Settings(HOUR_MS))
         log = opened_here(directory, Clock(), HOUR_MS, 1 << 30)
         folds.subscribe_to(log)
         for number in range(40):

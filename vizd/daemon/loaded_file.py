@@ -50,15 +50,13 @@ _EPOCH_CHUNKS = 3
 class LoadedFile:
     """An incident file in memory.
 
-    :ivar folds: as they were at the end of the log.
-    :ivar settings: the options of the daemon that wrote the file; the defaults if it does not have them.
+    :ivar folds: as they were at the end of the log, with the default settings if the file has none.
     :ivar info: its time range and its damage, for clients.
     :ivar stored_folds: the folds as the file contains them, for another export; ``None`` if it has no usable ones.
     """
 
     log: FileLog
     folds: Folds
-    settings: Settings
     info: FileInfo
     stored_folds: StoredFolds | None
 
@@ -103,10 +101,6 @@ def load(file: BinaryIO, max_bytes: int = MAX_FILE_BYTES) -> Steps[LoadedFile]:
     return (yield from _load_without_folds(content))
 
 
-def _new_folds(settings: Settings) -> Folds:
-    return Folds(settings.max_age_ms, settings.thresholds, settings.incident_end_ms)
-
-
 def _trim_to_log(folds: Folds, log: FileLog) -> None:
     """Leave out what happened before the file. The coverage keeps the nodes that have been disconnected since then."""
     folds.coverage.oldest_ms = log.oldest_start_ms
@@ -132,7 +126,7 @@ def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFil
     :raises ValueError: they cannot be read.
     """
     log = content.log
-    folds = _new_folds(header.settings)
+    folds = Folds(header.settings)
     stored_folds = _find_stored_folds(content)
     position, parts = stored_folds
     folds.coverage.restore(parts["coverage"])
@@ -154,7 +148,7 @@ def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFil
         folds.incidents.rewind(log.latest_ms)
     else:
         folds.incidents.flush()
-    return LoadedFile(log, folds, header.settings, _file_info(log, content, exact=header.exact), stored_folds)
+    return LoadedFile(log, folds, _file_info(log, content, exact=header.exact), stored_folds)
 
 
 def _find_stored_folds(content: FileContent) -> StoredFolds:
@@ -234,7 +228,7 @@ def _load_without_folds(content: FileContent) -> Steps[LoadedFile]:
     :raises NotAnIncident: it has no undamaged window, or needs too much memory.
     """
     settings = Settings() if content.header is None else content.header.settings
-    folds = _new_folds(settings)
+    folds = Folds(settings)
     drafts = _WindowReader(content).drafts()
     state_draft = next(drafts, None)
     if state_draft is None:
@@ -258,7 +252,7 @@ def _load_without_folds(content: FileContent) -> Steps[LoadedFile]:
     builder.seal_block()
     folds.incidents.flush()
     _trim_to_log(folds, log)
-    return LoadedFile(log, folds, settings, _file_info(log, content, exact=False), stored_folds=None)
+    return LoadedFile(log, folds, _file_info(log, content, exact=False), stored_folds=None)
 
 
 def _derive_epoch(content: FileContent) -> bytes:

@@ -16,7 +16,7 @@ from vizd.config.options import Config
 from vizd.eventlog.interfaces import EPOCH_BYTES, ILog
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import INTERRUPTED, PublisherId, PublisherMark, WindowDraft
-from vizd.folds import PART_RETENTION_MS, Folds
+from vizd.folds import PART_RETENTION_MS, Folds, Settings
 from vizd.ingest.registry import KnownPublisher, Registry
 from vizd.state.stored_publishers import StoredPublisher
 
@@ -28,11 +28,13 @@ __all__ = ["LogService", "create_folds", "disconnect_mark", "open_log", "stored_
 
 def create_folds(config: Config) -> Folds:
     """Return folds that have seen no window yet."""
-    return Folds(
+    settings = Settings(
         max_age_ms=config.buffer_ms,
-        thresholds=config.thresholds,
         incident_end_ms=config.incident_end_s * 1_000,
+        thresholds=config.thresholds,
+        coalesce_ms=config.coalesce_ms,
     )
+    return Folds(settings)
 
 
 def open_log(

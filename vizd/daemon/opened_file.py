@@ -113,13 +113,12 @@ class OpenedFile(MultiService):
             reactor=reactor,
             monotonic=time.monotonic,
             wall_ms=lambda: loaded.info.to_ms,
-            coalesce_ms=loaded.settings.coalesce_ms,
             max_clients=MAX_CLIENTS,
             file=loaded.info,
         )
         status = _FileStatus(loaded.log, sessions.clients, admission)
         metrics = Exposition(ClusterCollector(loaded.log, loaded.folds, sessions.updates.present, Tally()))
-        parts = create_parts(sessions, loaded.folds, status, metrics, loaded.settings)
+        parts = create_parts(sessions, loaded.folds, status, metrics)
         self.parts = dataclasses.replace(parts, stored_folds=loaded.stored_folds)
         self.root = create_root(self.parts)
         sessions.clients.setServiceParent(self)

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any, Protocol
 
 from vizd.eventlog.interfaces import ILog
-from vizd.folds import Folds, Settings
+from vizd.folds import Folds
 from vizd.messages.websocket import FileInfo
 from vizd.monitoring.metrics import Exposition
 from vizd.stream.budget.conflated_stream import ConflatedStreams
@@ -53,7 +53,6 @@ def create_sessions(
     reactor: Any,
     monotonic: Callable[[], float],
     wall_ms: Callable[[], int],
-    coalesce_ms: int,
     max_clients: int,
     reactor_limit: Callable[[], float] = lambda: math.inf,
     file: FileInfo | None = None,
@@ -63,7 +62,6 @@ def create_sessions(
     :param folds: what is computed from ``log``: the state, the verdicts, the incidents and more.
     :param monotonic: a monotonic clock, in seconds.
     :param wall_ms: the wall clock, in milliseconds since the Unix epoch.
-    :param coalesce_ms: the length of a window.
     :param reactor_limit: returns how many clients the reactor can have at present.
     :param file: ``None`` unless the log is that of a file.
     """
@@ -88,18 +86,13 @@ def create_sessions(
         reactor=reactor,
         monotonic=monotonic,
         wall_ms=wall_ms,
-        coalesce_ms=coalesce_ms,
+        coalesce_ms=folds.settings.coalesce_ms,
         file=file,
     )
 
 
-def create_parts(
-    sessions: DaemonServices, folds: Folds, status: Status, metrics: Exposition, settings: Settings
-) -> DaemonParts:
-    """Return what the HTTP endpoints read.
-
-    :param settings: the options that an exported file stores.
-    """
+def create_parts(sessions: DaemonServices, folds: Folds, status: Status, metrics: Exposition) -> DaemonParts:
+    """Return what the HTTP endpoints read."""
     return DaemonParts(
         sessions=sessions,
         log=sessions.log,
@@ -122,5 +115,5 @@ def create_parts(
         stats=status.stats,
         cluster_name=status.cluster_name,
         metrics=metrics.response,
-        settings=settings,
+        settings=folds.settings,
     )

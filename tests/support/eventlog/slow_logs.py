@@ -9,7 +9,7 @@ from tests.support.events.decoded import WindowEvent, draft, window_event
 from tests.support.stream.conversation import now
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Page, Position, Window, WindowDraft
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.state.newest.view import View
 
 __all__ = []
@@ -44,7 +44,7 @@ class FoldedLog(MemoryLog):
         """
         :param all_folds: by default only ``folds.projection`` follows the log, which takes much less time.
         """
-        self.folds = Folds(max_age_ms)
+        self.folds = Folds(Settings(max_age_ms))
         super().__init__("test", max_age_ms, max_bytes, b"an epoch", self.folds.state_pieces)
         if all_folds:
             self.folds.subscribe_to(self)

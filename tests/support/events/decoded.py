@@ -10,7 +10,7 @@ from vizd.eventlog.window import PublisherMark, Window, WindowDraft
 from vizd.events.catalogue import KINDS, OWNER_SHARD, Kind
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facet, Facets
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.state.newest.projection import Projection
 from vizd.stream.frames import FrameCache
 from vizd.stream.present import Present
@@ -88,7 +88,7 @@ def followed(log: MemoryLog) -> Projection:
 
 def updates_of(log: MemoryLog, frames: FrameCache) -> ClusterUpdates:
     """Return the findings and incidents of ``log`` as messages for clients."""
-    folds = Folds(3_600_000)
+    folds = Folds(Settings(3_600_000))
     folds.subscribe_to(log)
     return ClusterUpdates(folds.insight, folds.incidents, Present(folds.silences, folds.cluster), frames)
 

@@ -8,7 +8,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import WindowEvent
 from tests.support.folds.windows import Windows, mark
 from vizd.eventlog.window import PublisherMark, Window
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.incidents.incident import Incident
 from vizd.insight.finding import Finding
 from vizd.insight.thresholds import Thresholds
@@ -28,7 +28,7 @@ class FoldedCluster:
 
     def __init__(self, thresholds: Thresholds | None = None) -> None:
         self.windows = Windows()
-        self.folds = Folds(_HOUR_MS, thresholds)
+        self.folds = Folds(Settings(_HOUR_MS, thresholds=thresholds or Thresholds()))
         self.coverage = self.folds.coverage
         self.timeline = self.folds.timeline
         self.cluster = self.folds.cluster

@@ -6,7 +6,7 @@ from tests.support.events.decoded import WindowEvent, window_event
 from tests.support.folds.windows import mark
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import PublisherMark, WindowDraft
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.insight.thresholds import Thresholds
 
 __all__ = ["EPOCH", "START_MS", "LoggedCluster"]
@@ -24,7 +24,7 @@ class LoggedCluster:
     def __init__(
         self, max_age_ms: int = HOUR_MS, incident_end_ms: int = 30_000, thresholds: Thresholds | None = None
     ) -> None:
-        self.folds = Folds(max_age_ms, thresholds, incident_end_ms)
+        self.folds = Folds(Settings(max_age_ms, incident_end_ms, thresholds=thresholds or Thresholds()))
         self.log = MemoryLog("test", max_age_ms, 1 << 30, EPOCH, keyframe=self.folds.state_pieces)
         self.folds.subscribe_to(self.log)
 

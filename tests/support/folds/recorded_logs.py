@@ -11,7 +11,7 @@ from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
 from vizd.events.from_json import event_from_json
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.incident_file.reader import IncidentReader
 from vizd.insight.finding import Finding
 from vizd.verdicts.status import NodeStatus
@@ -27,7 +27,7 @@ class RecordedLog:
     """
 
     def __init__(self, names: dict[int, str]) -> None:
-        self.folds = Folds(HOUR_MS)
+        self.folds = Folds(Settings(HOUR_MS))
         self.found: list[tuple[str, Finding]] = []
         self.folds.insight.listen(lambda finding, word: self.found.append((word, finding)))
         self._names = names

@@ -7,7 +7,7 @@ import msgspec
 
 from tests.support.folds.state_model import view_contents
 from vizd.eventlog.window import START, Position, Window
-from vizd.folds import PART_RETENTION_MS, Folds
+from vizd.folds import PART_RETENTION_MS, Folds, Settings
 from vizd.insight.thresholds import Thresholds
 from vizd.state.timeline.answer import timeline_json
 
@@ -65,7 +65,7 @@ class Keyframes:
 
     def restored(self, thresholds: Thresholds | None = None) -> tuple[Folds, Position]:
         """Return folds that were restored from the newest complete keyframe, and its position."""
-        folds = Folds(MAX_AGE_MS, thresholds)
+        folds = Folds(Settings(MAX_AGE_MS, thresholds=thresholds or Thresholds()))
         whole = [each for each in self.all if each.is_whole]
         if not whole:
             return folds, START

@@ -11,7 +11,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import WindowEvent, window_event
 from tests.support.folds.windows import Windows, mark
 from vizd.eventlog.window import CLOSED, FORGOTTEN, SILENT, PublisherMark, Window
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.incidents.incident import Incident
 from vizd.insight.thresholds import Thresholds
 
@@ -43,7 +43,7 @@ class ScriptedCluster:
         """
         :param leaders: default: all nodes. If there is none, no election is reported.
         """
-        self.folds = Folds(HOUR_MS, thresholds)
+        self.folds = Folds(Settings(HOUR_MS, thresholds=thresholds or Thresholds()))
         self.incidents, self.statuses = self.folds.incidents, self.folds.cluster.statuses
         self.told: list[tuple[str, Incident]] = []
         self.incidents.listen(lambda incident, word: self.told.append((word, incident)))

@@ -11,7 +11,7 @@ from tests.support.events.decoded import WindowEvent
 from tests.support.folds.windows import mark
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.window import WindowDraft
-from vizd.folds import PART_RETENTION_MS, Folds
+from vizd.folds import PART_RETENTION_MS, Folds, Settings
 
 __all__ = ["write_log"]
 
@@ -24,7 +24,7 @@ def write_log(directory: Path, from_ms: int, to_ms: int, events_at: Callable[[in
 
     :param events_at: returns the events of the second that begins at this time.
     """
-    folds = Folds(HOUR_MS)
+    folds = Folds(Settings(HOUR_MS))
     log = DiskLog(directory, "here", HOUR_MS, 1 << 30, Clock(), folds.keyframe_parts, PART_RETENTION_MS)
     log._start(InlineWorker(), [InlineWorker()])  # It writes at once, in this thread.
     folds.subscribe_to(log)

@@ -14,7 +14,7 @@ from tests.support.eventlog.disk import InlineWorker
 from tests.support.sim.daemon import Simulation
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.window import Window, WindowDraft
-from vizd.folds import PART_RETENTION_MS, Folds
+from vizd.folds import PART_RETENTION_MS, Folds, Settings
 from vizd.sim.scenarios import SCENARIOS
 from vizd.sim.scenarios.healthy import start_healthy_activity
 from vizd.sim.scenarios.node_faults import _crash
@@ -32,7 +32,7 @@ SLOW_DISK_MS, CRASH_MS = 4 * MINUTE_MS, 30 * MINUTE_MS
 def write_hour(directory: Path) -> None:
     """Simulate a cluster of five nodes whose history ends now: a disk is slow at first, and later a node dies."""
     now_ms = time.time_ns() // 1_000_000
-    folds = Folds(HOUR_MS)
+    folds = Folds(Settings(HOUR_MS))
     log = DiskLog(directory, "here", HOUR_MS, 1 << 30, Clock(), folds.keyframe_parts, PART_RETENTION_MS)
     log._start(InlineWorker(), [InlineWorker()])  # It writes at once, in this thread.
     folds.subscribe_to(log)

@@ -13,7 +13,7 @@ from tests.support.sim.node_process import MANY_EVENTS, Process
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Position, Window
 from vizd.eventlog.window_builder import WindowBuilder
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.publish import PublishCalls
 from vizd.ingest.registry import Registry
@@ -51,7 +51,7 @@ class SimulatedDaemon:
         """
         :param tick_ms: the interval at which nodes send and the daemon writes a window.
         """
-        self.folds = Folds(_KEPT_MS)
+        self.folds = Folds(Settings(_KEPT_MS))
         self.insight, self.incidents = self.folds.insight, self.folds.incidents
         self.told: list[tuple[Finding, str]] = []
         self.insight.listen(lambda finding, word: self.told.append((finding, word)))

@@ -4,7 +4,7 @@ from dataclasses import fields
 from typing import Any
 
 from tests.support.events.decoded import draft, memory_log
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.stream.present import Present
 from vizd.web.admission import Admission
 from vizd.web.parts import DaemonParts
@@ -19,6 +19,6 @@ def some_parts(admission: Admission, **parts: Any) -> DaemonParts:
     """
     log = memory_log()
     log.append(draft(0))
-    folds = Folds(3_600_000)
+    folds = Folds(Settings(3_600_000))
     parts = {"log": log, "wall_ms": lambda: 2**64, "present": Present(folds.silences, folds.cluster)} | parts
     return DaemonParts(**{each.name: None for each in fields(DaemonParts)} | {"admission": admission} | parts)

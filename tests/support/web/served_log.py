@@ -49,7 +49,7 @@ class Served:
 def serve_log(log: ILog, folds: Folds, wall_ms: int = 0, cluster_name: str | None = None) -> Served:
     """Serve a log as a daemon does, without the endpoints about the daemon itself."""
     clock = Clock()
-    sessions = create_sessions(log, folds, clock, clock.seconds, lambda: wall_ms, 50, 1)
+    sessions = create_sessions(log, folds, clock, clock.seconds, lambda: wall_ms, max_clients=1)
     parts = some_parts(
         _ADMISSION, log=log, read_scheduler=sessions.read_scheduler, read_slots=sessions.read_slots,
         past_states=sessions.past_states, position_text=sessions.frames.position_text, wall_ms=sessions.wall_ms,
