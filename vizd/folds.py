@@ -43,7 +43,8 @@ _COVERAGE = "coverage"
 _TIMELINE = timeline_keyframe.TIMELINE_PART
 _INSIGHT = "insight"
 _INCIDENTS = "incidents"
-_POSITIONS = "positions"
+_PUBLISHERS = "positions"
+"""Stored keyframes have this name for the part, so it cannot change."""
 _SILENCES = "silences"
 _AVAILABILITY = "availability"
 
@@ -53,7 +54,7 @@ PART_RETENTION_MS: Mapping[str, int | None] = {
     _TIMELINE: 0,
     _INSIGHT: 0,
     _INCIDENTS: 0,
-    _POSITIONS: 0,
+    _PUBLISHERS: 0,
     _SILENCES: 0,
     _AVAILABILITY: 0,
     **timeline_keyframe.RECORD_PARTS,
@@ -100,7 +101,7 @@ class Folds:
     :ivar insight: the findings.
     :ivar incidents: the findings that belong together, as incidents.
     :ivar availability: when all shards took writes.
-    :ivar positions: which events of each publisher are stored, for one that reconnects after a restart.
+    :ivar publishers: which events of each publisher are stored, for one that reconnects after a restart.
     :ivar silences: the silences of operators.
     :ivar failed_ms: the end of the last window that a fold could not process; ``None``: there was none.
     """
@@ -124,7 +125,7 @@ class Folds:
         self.insight = Insight(self.cluster, thresholds)
         self.incidents = Incidents(self.cluster, self.insight, settings.incident_end_ms)
         self.availability = Availability(self.cluster.statuses)
-        self.positions = StoredPublishers()
+        self.publishers = StoredPublishers()
         self.silences = Silences()
 
     def new_projection(self) -> Projection:
@@ -143,7 +144,7 @@ class Folds:
             self.insight,
             self.incidents,
             self.availability,
-            self.positions,
+            self.publishers,
         )
 
     def fold(self, window: Window, oldest_ms: int | None) -> None:
@@ -206,7 +207,7 @@ class Folds:
             _COVERAGE: self.coverage.keyframe(),
             _INSIGHT: self.insight.keyframe(),
             _INCIDENTS: self.incidents.keyframe(),
-            _POSITIONS: self.positions.keyframe(),
+            _PUBLISHERS: self.publishers.keyframe(),
             _SILENCES: self.silences.keyframe(),
             _AVAILABILITY: self.availability.keyframe(),
             **self.timeline.keyframe(whole=whole),
@@ -239,7 +240,7 @@ class Folds:
         try_part(_COVERAGE, lambda: self.coverage.restore(newest(_COVERAGE)))
         try_part(_TIMELINE, lambda: self.timeline.restore(newest(_TIMELINE)))
         try_part(_INSIGHT, lambda: self._restore_insight(newest))
-        try_part(_POSITIONS, lambda: self.positions.restore(newest(_POSITIONS)))
+        try_part(_PUBLISHERS, lambda: self.publishers.restore(newest(_PUBLISHERS)))
         try_part(_SILENCES, lambda: self.silences.restore(_optional_part(newest, _SILENCES)))
         try_part(_AVAILABILITY, lambda: self.availability.restore(_optional_part(newest, _AVAILABILITY)))
         for part in timeline_keyframe.RECORD_PARTS:

@@ -70,7 +70,7 @@ class LateTests(TestCase):
         self.assertEqual(late.log.head, first.log.head)
         self.assertEqual(view_contents(late.folds.projection.view()), view_contents(first.folds.projection.view()))
         self.assertIn("LeaderElected", repr(view_contents(late.folds.projection.view())))
-        self.assertEqual(dict(late.folds.positions), dict(first.folds.positions))
+        self.assertEqual(dict(late.folds.publishers), dict(first.folds.publishers))
         self.assertEqual(
             [each.fields(str) for each in late.folds.insight.open_findings()],
             [each.fields(str) for each in first.folds.insight.open_findings()],

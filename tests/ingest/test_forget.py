@@ -94,7 +94,7 @@ class MarkTests(SynchronousTestCase):
     def test_it_adds_no_node(self) -> None:
         folds = Folds(Settings(60_000))
         folds.fold(window(1, FORGET), None)
-        found = (folds.coverage, folds.positions, folds.projection.view().nodes, folds.cluster.statuses.nodes)
+        found = (folds.coverage, folds.publishers, folds.projection.view().nodes, folds.cluster.statuses.nodes)
         self.assertEqual(list(map(list, found)), [[], [], [], []])
 
     def test_it_does_not_affect_a_node_that_has_connected_before_it_was_stored(self) -> None:
@@ -107,6 +107,6 @@ class MarkTests(SynchronousTestCase):
             claims.process_window(each)
         self.assertEqual(folds.cluster.statuses.nodes[2].verdict, "up")
         self.assertTrue(folds.projection.view().nodes[2].connected)
-        self.assertEqual([stored.connected for _, stored in folds.positions], [True])
+        self.assertEqual([stored.connected for _, stored in folds.publishers], [True])
         self.assertIn(2, owners)
         self.assertIn(2, claims)

@@ -66,7 +66,7 @@ class SilencesTests(SynchronousTestCase):
         self.store(20_000)
         self.assertEqual(self.folds.insight.findings(), [])
         self.assertEqual(list(self.folds.coverage), [])
-        self.assertEqual(list(self.folds.positions), [])
+        self.assertEqual(list(self.folds.publishers), [])
 
     def test_a_keyframe_has_the_silences_of_its_position(self) -> None:
         self.store(1_000, SilenceRequest(MINUTE_MS, (2,), "new disks"))

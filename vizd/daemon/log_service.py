@@ -98,7 +98,7 @@ def stored_publishers(folds: Folds, node: int | None = None) -> Iterator[KnownPu
 
     :param node: only the publishers of this node.
     """
-    for publisher, stored in folds.positions:
+    for publisher, stored in folds.publishers:
         if node is None or publisher.node == node:
             yield KnownPublisher(
                 publisher=publisher,
@@ -148,7 +148,7 @@ class LogService(Service):
         # A shared log was started in order to read it, and its publishers may be connected to other daemons.
         if self._is_shared:
             return
-        marks = [disconnect_mark(publisher, stored) for publisher, stored in self.folds.positions if stored.connected]
+        marks = [disconnect_mark(publisher, stored) for publisher, stored in self.folds.publishers if stored.connected]
         self.log.start()
         if marks:
             end_ms = self.log.head.end_ms or 0

@@ -52,7 +52,7 @@ class NodeHandover:
 
     def connected_publishers(self) -> list[PublisherId]:
         """Return the publishers that the log shows as connected to any daemon, and not replaced by a newer process."""
-        return [publisher for publisher, stored in self._folds.positions if stored.connected and not stored.fenced]
+        return [publisher for publisher, stored in self._folds.publishers if stored.connected and not stored.fenced]
 
     def claim_node(self, publisher: PublisherId) -> Deferred[Iterable[KnownPublisher]]:
         """Claim the node of ``publisher``, and return what the log contains about the publishers of this node.
@@ -114,7 +114,7 @@ class NodeAdoption(Service):
         try:
             # Once, ask for the daemons of nodes that connected before the oldest window that the log still has.
             if not self._has_read_owners:
-                connected = [publisher for publisher, stored in self._folds.positions if stored.connected]
+                connected = [publisher for publisher, stored in self._folds.publishers if stored.connected]
                 await self._shared_log.nodes.read_owners(connected)
                 self._has_read_owners = True
             adopted = set(await self._shared_log.adopt_orphans())
@@ -127,7 +127,7 @@ class NodeAdoption(Service):
             return
         marks = [
             disconnect_mark(publisher, stored)
-            for publisher, stored in self._folds.positions
+            for publisher, stored in self._folds.publishers
             if publisher in adopted and stored.connected
         ]
         # The service may have been stopped while it waited for Redis.

@@ -103,5 +103,5 @@ def answers(folds: Folds) -> dict[str, Any]:
         "insight": (insight.change_count, insight.no_data, insight.truncated),
         "statuses": (statuses.change_count, statuses.newest(), statuses.between(0, 2**63)),
         "truncated": (coverage.truncated, timeline.truncated),
-        "positions": [(publisher, msgspec.structs.astuple(place)) for publisher, place in folds.positions],
+        "positions": [(publisher, msgspec.structs.astuple(place)) for publisher, place in folds.publishers],
     }
