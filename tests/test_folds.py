@@ -24,6 +24,10 @@ class Refusal(Exception):
     pass
 
 
+def refuse(_time_ms: int) -> None:
+    raise Refusal
+
+
 class Broken:
     """A fold that raises an exception after it has folded a window."""
 
@@ -126,6 +130,26 @@ class FoldsTests(SynchronousTestCase):
             self.assertEqual(len(self.flushLoggedErrors(Refusal)), 4)
             self.assertEqual(([each.folded for each in broken], self.log.head.seq), ([count] * 4, count))
         self.assertEqual(len(self.windows), 3)
+
+    def test_a_trim_that_fails_is_logged_and_stops_neither_the_others_nor_the_log(self) -> None:
+        self.add(fsyncs(1))
+        self.patch(self.folds.timeline, "trim", refuse)
+        trimmed_ms: list[int] = []
+        self.patch(self.folds.incidents, "trim", trimmed_ms.append)
+        self.add(fsyncs(1))
+        self.assertEqual(len(self.flushLoggedErrors(Refusal)), 1)
+        self.assertEqual((len(self.windows), trimmed_ms), (2, [self.log.oldest_start_ms]))
+        self.assertEqual(self.folds.failed_ms, self.log.head.end_ms)
+
+    def test_a_window_is_folded_even_if_the_missing_ones_before_it_cannot_be_skipped(self) -> None:
+        for _ in range(3):
+            self.add(fsyncs(1))
+        again = Folds(Settings(self.MAX_AGE_MS))
+        self.patch(again.coverage, "skip_unreadable", refuse)
+        for window in (self.windows[0], self.windows[2]):
+            again.fold(window, self.log.oldest_start_ms)
+        self.assertEqual(len(self.flushLoggedErrors(Refusal)), 1)
+        self.assertEqual((again.projection.position, again.failed_ms), (self.log.head, self.log.head.end_ms))
 
     def test_the_folds_are_trimmed_with_the_log(self) -> None:
         words: list[str] = []

@@ -90,6 +90,13 @@ class Fold(Protocol):
         """Process the next window."""
 
 
+class _History(Protocol):
+    """What a fold remembers of the past."""
+
+    def trim(self, before_ms: int, /) -> None:
+        """Remove what is older than this time."""
+
+
 class Folds:
     """All folds over one log.
 
@@ -147,24 +154,33 @@ class Folds:
             self.publishers,
         )
 
+    @property
+    def _histories(self) -> tuple[_History, ...]:
+        return (self.coverage, self.timeline, self.cluster, self.insight, self.incidents, self.availability.record)
+
     def fold(self, window: Window, oldest_ms: int | None) -> None:
         """Fold the next window. Windows before it may be missing if the log could not read them.
+
+        An error in a fold must not keep the daemon from storing events. So it is only logged, and sets ``failed_ms``.
 
         :param oldest_ms: the start of the oldest window that the log still has. The folds then drop what is older.
             ``None``: they drop nothing.
         """
         follows_missing_windows = 0 < self.projection.position.seq < window.seq - 1
         if follows_missing_windows:
-            self._skip_to(window)
+            try:
+                self._skip_to(window)
+            except Exception:
+                self.failed_ms = window.end_ms
+                _logger.failure("the folds could not skip the missing windows before {window}", window=window)
         for fold in self.in_order:
             try:
                 fold.fold(window)
             except Exception:
-                # An error in one fold must not keep the daemon from storing events.
                 self.failed_ms = window.end_ms
                 _logger.failure("{fold} could not fold {window}", fold=type(fold).__name__, window=window)
-        if oldest_ms is not None:
-            self.trim(oldest_ms)
+        if oldest_ms is not None and not self.try_to_trim(oldest_ms):
+            self.failed_ms = window.end_ms
 
     def _skip_to(self, window: Window) -> None:
         """Note that the windows between the last one and this one could not be read."""
@@ -175,13 +191,20 @@ class Folds:
         self.coverage.skip_unreadable(window.start_ms)
 
     def trim(self, oldest_ms: int) -> None:
-        """Remove what is older than the oldest window of the log."""
-        self.coverage.trim(oldest_ms)
-        self.timeline.trim(oldest_ms)
-        self.cluster.trim(oldest_ms)
-        self.insight.trim(oldest_ms)
-        self.incidents.trim(oldest_ms)
-        self.availability.record.trim(oldest_ms)
+        """Remove what is older than the oldest window of the log. An error in a fold is raised."""
+        for history in self._histories:
+            history.trim(oldest_ms)
+
+    def try_to_trim(self, oldest_ms: int) -> bool:
+        """Like ``trim``, but log an error and continue with the next fold. Return whether all were trimmed."""
+        are_all_trimmed = True
+        for history in self._histories:
+            try:
+                history.trim(oldest_ms)
+            except Exception:
+                are_all_trimmed = False
+                _logger.failure("{fold} could not be trimmed", fold=type(history).__name__)
+        return are_all_trimmed
 
     def subscribe_to(self, log: ILog) -> None:
         """Fold each window that is appended to ``log`` from now on."""

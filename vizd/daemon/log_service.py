@@ -90,7 +90,7 @@ def _restore_folds(folds: Folds, log: "DiskLog", max_age_ms: int) -> None:
             oldest_ms = log.oldest_start_ms if window.end_ms > trimmed_at_ms else None
             folds.fold(window, oldest_ms)
     if log.oldest_start_ms is not None:
-        folds.trim(log.oldest_start_ms)
+        folds.try_to_trim(log.oldest_start_ms)
 
 
 def stored_publishers(folds: Folds, node: int | None = None) -> Iterator[KnownPublisher]:
