@@ -161,6 +161,16 @@ class CoalescerTests(SynchronousTestCase):
         self.pass_time()
         self.assertEqual([len(window.fragments) for window in self.windows], [1, 1])
 
+    def test_a_failure_while_it_wakes_is_logged_and_counted(self) -> None:
+        def fail(_: Window) -> None:
+            raise ZeroDivisionError
+
+        self.start_sleeping()
+        self.log.listen(fail)
+        self.clock.rightNow += 1  # An empty window is due, but the reactor has not run its timers yet.
+        self.inbox.append_message(received(1))
+        self.assertEqual((len(self.flushLoggedErrors(ZeroDivisionError)), self.coalescer.failures), (1, 1))
+
     def test_a_sleeping_coalescer_can_be_stopped(self) -> None:
         self.start_sleeping()
         self.coalescer.stopService()

@@ -167,9 +167,7 @@ class Coalescer(Service):
             if self._can_append():
                 self._move_messages()
         except Exception as why:
-            self.failures += 1
-            self._last_failure = _FailedTick(self._monotonic(), f"{type(why).__name__}: {why}")
-            _logger.failure("a tick failed")
+            self._report_failure(why)
         ended_s = self._monotonic()
         # No tick is overdue now, even if this one was called from outside of the loop.
         self._due_s = max(self._due_s, ended_s)
@@ -185,6 +183,12 @@ class Coalescer(Service):
 
     def _build_window(self, messages: Sequence[ReceivedMessage]) -> None:
         self._builder.tick(messages, self._wall_ms(), int(self._monotonic() * 1000))
+
+    def _report_failure(self, why: Exception) -> None:
+        """Count and log the exception that is being handled."""
+        self.failures += 1
+        self._last_failure = _FailedTick(self._monotonic(), f"{type(why).__name__}: {why}")
+        _logger.failure("a tick failed")
 
     def _renew_allowance(self) -> None:
         # If the inbox is full, the nodes wait for the log, and not because the daemon lacks CPU time.
@@ -231,7 +235,10 @@ class Coalescer(Service):
             self._empty_ticks = 0
             self._start_loop_after(self.seconds_to_next_tick)
             # A window starts at the builder's previous tick. Without this empty one, it would include the whole sleep.
-            self._build_window(())
+            try:
+                self._build_window(())
+            except Exception as why:
+                self._report_failure(why)
 
     def _stop_loop(self) -> None:
         if self.loop.running:
