@@ -25,7 +25,7 @@ import dataclasses
 import math
 import time
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from twisted.application.service import MultiService, Service
@@ -118,7 +118,6 @@ class Vizd(MultiService):
         reactor: Any,
         monotonic: Callable[[], float] = time.monotonic,
         wall_ms: Callable[[], int] = _wall_ms,
-        environment: Mapping[str, str] | None = None,
         shared: "SharedLog | None" = None,
         supervisor: SupervisorNotifier | None = None,
         credentials: Credentials | None = None,
@@ -127,9 +126,8 @@ class Vizd(MultiService):
         """
         :param monotonic: a monotonic clock, in seconds.
         :param wall_ms: a wall clock, in milliseconds since the Unix epoch; it may jump.
-        :param environment: the variables for ``SupervisorNotifier``.
         :param shared: a log that other daemons also write to; ``None``: this daemon opens its own.
-        :param supervisor: the notifier of the process; ``None``: a new one.
+        :param supervisor: the notifier of the process; ``None``: there is no supervisor.
         :param credentials: ``None``: the files that ``config`` names are read now.
         :param memory: the notifications that earlier daemons of this process have sent; ``None``: there were none.
         :raises CannotStart: ``--data-dir`` or ``--incident-dir`` can't be used.
@@ -142,7 +140,7 @@ class Vizd(MultiService):
         self._shared = shared
         # Daemons that share a log use one clock.
         self._wall_ms = wall_ms if shared is None else shared.log.now_ms
-        self._supervisor = supervisor or SupervisorNotifier(environment or {}, reactor)
+        self._supervisor = supervisor or SupervisorNotifier({}, reactor)
         self.is_replaced = False
         self._stopped: Deferred[None] | None = None
         self._inbox = Inbox()

@@ -193,23 +193,24 @@ def _create_with_own_log(config: Config, reactor: Any, credentials: "Credentials
 def _create_with_shared_log(config: Config, reactor: Any, credentials: "Credentials") -> Service:
     """Return the service that creates a daemon for the log in Redis, and a new one whenever that log is replaced."""
     from vizd.daemon.shared_log import SharedLog, SharedLogDaemon
+    from vizd.eventlog.redis.connector import Connector
     from vizd.notify.stores import Memory
     from vizd.service import Vizd
 
+    assert config.redis_url is not None  # noqa: S101 -- only such a daemon has a shared log
+    supervisor = SupervisorNotifier(os.environ, reactor)
     # All these daemons share it, so that a new one does not repeat the notifications of the last.
     memory = Memory()
 
-    def create_daemon(
-        config: Config, shared: SharedLog, supervisor: SupervisorNotifier, credentials: "Credentials"
-    ) -> Vizd:
+    def create_daemon(config: Config, shared: SharedLog) -> Vizd:
         return Vizd(config, reactor, shared=shared, supervisor=supervisor, credentials=credentials, memory=memory)
 
     return SharedLogDaemon(
         config=config,
         reactor=reactor,
-        credentials=credentials,
+        connector=Connector(config.redis_url, credentials.redis_ca, reactor),
+        supervisor=supervisor,
         create_daemon=create_daemon,
-        environment=os.environ,
         on_failure=_exit_with_error,
     )
 

@@ -7,7 +7,7 @@ stored history, and shows the events of its own nodes until Redis is available.
 
 import secrets
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -17,7 +17,6 @@ from twisted.internet.task import deferLater
 from twisted.logger import Logger
 from twisted.python.failure import Failure
 
-from vizd.config.credentials import Credentials
 from vizd.config.options import Config
 from vizd.daemon.log_service import create_folds
 from vizd.daemon.systemd import LOADING_INTERVAL_S, SupervisorNotifier
@@ -169,25 +168,23 @@ class SharedLogDaemon(MultiService):
         self,
         config: Config,
         reactor: Any,
-        credentials: Credentials,
-        create_daemon: Callable[[Config, SharedLog, SupervisorNotifier, Credentials], Any],
-        environment: Mapping[str, str],
+        connector: Connector,
+        supervisor: SupervisorNotifier,
+        create_daemon: Callable[[Config, SharedLog], Any],
         on_failure: Callable[[BaseException], object],
     ) -> None:
         """
+        :param connector: all logs share it, because it remembers the servers of a Redis Cluster.
+        :param supervisor: is told while a log is being read.
         :param create_daemon: creates a ``Vizd`` for a log.
-        :param environment: the variables for ``SupervisorNotifier``.
         :param on_failure: called with the error if the daemon cannot start.
         """
         super().__init__()
         self._config = config
         self._reactor = reactor
-        self._credentials = credentials
-        assert config.redis_url is not None  # noqa: S101 -- only such a daemon has a shared log
-        # All logs share one connector, because it remembers the servers of a Redis Cluster.
-        self._connector = Connector(config.redis_url, credentials.redis_ca, reactor)
+        self._connector = connector
+        self._supervisor = supervisor
         self._create_daemon = create_daemon
-        self._supervisor = SupervisorNotifier(environment, reactor)
         self._on_failure = on_failure
         self._running: Deferred[None] | None = None
 
@@ -206,7 +203,7 @@ class SharedLogDaemon(MultiService):
         config = self._config
         while True:
             shared = await self._open_log(config)
-            daemon = self._create_daemon(config, shared, self._supervisor, self._credentials)
+            daemon = self._create_daemon(config, shared)
             daemon.setServiceParent(self)
             # The next daemon opens the same ports, even if the options were 0.
             config = replace(config, port=daemon.http_port, grpc_port=daemon.grpc_port)
