@@ -164,24 +164,26 @@ class DaemonTests(SynchronousTestCase):
         extensions: list[str] = []
 
         def read_until_ready() -> None:
-            while True:
-                message = sock.recv(4096).decode()
+            while message := sock.recv(4096).decode():
                 if message.startswith("READY=1"):
                     return
                 extensions.append(message)
 
         address = abstract_address()
-        with supervisor(address) as sock:
-            reader = threading.Thread(target=read_until_ready)
-            reader.start()
-            daemon = Daemon(
-                "--data-dir", str(directory), twistd=[sys.executable, "-c", program, "-n"], NOTIFY_SOCKET=address
-            )
-            self.addCleanup(daemon.kill)
-            reader.join()
-            self.assertTrue(daemon.has_said("the history was damaged"))
-            self.assertEqual(set(extensions), {"EXTEND_TIMEOUT_USEC=3000\nSTATUS=reading the log"})
-            self.assertEqual(daemon.end(), 0)
+        sock = self.enterContext(supervisor(address))
+        reader = threading.Thread(target=read_until_ready)
+        reader.start()
+        # If the daemon does not start, an empty message ends the reader before its socket is closed.
+        self.addCleanup(reader.join)
+        self.addCleanup(sock.sendto, b"", sock.getsockname())
+        daemon = Daemon(
+            "--data-dir", str(directory), twistd=[sys.executable, "-c", program, "-n"], NOTIFY_SOCKET=address
+        )
+        self.addCleanup(daemon.kill)
+        reader.join()
+        self.assertTrue(daemon.has_said("the history was damaged"))
+        self.assertEqual(set(extensions), {"EXTEND_TIMEOUT_USEC=3000\nSTATUS=reading the log"})
+        self.assertEqual(daemon.end(), 0)
 
     def test_it_reports_open_ports_and_its_drain_to_a_socket_with_a_path(self) -> None:
         with tempfile.TemporaryDirectory() as directory:
