@@ -30,6 +30,7 @@ WriteFile = Callable[[BytesIO, int, int | None, Callable[[], Awaitable[None]]], 
 """``write_file(buffer, from_ms, to_ms, flush)`` writes the incident file of a time range into the buffer.
 
 ``to_ms`` is ``None`` for the newest window. It works in slices, and awaits ``flush`` between them to empty the buffer.
+It raises ``OSError`` if the log has no window of that range.
 """
 
 _MINUTE_MS = 60_000
@@ -186,6 +187,8 @@ class IncidentSaver:
         except CancelledError:
             raise
         except Exception as error:
+            if not isinstance(error, OSError):
+                _logger.failure("unexpected error while saving the incident {id}", id=pending.incident.id)
             # Whatever the error is, the other incidents are saved.
             self._retry_later(pending, error)
 

@@ -16,7 +16,7 @@ from vizd.config.options import Config
 from vizd.daemon.opened_file import open_file
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
 from vizd.util.time_units import DAY_MS
-from vizd.web.file_export import write_file
+from vizd.web.file_export import NoWindows, write_file
 from vizd.web.opened_files import OpenedFiles
 from vizd.web.parts import DaemonParts
 
@@ -51,7 +51,10 @@ def create_archive(
             await flush()
             await parts.read_scheduler.schedule_read()
 
-        await write_file(parts, file, from_ms, to_ms, wait=before_each_slice, url=config.public_url or "")
+        try:
+            await write_file(parts, file, from_ms, to_ms, wait=before_each_slice, url=config.public_url or "")
+        except NoWindows as error:
+            raise OSError(str(error)) from None
 
     retention = Retention(
         max_age_ms=config.keep_incidents_days * DAY_MS,
