@@ -15,6 +15,7 @@ from tests.support.ports import reserved_port
 from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.processes.incident_files import ReplayCase, events_in, exported
 from tests.support.web.served_log import serve_log
+from vizd.cli.commands.replay import _CheckedIncident
 from vizd.events.watchers import WATCHER
 from vizd.incident_file.chunks import Head, write_chunk, write_file_header
 from vizd.incident_file.reader import IncidentReader
@@ -202,6 +203,12 @@ class InvalidEventTests(SynchronousTestCase):
         del without_node["node"]
         player = self.replay(without_node, alive(5, 5) | {"node": None}, alive(5, 5) | {"node": "five"}, None)
         self.assertEqual((player.result.events, player.result.skipped), (0, 4))
+
+    def test_the_command_passes_events_without_a_node_on_to_the_replay(self) -> None:
+        window = {"window_start": 1, "window_end": 2, "events": [{}, None]}
+        incident = _CheckedIncident(file_of(window), "daemon")
+        incident.protect({5: "db-5"})
+        self.assertIn(("window", window), list(incident.items()))
 
     def test_an_event_whose_shifted_time_is_too_large_is_skipped(self) -> None:
         self.assertEqual(self.replay(alive(5, 2**64 - 1)).result.skipped, 1)

@@ -27,7 +27,7 @@ from vizd.events.from_json import event_from_json
 from vizd.incident_file.reader import IncidentReader, is_of_watcher
 from vizd.wire.vizd_pb2 import VizEvent
 
-__all__ = ["MAX_NODES", "CannotReplay", "Replay", "ReplayResult"]
+__all__ = ["MAX_NODES", "CannotReplay", "Replay", "ReplayResult", "publishing_node"]
 
 MAX_NODES = 1_000
 """At most so many nodes publish at the same time, since each needs a connection."""
@@ -74,6 +74,14 @@ class ReplayResult:
     skipped: int = 0
     behind_s: float = 0.0
     stored: bool = False
+
+
+def publishing_node(event: Any) -> int | None:
+    """Return the node that has published an event of a file; ``None`` if the event is invalid and names none."""
+    try:
+        return int(event["node"])
+    except (KeyError, TypeError, ValueError, OverflowError):
+        return None
 
 
 class _Streams:
@@ -281,10 +289,8 @@ class Replay:
         except ValueError:
             self.result.skipped += 1
             return None
-        # ``event_from_json`` does not check the publishing node.
-        try:
-            node = int(item["node"])
-        except (KeyError, TypeError, ValueError, OverflowError):
+        node = publishing_node(item)
+        if node is None:
             self.result.skipped += 1
             return None
         if not is_of_watcher(item):

@@ -5,7 +5,7 @@ It has its own module because it loads gRPC, which is slow.
 
 import concurrent.futures
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import asdict
 from functools import partial
@@ -28,7 +28,7 @@ from vizd.client.credentials import Token
 from vizd.client.errors import DaemonError
 from vizd.incident_file.chunks import NotAnIncident
 from vizd.incident_file.reader import IncidentReader, Item, open_source
-from vizd.incident_file.replay import CannotReplay, Replay, ReplayResult
+from vizd.incident_file.replay import CannotReplay, Replay, ReplayResult, publishing_node
 
 __all__ = ["replay_file"]
 
@@ -60,15 +60,17 @@ class _CheckedIncident(IncidentReader):
         for kind, item in super().items():
             # The coverage is early in the file, and lists all nodes. The other checks matter if it is damaged.
             if kind == "coverage":
-                self._refuse_protected({node["node"] for node in item["nodes"]})
+                self._refuse_protected(node["node"] for node in item["nodes"])
             elif kind == "state":
-                self._refuse_protected({item["node"]})
+                self._refuse_protected([publishing_node(item)])
             elif kind == "window":
-                self._refuse_protected({event["node"] for event in item["events"]})
+                self._refuse_protected(publishing_node(event) for event in item["events"])
             yield kind, item
 
-    def _refuse_protected(self, nodes: set[int]) -> None:
-        conflict = conflict_message(self._target, self._protected, nodes)
+    def _refuse_protected(self, nodes: Iterable[int | None]) -> None:
+        # The replay skips the events that name no node.
+        named_nodes = {node for node in nodes if node is not None}
+        conflict = conflict_message(self._target, self._protected, named_nodes)
         if conflict is not None:
             raise CannotReplay(conflict)
 
