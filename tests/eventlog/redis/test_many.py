@@ -121,6 +121,19 @@ class SeveralDaemonsTests(Logs):
         self.assertEqual((late.oldest.seq, late.head), (3, log.head))
         self.assertEqual(events_of(late), list(numbered_events(4, 2).fragments))
 
+    async def test_a_daemon_continues_at_the_head_if_the_whole_stream_is_deleted(self) -> None:
+        server = self.redis()
+        log = await self.opened(server.url)
+        log.append(numbered_events(1, 3))
+        await log.flush()
+        await log.close()
+        server.ask("DEL", STREAM)
+        late = await self.opened(server.url)
+        self.assertEqual((late.oldest, late.head), (log.head, log.head))
+        late.append(numbered_events(4, 2))
+        await late.flush()
+        self.assertEqual((late.head.seq, events_of(late)), (2, list(numbered_events(4, 2).fragments)))
+
     async def test_while_redis_has_no_memory_left_windows_wait(self) -> None:
         server = self.redis()
         log = await self.opened(server.url)

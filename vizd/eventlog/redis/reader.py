@@ -10,7 +10,7 @@ from typing import NamedTuple
 from vizd.eventlog.redis.connection import RedisConnection
 from vizd.eventlog.redis.entry import StoredEntry
 from vizd.eventlog.redis.scripts import CHECK_POSITION, LOG, STREAM, daemon_key
-from vizd.eventlog.window import Position
+from vizd.eventlog.window import START, Position
 
 __all__ = [
     "FIRST_ID",
@@ -21,6 +21,7 @@ __all__ = [
     "check_position",
     "read_entries",
     "read_first_position",
+    "read_head",
     "until_next_read_s",
 ]
 
@@ -145,6 +146,14 @@ async def read_first_position(connection: RedisConnection) -> Position | None:
         return None
     [[_entry_id, fields]] = entries
     return StoredEntry.parse(_first_value(fields)).before
+
+
+async def read_head(connection: RedisConnection) -> Position:
+    """Return the position after the newest window that was appended, even if the stream does not have it any more."""
+    seq, total_events, end_ms = await connection.call("HMGET", LOG, "seq", "events", "end")
+    if seq is None:
+        return START
+    return Position(int(seq), int(total_events), int(end_ms))
 
 
 def _first_value(fields: list[bytes]) -> bytes:

@@ -15,7 +15,7 @@ from vizd.eventlog.redis.connection import RedisConnection, RedisRefusal
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry
 from vizd.eventlog.redis.epoch import open_epoch
 from vizd.eventlog.redis.keyframes import KeyframeName, read_names, read_other_parts, read_state
-from vizd.eventlog.redis.reader import ReadPoint, read_entries, read_first_position
+from vizd.eventlog.redis.reader import ReadPoint, read_entries, read_first_position, read_head
 from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES
 from vizd.eventlog.redis.trimming import TrimPoints
 from vizd.eventlog.redis.unread_blocks import UnreadHistory
@@ -68,9 +68,12 @@ async def find_starting_point(connection: RedisConnection, max_bytes: int) -> St
     """
     await _check_server(connection)
     epoch = await open_epoch(connection)
+    # The head is read first, so that it is before any window that another daemon adds to an empty stream meanwhile.
+    head = await read_head(connection)
     first = await read_first_position(connection)
     if first is None:
-        return StartingPoint(epoch)
+        # The log is new, or its stream has been deleted or evicted. The next window follows the head in both cases.
+        return StartingPoint(epoch, head)
     state_names = await read_names(connection, KEYFRAMES, epoch, first)
     complete_names = await read_names(connection, FOLDS, epoch, first)
     for name in reversed(complete_names):
