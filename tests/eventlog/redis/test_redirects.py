@@ -2,8 +2,11 @@
 
 import subprocess
 from pathlib import Path
+from typing import Any
 
-from twisted.internet.defer import ensureDeferred
+from twisted.internet.defer import CancelledError, ensureDeferred
+from twisted.internet.task import Clock
+from twisted.logger import capturedLogs, formatEvent
 
 from tests.support.eventlog.drafts import draft
 from tests.support.eventlog.redis import Logs, reactor
@@ -12,7 +15,7 @@ from tests.support.ports import reserved_port, wait_for_port
 from tests.support.processes.redis_server import RedisServer
 from tests.support.programs import program
 from vizd.eventlog.redis import sentinel as sentinel_module
-from vizd.eventlog.redis.connection import RedisError
+from vizd.eventlog.redis.connection import RedisConnection, RedisError
 from vizd.eventlog.redis.connector import SENTINEL_RIGHTS, Connector, moved_address
 from vizd.eventlog.redis.scripts import STREAM
 from vizd.eventlog.redis.url import RedisAddress, parse_address
@@ -132,6 +135,23 @@ class SentinelTests(Logs):
         log.append(draft(0, 3))
         await log.flush()
         self.assertEqual((log.head.seq, log.stall), (1, None))
+
+    async def test_a_sentinel_that_cannot_be_reached_is_logged_once(self) -> None:
+        address = RedisAddress("127.0.0.1", reserved_port())
+        primary = RedisConnection(None, address)
+        primary.is_from_sentinel = True
+        clock = Clock()
+        watch = sentinel_module.SentinelWatch(Connector(address, None, reactor), clock)
+        events: Any
+        with capturedLogs() as events:
+            watching = ensureDeferred(watch.watch(primary))
+            await self.until(clock.getDelayedCalls)
+            clock.advance(sentinel_module.ASK_INTERVAL_S)
+            await self.until(clock.getDelayedCalls)
+        watching.cancel()
+        self.failureResultOf(watching, CancelledError)
+        [line] = map(formatEvent, events)
+        self.assertRegex(line, "a failover may not be noticed: .* can't be reached")
 
     async def test_a_user_without_rights_at_the_sentinel_is_told_those_of_the_guide(self) -> None:
         server = self.redis()

@@ -38,11 +38,13 @@ class SentinelWatch:
         self._replica_count = 0
         self._wait_until_s = 0.0
         """Until then, a replica that has left ``_primary`` may still be named as the new primary."""
+        self._has_warned = False
+        """A warning says that the Sentinel can't be asked, and it has not answered since."""
 
     async def watch(self, connection: RedisConnection) -> None:
         """Wait until the Sentinel names another primary, and close ``connection``.
 
-        While no Sentinel answers, the connection stays open.
+        If no Sentinel answers, this logs one warning, and the connection stays open.
 
         :raises RedisError: the Sentinel has named another primary.
         """
@@ -51,7 +53,10 @@ class SentinelWatch:
         while True:
             try:
                 primary = await self._wait_for_other_primary(connection.address)
-            except RedisError:
+            except RedisError as why:
+                if not self._has_warned:
+                    self._has_warned = True
+                    _logger.warn("the Sentinel can't be asked, so a failover may not be noticed: {why}", why=why)
                 await deferLater(self._reactor, ASK_INTERVAL_S)
             else:
                 connection.abort()
@@ -66,6 +71,9 @@ class SentinelWatch:
         try:
             while True:
                 primaries = await sentinel_primaries(sentinel)
+                if self._has_warned:
+                    self._has_warned = False
+                    _logger.info("the Sentinel answers again")
                 if primaries is not None and len(primaries) == 1:
                     [primary] = primaries.values()
                     if primary != current:
