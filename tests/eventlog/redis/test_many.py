@@ -9,6 +9,9 @@ from twisted.internet.task import Clock
 from tests.support.eventlog.drafts import PUBLISHER, draft, mark
 from tests.support.eventlog.redis import OTHER, Logs, events_of, lose_newest, numbered_events, reactor, windows_of
 from tests.support.tcp_proxy import Proxy
+from vizd.eventlog.redis import reader as reader_module
+from vizd.eventlog.redis import writer as writer_module
+from vizd.eventlog.redis.connection import RedisError
 from vizd.eventlog.redis.log import RedisLog
 from vizd.eventlog.redis.pending import MAX_WAITING_BYTES, PROVISIONAL_SEQ
 from vizd.eventlog.redis.scripts import STREAM
@@ -133,6 +136,19 @@ class SeveralDaemonsTests(Logs):
         late.append(numbered_events(4, 2))
         await late.flush()
         self.assertEqual((late.head.seq, events_of(late)), (2, list(numbered_events(4, 2).fragments)))
+
+    async def test_an_unknown_answer_to_an_append_is_an_error(self) -> None:
+        log = await self.opened(self.redis().url)
+        self.patch(writer_module, "APPEND", "return {'maybe'}")
+        log.append(numbered_events(1, 1))
+        await log.flush()
+        self.assertIn("unknown answer to an append: [b'maybe']", log.stall.reason)
+
+    async def test_an_unknown_answer_to_a_check_of_the_position_is_an_error(self) -> None:
+        log = await self.opened(self.redis().url)
+        self.patch(reader_module, "CHECK_POSITION", "return {'maybe'}")
+        with self.assertRaisesRegex(RedisError, "unknown answer to a check of the position"):
+            await reader_module.check_position(log.command_connection(), log.epoch, "one", 0, reader_module.ReadPoint())
 
     async def test_while_redis_has_no_memory_left_windows_wait(self) -> None:
         server = self.redis()

@@ -7,7 +7,7 @@ positions to clients, so it must not continue as if nothing had happened. It che
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from vizd.eventlog.redis.connection import RedisConnection
+from vizd.eventlog.redis.connection import RedisConnection, RedisError
 from vizd.eventlog.redis.entry import StoredEntry
 from vizd.eventlog.redis.scripts import CHECK_POSITION, LOG, STREAM, daemon_key
 from vizd.eventlog.window import START, Position
@@ -91,7 +91,7 @@ async def check_position(
 ) -> StreamEnd:
     """Check that the log in Redis contains everything that the daemon ``origin`` has read, up to the window ``seq``.
 
-    :raises RedisError: Redis does not answer, or refuses the script.
+    :raises RedisError: Redis does not answer, refuses the script, or gives an unknown answer.
     :raises LogReplaced: the daemon can't continue.
     """
     answer = await connection.run_script(
@@ -113,8 +113,10 @@ async def check_position(
             )
         case [b"trimmed", _]:
             raise LogReplaced(f"the windows before {seq + 1} have been trimmed from the log in Redis")
-        case _:
+        case [b"epoch"]:
             raise LogReplaced("there is another log in Redis")
+        case _:
+            raise RedisError(f"Redis gave an unknown answer to a check of the position: {answer!r}")
 
 
 async def read_entries(connection: RedisConnection, after_id: str) -> list[tuple[str, bytes]]:

@@ -77,6 +77,7 @@ CHECK_POSITION = f"""{TIME}
 --   behind, seq         the log has lost windows that the daemon has read
 --   trimmed, seq        the last entry that it has read is no longer in the stream
 --   elsewhere, epoch    this is another log, and the daemon has stored windows on another server after it was created
+--   epoch               this is another log, which the daemon can join
 local log, stream, daemon = unpack(KEYS)
 local my_epoch, my_seq, my_id, my_start, own_number, own_ms = unpack(ARGV)
 local epoch, seq, since = unpack(redis.call('HMGET', log, 'epoch', 'seq', 'since'))
@@ -137,6 +138,7 @@ APPEND = f"""{TIME}
 --   again             it was stored before
 --   lacks             the previous window of this daemon is missing
 --   stale, nodes...   nothing is stored, because the tokens of these nodes are no longer valid
+--   epoch             nothing is stored, because this is another log
 local log, stream, nodes, daemon = unpack(KEYS)
 local my_epoch, origin, number, opened, length, events, oldest_id, max_windows, window = unpack(ARGV, 1, 9)
 local epoch, last_seq, last_end, total_events = unpack(redis.call('HMGET', log, 'epoch', 'seq', 'end', 'events'))

@@ -127,8 +127,10 @@ class StreamWriter:
                 lost_nodes = {int(node) for node in nodes}
                 window.remove_nodes(lost_nodes)
                 self._claims.remove_refused(tokens, lost_nodes)
-            case _:
+            case [b"epoch"]:
                 raise LogReplaced("there is another log in Redis")
+            case answer:
+                raise RedisError(f"Redis gave an unknown answer to an append: {answer!r}")
 
     async def _run_append(self, connection: RedisConnection, window: PendingWindow, tokens: Mapping[int, int]) -> Any:
         """Run ``APPEND``, with the arguments in the order in which it unpacks them."""
