@@ -7,7 +7,6 @@ window with an empty state.
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
 
 from vizd.eventlog.keyframe import STATE, Keyframe
@@ -134,11 +133,13 @@ async def _read_history(
             break
         for entry_id, entry in page:
             point.advance(entry_id, entry)
-            # An entry that is no window is skipped. The daemons that read it live have logged it.
-            with suppress(ValueError):
+            try:
                 stored = StoredEntry.parse(entry)
-                history.add_entry(stored)
-                trim_points.add_entry(stored.end_ms, entry_id)
+            except ValueError:
+                # The entry is no window. The daemons that read it live have logged it.
+                continue
+            history.add_entry(stored)
+            trim_points.add_entry(stored.end_ms, entry_id)
             if history.end_position.seq >= stop.seq:
                 break
     history.finish_block()
