@@ -175,7 +175,7 @@ def read_insight(pieces: Sequence[bytes], incident_pieces: Callable[[], Iterable
         header=old_header.converted(status_changes=sum(statuses.changes for statuses in old_statuses)),
         evidence=evidence,
         shards=list(shards.items()),
-        rule_contents=[content for content in contents if _is_still_of_a_rule(content)],
+        rule_contents=[content for content in contents if _is_kept_rule_content(content)],
     )
 
 
@@ -184,7 +184,7 @@ def _has_first_leaders(content: object) -> bool:
     return isinstance(content, RuleMemory) and content.rule == "shard-without-leader" and content.name == "shards"
 
 
-def _is_still_of_a_rule(content: object) -> bool:
+def _is_kept_rule_content(content: object) -> bool:
     """Return whether a piece is restored into a rule as it is. The leaders have moved from a rule to the verdicts."""
     return isinstance(content, RuleContent) and not _has_first_leaders(content)
 

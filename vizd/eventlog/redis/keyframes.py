@@ -133,7 +133,7 @@ class KeyframeUploader:
     def __init__(self, epoch: bytes, max_age_ms: int, newest_ms: int | None) -> None:
         """
         :param max_age_ms: the retention time.
-        :param newest_ms: the time of the newest keyframe that is known.
+        :param newest_ms: the time of the keyframe or window at which this daemon starts; ``None`` in a new log.
         """
         self._epoch = epoch
         self._longest_interval_ms = longest_interval_ms(max_age_ms)
@@ -183,6 +183,7 @@ class KeyframeUploader:
 
         :returns: the position of that recent keyframe, or else of ``keyframe``.
         :raises RedisError: Redis does not answer, or refuses a command.
+        :raises ValueError: the first entry of the stream is not a window.
         """
         first = await read_first_position(connection) or START
         other_parts = {part: pieces for part, pieces in keyframe.parts.items() if part != STATE}

@@ -60,7 +60,8 @@ class RedisLog(MemoryLog):
     A daemon calls ``catch_up``, ``start`` and ``wait_connected``, in this order.
 
     :ivar nodes: to which daemon each node belongs.
-    :ivar on_replaced: is called once with the reason if Redis contains another log. This log then ends.
+    :ivar on_replaced: is called once with the reason if Redis contains another log. This log then ends. Set it before
+        the start. During the start, ``catch_up`` or ``wait_connected`` raises ``LogReplaced`` instead.
     """
 
     peer_lag_s = 2.0
