@@ -3,8 +3,9 @@
 Start reading at ``cluster``. It turns each window of the log into evidence, and then the nodes and the shards are
 judged, in this order:
 
-- ``members`` keeps the evidence about nodes, which comes from ``stream_marks``, ``swim_events`` and ``watch_events``.
-  ``node_verdict`` and ``absent_nodes`` judge the nodes, and ``daemon_load`` whether the daemon keeps up with them.
+- ``members`` keeps the evidence about nodes, which comes from ``stream_marks``, ``swim_events``, ``watch_events`` and
+  ``node_timeouts``. ``node_verdict`` and ``absent_nodes`` judge the nodes, and ``daemon_load`` whether the daemon keeps
+  up with them.
 - ``shards`` keeps the evidence about shards, with the help of ``leaders``, ``replicas``, ``disks`` and
   ``client_writes``. ``quorum`` counts the replicas of a shard. ``shard_verdict``, ``shard_writes`` and ``shard_risk``
   judge the shards.

@@ -13,8 +13,10 @@ from vizd.events.facet import kind_table
 from vizd.state.coverage import COMPLETE, Coverage
 from vizd.state.timeline.fold import Timeline
 from vizd.verdicts.client_writes import ClientWrites
+from vizd.verdicts.daemon_load import update_load
 from vizd.verdicts.event import Event, LogTime, group_by_mark, read_event
 from vizd.verdicts.members import Members
+from vizd.verdicts.node_timeouts import NodeTimeouts
 from vizd.verdicts.shards import Shards
 from vizd.verdicts.status import Statuses
 from vizd.verdicts.stream_marks import ProcessChange, StreamMarks
@@ -81,6 +83,7 @@ class Cluster:
         self._stream_marks = StreamMarks(self.time, self.members)
         self._swim_events = SwimEvents(self.time, self.members)
         self._watch_events = WatchEvents(self.time, self.members)
+        self._node_timeouts = NodeTimeouts(self.time, self.members, has_replicas=self.shards.has_replicas)
 
     def fold(self, window: Window) -> None:
         """Process the next window of the log: first all its evidence, then the verdicts."""
@@ -125,6 +128,9 @@ class Cluster:
 
     def settle(self) -> None:
         """Judge the nodes whose evidence has changed, and then the shards, whose verdicts depend on the nodes."""
+        if self.time.is_new_second:
+            self._node_timeouts.process_second()
+            update_load(self.time, self.members.evidence.values())
         changed_nodes = self.members.settle()
         for node in self.client_writes.settle():
             self.shards.reconsider_node(node)

@@ -1,17 +1,16 @@
 """The members of the cluster: keeps the evidence about each node, and answers questions about it.
 
-During a window, ``stream_marks``, ``swim_events`` and ``watch_events`` change the evidence. At its end, ``settle`` adds
-what the passing of time shows, and makes new verdicts about the nodes whose evidence has changed.
+During a window, ``stream_marks``, ``swim_events``, ``watch_events`` and ``node_timeouts`` change the evidence. At its
+end, ``settle`` has the nodes judged whose evidence has changed.
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace
 
-from vizd.eventlog.window import CLOSED, INTERRUPTED, SILENT, PublisherId
+from vizd.eventlog.window import CLOSED, SILENT, PublisherId
 from vizd.verdicts.absent_nodes import AbsentNodes
-from vizd.verdicts.daemon_load import update_load
 from vizd.verdicts.event import NEVER_MS, Event, LogTime
 from vizd.verdicts.node_evidence import FormerMember, Member
 from vizd.verdicts.node_verdict import NodeJudge
@@ -33,13 +32,6 @@ GONE = "gone"
 
 SILENCE_MS = 5_000
 """A stream is marked as silent after this time without a message. It must equal ``SILENT_AFTER_S`` of the ingest."""
-_RECONNECT_MS = 10_000
-"""The time for a node to connect again after the daemon has ended its stream: twice the longest delay of publishers."""
-_HEALING_MS = 6_000
-"""When a confirmed node is back, the reports of Swim contradict each other for up to this time."""
-_CATCHING_UP_MS = 20_000
-"""A node that has restarted and has contact counts for majorities after this time, even if Swim still misses it. In a
-recording of watched nodes, its shards took writes again after up to 15 s."""
 _CURRENT_AFTER_MS = 2_000
 """After a loss or a wait, the events of a node count as complete again after this time. A node reports further losses
 within a second."""
@@ -58,7 +50,6 @@ class Members:
     :ivar unpublished: the members that have never published.
     :ivar liveness_counts: the number of members by ``liveness``.
     :ivar absent: which members have probably failed; as of the last ``settle``.
-    :ivar has_replicas: returns whether any shard needs a node, so that the node must stay a member. ``Shards`` sets it.
     :ivar have_changed: the last ``settle`` has found changed evidence about a node.
     :cvar MAX_MEMBERS: the most members, as many as the ingest has room for. Beyond it, the node that has been away for
         the longest time is forgotten. ``former`` has the same limit.
@@ -79,7 +70,6 @@ class Members:
         self.former: dict[int, FormerMember] = {}
         self.unpublished: set[int] = set()
         self.liveness_counts = Counter[str]()
-        self.has_replicas: Callable[[int], bool] = lambda node: False
         self.have_changed = False
         self.absent = AbsentNodes(time, statuses, self.evidence, self.reports)
         self._judge = NodeJudge(time, statuses, self.evidence, self.reports, self.labels)
@@ -294,47 +284,6 @@ class Members:
         self._to_judge |= {node, *by_node, *about_node}
         self.reports.end([*about_node.values(), *by_node.values()], self._time.now_ms)
 
-    # Evidence from the passing of time.
-
-    def _process_second(self) -> None:
-        # A copy, because the loop may forget members.
-        for node, member in list(self.evidence.items()):
-            self._apply_deadlines(node, member)
-            if member.stream == TALKING:
-                continue
-            if member.stream == INTERRUPTED:
-                self._await_reconnect(node, member)
-            elif self._has_expired(node, member):
-                self.forget(node, by_operator=False)
-            elif self.absent.is_outdated(node):
-                self._to_judge.add(node)
-        update_load(self._time, self.evidence.values())
-        self._expire_former()
-
-    def _apply_deadlines(self, node: int, member: Member) -> None:
-        """End the healing and the catching up of a member in time, and declare it dead if its port stays closed."""
-        now_ms = self._time.now_ms
-        if member.healed_ms is not None and now_ms - member.healed_ms >= _HEALING_MS:
-            member.healed_ms = None
-            self._to_judge.add(node)
-        # The Swim of NoriKV keeps a restarted node as failed, so no report would ever end these doubts.
-        is_doubted = member.is_unproven or bool(member.missed_by)
-        if is_doubted and member.has_contact and now_ms - member.process_ms >= _CATCHING_UP_MS:
-            member.is_unproven = False
-            member.missed_by = frozenset()
-            self._to_judge.add(node)
-        if not member.is_dead and member.keeps_refusing(now_ms):
-            member.is_dead = True
-            member.is_alive = False
-            self._to_judge.add(node)
-
-    def _await_reconnect(self, node: int, member: Member) -> None:
-        """Count a node as silent if it does not connect again after the daemon has ended its stream."""
-        expected_since_ms = max(member.stream_ms, self._time.listening_ms)
-        if self._time.now_ms - expected_since_ms >= _RECONNECT_MS:
-            self.set_stream(node, SILENT)
-            member.away_ms = expected_since_ms
-
     # Who is a member.
 
     def get_or_add(self, node: int) -> Member:
@@ -349,16 +298,6 @@ class Members:
         self.unpublished.add(node)
         self._to_judge |= self.labels.set_name(node, None)
         return member
-
-    def _has_expired(self, node: int, member: Member) -> bool:
-        """Return whether a node has been away for so long that it is no member any more."""
-        if member.away_ms is None or self._time.now_ms - member.away_ms < self.forget_after_ms:
-            return False
-        if member.has_left:
-            return True
-        # Time alone is no recovery. A node that is still needed stays a problem until an operator removes it.
-        is_needed = member.is_watched or bool(member.address) or self.has_replicas(node) or self.are_all_down
-        return not is_needed
 
     def forget(self, node: int, *, by_operator: bool) -> None:
         """Move a member to ``former``, and end the reports by and about it.
@@ -377,7 +316,8 @@ class Members:
             oldest = next(iter(self.former))
             self._remove_former(oldest)
 
-    def _expire_former(self) -> None:
+    def expire_former(self) -> None:
+        """Remove the nodes that have been in ``former`` for ``forget_after_ms``."""
         while self.former:
             oldest = next(iter(self.former))
             if self._time.now_ms - self.former[oldest].at_ms < self.forget_after_ms:
@@ -392,8 +332,6 @@ class Members:
 
     def settle(self) -> set[int]:
         """Update the statuses at the end of a window. Return the nodes whose shards may need a new verdict."""
-        if self._time.is_new_second:
-            self._process_second()
         changed = self._to_judge
         self._to_judge = set()
         self.have_changed = bool(changed)

@@ -72,8 +72,6 @@ class Shards:
         self.evidence: CopiedDict[int, Shard] = CopiedDict(tuple[int, Shard])
         self.disks = Disks(time, statuses, members, timeline)
         self.quorums = Quorums(members, self.disks, replication_factor)
-        # The two objects depend on each other. ``Members`` is created first, so it gets this function only now.
-        members.has_replicas = lambda node: bool(self.of_node(node))
         self._time = time
         self._statuses = statuses
         self._members = members
@@ -108,6 +106,10 @@ class Shards:
     def of_node(self, node: int) -> set[int]:
         """Return the shards of which a node is a replica or the last leader. The result must not be changed."""
         return self._index.by_node.get(node) or set()
+
+    def has_replicas(self, node: int) -> bool:
+        """Return whether a node is a replica or the last leader of any shard."""
+        return node in self._index.by_node
 
     def affected_by(self, nodes: Collection[int]) -> set[int]:
         """Return the shards whose majority can depend on these nodes, also if they are not known as replicas."""
