@@ -46,6 +46,9 @@ _RATE_S = 30
 _MAX_FSYNC_LAG_MS = 30_000
 """A node whose messages lag has that much longer to report an fsync, up to this limit: a clock that was set back looks
 like a lag, too."""
+_CURRENT_AFTER_MS = 2_000
+"""After a loss or a wait, the events of a node count as complete again after this time. A node reports further losses
+within a second."""
 _IDLE_AFTER_MS = 60_000
 """A ``QUIET`` node becomes ``IDLE`` this long after its last fsync, and its shards count as taking writes again. So a
 cluster without clients does not stay in doubt. The price is the same verdict if all disks have hung at once."""
@@ -148,7 +151,7 @@ class Disks(dict[int, NodeFsyncs]):
         Both nodes must have reported an fsync at some time.
         """
         members = self._members
-        if not (members.has_current_fsyncs(leader) and members.has_current_fsyncs(follower)):
+        if not (self._has_current_fsyncs(leader) and self._has_current_fsyncs(follower)):
             return False
         now_ms = self._time.now_ms
         leader_lag_ms = min(members[leader].lag_ms, _MAX_FSYNC_LAG_MS)
@@ -158,6 +161,15 @@ class Disks(dict[int, NodeFsyncs]):
         may_have_stored_it = now_ms - self[follower].fsync_ms < leader_lag_ms
         may_be_on_its_way = now_ms - (self[leader].run_ms or 0) < follower_lag_ms
         return not (may_have_stored_it or may_be_on_its_way)
+
+    def _has_current_fsyncs(self, node: int) -> bool:
+        """Return whether the fsyncs of a node show what it does now, so that they can be compared with others.
+
+        The events of a node that waits for the daemon may be old. A node that loses events drops its fsyncs first.
+        """
+        now_ms = self._time.now_ms
+        member = self._members.evidence.get(node)
+        return member is not None and now_ms - member.complete_since_ms(now_ms) >= _CURRENT_AFTER_MS
 
     def process_node(self, node: int) -> None:
         """Drop what no longer says anything about the disk of a node, after the evidence about the node has changed."""
@@ -219,8 +231,9 @@ class Disks(dict[int, NodeFsyncs]):
 
     def _observed_pause_ms(self, node: int, disk: NodeFsyncs) -> int:
         """Return the time without fsyncs in which the daemon would have received them."""
-        complete_ms = self._members.complete_since_ms(node)
-        observed_from_ms = max(disk.fsync_ms, self._members[node].stream_ms, complete_ms, self._time.listening_ms)
+        member = self._members[node]
+        complete_ms = member.complete_since_ms(self._time.now_ms)
+        observed_from_ms = max(disk.fsync_ms, member.stream_ms, complete_ms, self._time.listening_ms)
         return self._time.now_ms - observed_from_ms
 
     def _rate(self, node: int, from_ms: int, to_ms: int) -> float:
@@ -276,7 +289,7 @@ class Disks(dict[int, NodeFsyncs]):
         """
         writing = self.writing_nodes()
         # Fsyncs that arrive late do not show that a node is still writing.
-        if not any(self._members.has_current_fsyncs(node) for node in writing):
+        if not any(self._has_current_fsyncs(node) for node in writing):
             return False
         for node in quiet:
             peers = find_peers(node, self[node].run_ms or 0)

@@ -11,6 +11,7 @@ counts.
 import msgspec
 
 from vizd.verdicts.event import Event
+from vizd.verdicts.event_time import event_time_ms
 from vizd.verdicts.members import Members
 
 __all__ = ["ENDED_PROCESS", "Election", "RaftEvidence", "read_claim", "read_election"]
@@ -50,7 +51,7 @@ class Election(msgspec.Struct, array_like=True, frozen=True):
         return members.may_have_ended({self.node: self.incarnation})
 
 
-def read_election(event: Event, members: Members, known: Election | None) -> Election:
+def read_election(event: Event, members: Members, now_ms: int, known: Election | None) -> Election:
     """Return what a LeaderElected or a StepDown reports.
 
     :param known: the election that has counted for the shard so far.
@@ -64,7 +65,7 @@ def read_election(event: Event, members: Members, known: Election | None) -> Ele
     is_about_ended_process = event.is_from_replaced_process and node == event.node
     incarnation = ENDED_PROCESS if is_about_ended_process else members.incarnation(node)
 
-    at_ms = members.event_time_ms(event)
+    at_ms = event_time_ms(event, members, now_ms)
     # A watcher sees a term some time after the claim, and each new watcher sees it again. That is no new election.
     is_watched_election = not is_step_down and members.is_watched(node)
     if is_watched_election and known is not None:
@@ -77,11 +78,11 @@ def read_election(event: Event, members: Members, known: Election | None) -> Ele
     )
 
 
-def read_claim(event: Event, members: Members) -> Election:
+def read_claim(event: Event, members: Members, now_ms: int) -> Election:
     """Return what a watcher's Leads or Follows reports: an election or a step down, without a term."""
     return Election(
         term=None,
-        at_ms=members.event_time_ms(event),
+        at_ms=event_time_ms(event, members, now_ms),
         node=event.node,
         incarnation=members.incarnation(event.node),
         reporter=event.node,

@@ -11,11 +11,11 @@ from msgspec.structs import replace
 
 from vizd.eventlog.window import CLOSED, SILENT, PublisherId
 from vizd.verdicts.absent_nodes import AbsentNodes
-from vizd.verdicts.event import NEVER_MS, Event, LogTime
+from vizd.verdicts.event import NEVER_MS, LogTime
 from vizd.verdicts.node_evidence import FormerMember, Member
 from vizd.verdicts.node_verdict import NodeJudge
 from vizd.verdicts.phrases import Labels
-from vizd.verdicts.reports import Reachability, Report, Reports, find_sides
+from vizd.verdicts.reports import Reachability, Reports, find_reachability
 from vizd.verdicts.status import DEAD, LEFT, TALKING, UP, NodeStatus, Statuses
 
 __all__ = ["GONE", "SEEN", "SILENCE_MS", "UNSEEN", "VOUCHED", "Members"]
@@ -32,11 +32,6 @@ GONE = "gone"
 
 SILENCE_MS = 5_000
 """A stream is marked as silent after this time without a message. It must equal ``SILENT_AFTER_S`` of the ingest."""
-_CURRENT_AFTER_MS = 2_000
-"""After a loss or a wait, the events of a node count as complete again after this time. A node reports further losses
-within a second."""
-_MAX_EVENT_AGE_MS = 10_000
-"""If the skew of a node is not known, an event that seems older than this is taken to come from a wrong clock."""
 
 
 class Members:
@@ -137,37 +132,6 @@ class Members:
             return True
         return seen_s >= member.process_ms // 1_000
 
-    def complete_since_ms(self, node: int) -> int:
-        """Return since when a member has neither lost events nor waited for the daemon. While it waits, that is now."""
-        member = self.evidence[node]
-        if member.is_waiting:
-            return self._time.now_ms
-        return max(member.lost_ms, member.waited_ms)
-
-    def has_current_fsyncs(self, node: int) -> bool:
-        """Return whether the fsyncs of a node show what it does now, so that they can be compared with others.
-
-        The events of a node that waits for the daemon may be old. A node that loses events drops its fsyncs first.
-        """
-        return node in self.evidence and self._time.now_ms - self.complete_since_ms(node) >= _CURRENT_AFTER_MS
-
-    def event_time_ms(self, event: Event) -> int:
-        """Return when an event happened, by the clock of the log. A future or implausibly old time becomes now."""
-        now_ms = self._time.now_ms
-        member = self.evidence.get(event.node)
-        if member is None or member.skew_ms is None:
-            at_ms = event.ts
-            max_age_ms = _MAX_EVENT_AGE_MS
-        else:
-            # ``skew_ms`` is measured on the last message, so it is too low by the lag of that message.
-            clock_ahead_ms = member.skew_ms + member.lag_ms
-            at_ms = event.ts - clock_ahead_ms
-            max_age_ms = self.forget_after_ms
-        # A restated event repeats what happened at any earlier time.
-        if at_ms < now_ms - max_age_ms and not event.restated:
-            return now_ms
-        return min(max(at_ms, 0), now_ms)
-
     # Questions about several nodes.
 
     @property
@@ -227,21 +191,10 @@ class Members:
 
     def reachability(self, at_ms: int | None = None) -> Reachability:
         """Return who can't reach whom at an instant, by default now. Nodes that have left are omitted."""
-        reports: Iterable[Report]
         if at_ms is None:
-            statuses = list(self._statuses.nodes.values())
-            reports = self.reports
-        else:
-            statuses = [status for status in self._statuses.at(at_ms) if isinstance(status, NodeStatus)]
-            reports = self.reports.at(at_ms)
-        statuses = [status for status in statuses if status.verdict != LEFT]
-        statuses.sort(key=lambda status: status.node)
-        talking = {status.node for status in statuses if status.stream == TALKING}
-        nodes = [{"node": status.node, "name": status.name, "connected": status.node in talking} for status in statuses]
-        # A report counts only while its reporter is talking.
-        counted = sorted(report for report in reports if report.reporter in talking)
-        links = [(report.reporter, report.node) for report in counted]
-        return Reachability(nodes=tuple(nodes), reports=tuple(counted), sides=find_sides(talking, links))
+            return find_reachability(self._statuses.nodes.values(), self.reports)
+        statuses = [status for status in self._statuses.at(at_ms) if isinstance(status, NodeStatus)]
+        return find_reachability(statuses, self.reports.at(at_ms))
 
     # Changes of the evidence that concern more than one ``Member``.
 

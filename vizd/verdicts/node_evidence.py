@@ -118,6 +118,12 @@ class Member(msgspec.Struct, array_like=True):
         usual_skew_ms = min(self.max_skew_ms or 0, 0)
         return max(0, usual_skew_ms - self.skew_ms)
 
+    def complete_since_ms(self, now_ms: int) -> int:
+        """Return since when it has neither lost events nor waited for the daemon. While it waits, that is now."""
+        if self.is_waiting:
+            return now_ms
+        return max(self.lost_ms, self.waited_ms)
+
     def keeps_refusing(self, now_ms: int) -> bool:
         """Return whether its watched port has been closed for so long that its process has ended."""
         if self.stream != CLOSED or not self.is_seen_from_outside:

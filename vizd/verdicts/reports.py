@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from itertools import chain
 from typing import Any, NamedTuple
 
+from vizd.verdicts.status import LEFT, TALKING, NodeStatus
+
 __all__ = [
     "CONFIRMED",
     "SUSPECTED",
@@ -21,6 +23,7 @@ __all__ = [
     "Reports",
     "Sides",
     "find_isolated",
+    "find_reachability",
     "find_sides",
 ]
 
@@ -172,6 +175,18 @@ class Reachability:
             ],
             "sides": [list(side) for side in self.sides],
         }
+
+
+def find_reachability(statuses: Iterable[NodeStatus], reports: Iterable[Report]) -> Reachability:
+    """Return who can't reach whom, from the statuses and the reports of one instant. Omit the nodes that have left."""
+    remaining = [status for status in statuses if status.verdict != LEFT]
+    remaining.sort(key=lambda status: status.node)
+    talking = {status.node for status in remaining if status.stream == TALKING}
+    nodes = [{"node": status.node, "name": status.name, "connected": status.node in talking} for status in remaining]
+    # A report counts only while its reporter is talking.
+    counted = sorted(report for report in reports if report.reporter in talking)
+    links = [(report.reporter, report.node) for report in counted]
+    return Reachability(nodes=tuple(nodes), reports=tuple(counted), sides=find_sides(talking, links))
 
 
 class Reports:

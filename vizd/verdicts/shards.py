@@ -20,6 +20,7 @@ from vizd.verdicts.client_writes import ClientWrites
 from vizd.verdicts.departures import Departures, last_reports_s
 from vizd.verdicts.disks import Disks, NodeFsyncs
 from vizd.verdicts.event import Event, LogTime
+from vizd.verdicts.event_time import event_time_ms
 from vizd.verdicts.leaders import read_claim, read_election
 from vizd.verdicts.members import GONE, Members
 from vizd.verdicts.quorum import Quorums
@@ -262,11 +263,11 @@ class Shards:
         if event.is_from_replaced_process:
             return
         candidate = event.data["from"] if event.kind == "VoteReq" else event.node
-        at_ms = self._members.event_time_ms(event)
+        at_ms = event_time_ms(event, self._members, self._time.now_ms)
         shard.leadership.add_vote(candidate, at_ms, is_led=self._judge.is_led(shard))
 
     def _process_election(self, number: int, shard: Shard, event: Event) -> None:
-        election = read_election(event, self._members, known=shard.leadership.election)
+        election = read_election(event, self._members, self._time.now_ms, known=shard.leadership.election)
         shard.leadership.add_election(election)
         if shard.leadership.election is election:
             self._elected.add(number)
@@ -291,7 +292,7 @@ class Shards:
             self._process_claim(number, shard, event)
 
     def _process_claim(self, number: int, shard: Shard, event: Event) -> None:
-        claim = read_claim(event, self._members)
+        claim = read_claim(event, self._members, self._time.now_ms)
         shard.leadership.add_claim(claim)
         self._to_judge.add(number)
         if shard.leadership.election is claim:

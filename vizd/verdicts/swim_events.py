@@ -10,6 +10,7 @@ about a node:
 """
 
 from vizd.verdicts.event import Event, LogTime
+from vizd.verdicts.event_time import event_time_ms
 from vizd.verdicts.members import Members
 from vizd.verdicts.node_evidence import Member
 from vizd.verdicts.reports import CONFIRMED, SUSPECTED, Report
@@ -35,10 +36,10 @@ class SwimEvents:
         members = self._members
         reporter = event.node
         node = event.data["node"]
-        at_ms = members.event_time_ms(event)
         # The reports of a process end when it is replaced. So one that arrives even later does not count.
         if event.is_from_replaced_process:
             return
+        at_ms = event_time_ms(event, members, self._time.now_ms)
         if node in members.former or self._is_outdated(event, at_ms):
             return
         # If a watched node reports itself as alive, it has only answered its watcher. Its stream shows that already.
