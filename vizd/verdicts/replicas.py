@@ -171,7 +171,7 @@ class Group(msgspec.Struct, array_like=True):
     def expect_fsyncs(self, followers: Iterable[int]) -> bool:
         """Add 1 to ``missed`` of these followers, because their leader has had an fsync in this second.
 
-        Return whether one of them has just reached the limit. ``Shards`` resets the count at the follower's next fsync.
+        Return whether one of them has just reached the limit. The next fsync of a follower resets its count.
         """
         has_stopped = False
         for node in followers:

@@ -46,6 +46,10 @@ class ShardIndex:
         self._size_counts = Counter[int]()
         """How many groups have each size."""
 
+    def of_node(self, node: int) -> set[int]:
+        """Return the shards of a node in ``by_node``; empty if it has none. The result must not be changed."""
+        return self.by_node.get(node) or set()
+
     def usual_size(self) -> int:
         """Return the most common size of a group, or 0 if there are no groups. In a tie, the larger size wins."""
         counts = self._size_counts

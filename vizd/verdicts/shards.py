@@ -7,12 +7,11 @@ A cluster has thousands of shards. So a shard is judged again only if its verdic
 the shard or about one of its nodes has changed. In this module, a ``number`` is the number of a shard.
 """
 
-from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from itertools import filterfalse
 
 from vizd.eventlog.window import Position
-from vizd.events.catalogue import KINDS, OWNER_SHARD
+from vizd.events.catalogue import OWNER_SHARD
 from vizd.events.facet import Facet
 from vizd.state.snapshots import CopiedDict
 from vizd.state.timeline.fold import Timeline
@@ -24,6 +23,7 @@ from vizd.verdicts.event_time import event_time_ms
 from vizd.verdicts.leaders import read_claim, read_election
 from vizd.verdicts.members import GONE, Members
 from vizd.verdicts.quorum import Quorums
+from vizd.verdicts.replica_fsyncs import FSYNC, ReplicaFsyncs
 from vizd.verdicts.replicas import Group
 from vizd.verdicts.shard_evidence import Shard
 from vizd.verdicts.shard_index import ShardIndex
@@ -32,15 +32,10 @@ from vizd.verdicts.status import FORGOTTEN, ShardStatus, Statuses
 
 __all__ = ["Shards"]
 
-_FSYNC = next(kind for kind in KINDS if str(kind) == "Wal.Fsync")
 _SWEEP_S = 60
 """The interval of the search for ``Departures``. It visits all shards, and finds only what is minutes old."""
 _REFRESH_S = 10
 """An engine reports at least this often. The open shards of a watched node count as reported at this interval."""
-_REOPENING_GRACE_MS = 20_000
-"""A node that has restarted has this time to open its shards. After that, their writes count as missed."""
-_CHANGED_BY_FSYNCS = ("leader-unseen", "majority-unseen", "stalled", "electing", "no-leader")
-"""The values of ``writes_reason`` that can end because replicas are seen writing."""
 _CAUSED_BY_ANY_MEMBER = ("no-majority", "majority-unseen", "leader-unseen")
 """The values of ``writes_reason`` that a node can cause even if it is not known as a replica."""
 
@@ -86,12 +81,21 @@ class Shards:
             election_ms=election_ms,
         )
         self._to_judge: set[int] = set()
-        """The shards whose verdict may change at the end of this window."""
+        """The shards whose verdict may change at the end of this window. ``ReplicaFsyncs`` shares this set."""
         self._elected: set[int] = set()
         """The shards with an election in this window."""
         self._facets_of_second: set[Facet] = set()
         """The facets that were already processed in the current second."""
         self._index = ShardIndex()
+        self._fsyncs = ReplicaFsyncs(
+            time=time,
+            statuses=statuses,
+            members=members,
+            disks=self.disks,
+            shards=self.evidence,
+            index=self._index,
+            to_judge=self._to_judge,
+        )
         self._departures = Departures(time, statuses, members)
 
     @property
@@ -106,7 +110,7 @@ class Shards:
 
     def of_node(self, node: int) -> set[int]:
         """Return the shards of which a node is a replica or the last leader. The result must not be changed."""
-        return self._index.by_node.get(node) or set()
+        return self._index.of_node(node)
 
     def has_replicas(self, node: int) -> bool:
         """Return whether a node is a replica or the last leader of any shard."""
@@ -143,7 +147,7 @@ class Shards:
         # Sorted, because the order of a set differs between daemons, and their verdicts must not. Each tuple is
         # (number, node, is_storage, is_fsync). The types of events with an ``OWNER_SHARD`` come from a storage engine.
         occurrences = sorted(
-            (facet.shard, facet.nodes[0], facet.kind.type.shard == OWNER_SHARD, facet.kind is _FSYNC)
+            (facet.shard, facet.nodes[0], facet.kind.type.shard == OWNER_SHARD, facet.kind is FSYNC)
             for facet in new_facets
             if facet.shard is not None
         )
@@ -152,7 +156,7 @@ class Shards:
             if shard is not None and is_storage and node not in self._members.former:
                 self._process_storage(number, shard, node, is_fsync=is_fsync)
         if self._index.recovering:
-            self._count_recovery_fsyncs(facets)
+            self._fsyncs.count_recovery_fsyncs(facets)
 
     def _note_occurrence(self, number: int) -> Shard | None:
         """Note that a shard occurs in the log. Return its evidence; ``None`` if it is ignored because of the limit."""
@@ -180,54 +184,7 @@ class Shards:
             self._to_judge.add(number)
         replica.seen_s = second
         if is_fsync and replica.fsync_s != second:
-            self._process_fsync(number, shard, node)
-
-    def _process_fsync(self, number: int, shard: Shard, node: int) -> None:
-        """Process the first fsync of a replica in a second."""
-        status = self._statuses.shards.get(number)
-        may_end_doubt = status is not None and status.writes_reason in _CHANGED_BY_FSYNCS
-        if may_end_doubt or shard.group.has_missed_writes(node):
-            self._to_judge.add(number)
-        replica = shard.group.replicas[node]
-        replica.fsync_s = self._time.second
-        replica.missed = 0
-        was_disk_doubted = self.disks.count_fsync(node)
-        if was_disk_doubted:
-            self._to_judge |= self.of_node(node)
-        # No fsyncs are expected in an oversized group, where a follower without them may have been replaced.
-        is_leader = status is not None and status.leader == node
-        if is_leader and number not in self._index.oversized and self._members.is_up(node):
-            self._expect_fsyncs(number, shard.group, node)
-
-    def _expect_fsyncs(self, number: int, group: Group, leader: int) -> None:
-        """Expect an fsync of each follower, since its leader has had one. Misses count per node and per replica."""
-        members = self._members
-        opened = []
-        overdue = []
-        for node, replica in group.replicas.items():
-            if node == leader or node not in self.disks or not members.is_up(node):
-                continue
-            if not self.disks.can_compare(leader, node):
-                continue
-            if members.has_open(node, replica.seen_s):
-                opened.append(node)
-            elif self._time.now_ms - members[node].process_ms >= _REOPENING_GRACE_MS:
-                overdue.append(node)
-        # A follower that has not opened the shard again misses its writes, but this says nothing about its disk.
-        for node in self.disks.expect_fsyncs(opened):
-            self._to_judge |= self.of_node(node)
-        has_follower_stopped = group.expect_fsyncs(opened + overdue)
-        if has_follower_stopped:
-            self._to_judge.add(number)
-
-    def _count_recovery_fsyncs(self, facets: Sequence[Facet]) -> None:
-        """Add the fsyncs of a window to the ``Recovery`` of each shard that has one."""
-        for facet, count in Counter(facets).items():
-            if facet.kind is _FSYNC and facet.shard in self._index.recovering:
-                shard = self.evidence[facet.shard]
-                node = facet.nodes[0]
-                if shard.recovery is not None and node in shard.group.replicas:
-                    shard.recovery.fsyncs[node] = shard.recovery.fsyncs.get(node, 0) + count
+            self._fsyncs.process_fsync(number, shard, node)
 
     def set_stalled(self, node: int, number: int, *, is_stalled: bool) -> None:
         """Record whether the engine of a shard on a node stores no writes. The next window judges the shard."""
@@ -328,7 +285,7 @@ class Shards:
             self.disks.process_node(node)
             # A node that is away, cut off or has just restarted may not have got the writes of its leaders.
             if not members.is_up(node) or members[node].process_ms == self._time.now_ms:
-                self._excuse_missed_writes(node)
+                self._fsyncs.excuse_missed_writes(node)
             if node not in members:
                 self._forget_node(node)
 
@@ -338,13 +295,6 @@ class Shards:
         for number in affected - self._to_judge:
             if not self._keeps_writes(number, nodes):
                 self._to_judge.add(number)
-
-    def _excuse_missed_writes(self, node: int) -> None:
-        """Reset the count of missed fsyncs of each replica of a node."""
-        for number in self.of_node(node):
-            replica = self.evidence[number].group.replicas.get(node)
-            if replica is not None:
-                replica.missed = 0
 
     def _forget_node(self, node: int) -> None:
         """Remove the replicas of a node that is no member any more, and the shards that have no other node."""
@@ -435,21 +385,12 @@ class Shards:
     def _process_second(self) -> None:
         # In an oversized group, time alone can show which replica was replaced.
         self._to_judge |= self._index.oversized
-        for node in self.disks.judge_pauses(self._peers):
+        for node in self.disks.judge_pauses(self._fsyncs.peers):
             self.reconsider_node(node)
         if self._is_new_interval(_REFRESH_S):
             self._refresh_watched()
         if self._is_new_interval(_SWEEP_S):
             self._remove_departed()
-
-    def _peers(self, node: int, from_ms: int) -> set[int]:
-        """Return the replicas of the shards for which a node has had fsyncs since an instant."""
-        peers: set[int] = set()
-        for number in self.of_node(node):
-            replicas = self.evidence[number].group.replicas
-            if node in replicas and replicas[node].fsync_s >= from_ms // 1_000:
-                peers.update(replicas)
-        return peers
 
     def _is_new_interval(self, interval_s: int) -> bool:
         """Return whether the time has crossed a multiple of ``interval_s`` since the previous window."""
