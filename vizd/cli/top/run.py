@@ -100,7 +100,8 @@ class Top:
     def polling_loops(self, api: Api) -> list[Coroutine[Any, Any, None]]:
         """Return the endless coroutines that request what the live stream does not have. The caller runs them.
 
-        Each raises ``DaemonError`` if it can't understand an answer.
+        Each repeats a request that has failed. It raises ``DaemonError`` if that would not help, as after a wrong token
+        or an answer that is not understood.
         """
         return [
             self._repeat(api, self.read_statuses, POLL_STATUSES_S),
@@ -114,9 +115,11 @@ class Top:
         while True:
             try:
                 await read(api)
-            except DaemonError:
-                # A failed request is simply repeated. If the daemon is gone, the live stream shows that on the screen.
-                pass
+            except DaemonError as error:
+                # If the daemon is gone, the live stream shows that on the screen. An older daemon lacks some endpoints,
+                # and answers 404. Any other error would leave outdated data on the screen without notice.
+                if not error.retryable and error.status != HTTPStatus.NOT_FOUND:
+                    raise
             except (LookupError, TypeError) as error:
                 # The JSON has another shape. Asking again would not help.
                 raise DaemonError(f"{self._options.url}: an answer is not understood ({error!r})") from error
