@@ -35,6 +35,8 @@ _PAUSE_KEY = b"p"
 _DOWN_KEYS = (b"\x1b[B", b"\x1bOB", b"j")
 _UP_KEYS = (b"\x1b[A", b"\x1bOA", b"k")
 
+_Answer = dict[str, Any]
+
 
 class _Moment(NamedTuple):
     """A model, and the time for which it is drawn."""
@@ -120,9 +122,6 @@ class Top:
                 # and answers 404. Any other error would leave outdated data on the screen without notice.
                 if not error.retryable and error.status != HTTPStatus.NOT_FOUND:
                     raise
-            except (LookupError, TypeError) as error:
-                # The JSON has another shape. Asking again would not help.
-                raise DaemonError(f"{self._options.url}: an answer is not understood ({error!r})") from error
             await asyncio.sleep(interval_s)
 
     async def read_statuses(self, api: Api) -> None:
@@ -133,26 +132,22 @@ class Top:
         # Count before the request: a summary that arrives during it can be newer than the answer, and has to wait on.
         waiting_count = self.model.waiting_count
         try:
-            cluster = await api.cluster(after=self.model.change)
-        except DaemonError as error:
-            if error.status != HTTPStatus.NOT_FOUND:
-                raise
-            # An older daemon has no such endpoint.
-            self.model.has_statuses = False
-            return
+            cluster = await _request_cluster(api, after=self.model.change)
         finally:
             # The summary is shown even after an error, or it would freeze. It comes before ``update_statuses``, which
             # shows only the statuses that the summary counts.
             self.model.show_waiting(waiting_count)
-        self.model.update_statuses(cluster)
-        self.model.has_statuses = True
+        self.model.has_statuses = cluster is not None
+        if cluster is not None:
+            self._process_answer(self.model.update_statuses, cluster)
 
     async def read_nodes(self, api: Api) -> None:
         """Request the names, lost events and measurements of the nodes."""
-        self.model.update_coverage(await api.coverage())
+        coverage = await api.coverage()
+        self._process_answer(self.model.update_coverage, coverage)
         now_ms = self.clock.now_ms()
         timeline = await api.timeline(from_ms=now_ms - TIMELINE_MS, to_ms=now_ms, step_ms=STEP_MS)
-        self.model.update_measures(timeline)
+        self._process_answer(self.model.update_measures, timeline)
 
     async def read_shards(self, api: Api) -> None:
         """Request the measurements of the shards, if they are shown."""
@@ -160,6 +155,16 @@ class Top:
             self.model.shard_measurements = await api.shards()
         else:
             self.model.shard_measurements = None
+
+    def _process_answer(self, update: Callable[[_Answer], None], answer: _Answer) -> None:
+        """Pass an answer to a method of the model.
+
+        :raises DaemonError: the answer lacks a field, or has one of another type. ``Api`` does not check this.
+        """
+        try:
+            update(answer)
+        except (KeyError, TypeError) as error:
+            raise DaemonError(f"{self._options.url}: an answer is not understood ({error!r})") from error
 
     # The live screen.
 
@@ -183,3 +188,13 @@ class Top:
             self._paused_moment = _Moment(copy.deepcopy(self.model), self.clock.now_ms())
         else:
             self._paused_moment = None
+
+
+async def _request_cluster(api: Api, after: int | None) -> _Answer | None:
+    """Return the answer of ``/api/cluster``; ``None`` if the daemon is too old to have this endpoint."""
+    try:
+        return await api.cluster(after=after)
+    except DaemonError as error:
+        if error.status != HTTPStatus.NOT_FOUND:
+            raise
+        return None
