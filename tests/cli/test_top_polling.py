@@ -11,6 +11,7 @@ from tests.support.web.scripted_daemon import Answer, ScriptedDaemon
 from vizd.cli.options import CommonOptions
 from vizd.cli.top import run
 from vizd.client.errors import DaemonError
+from vizd.client.messages import Connected
 from vizd.client.subscription import Subscription
 
 
@@ -49,3 +50,17 @@ class PollingTests(SynchronousTestCase):
         self.patch(run, "POLL_NODES_S", 0)
         self.prepare(timeline=[503, 404, 401])
         self.assertEqual(self.poll_until_error().status, 401)
+
+    def test_a_reconnect_during_a_request_for_changes_loses_no_statuses(self) -> None:
+        self.prepare(cluster=[{"change": 1, "statuses": []}])
+        model = self.top.model
+        model.update_statuses({"change": 1, "statuses": [{"shard": 7, "state": "led", "leader": 1}]})
+
+        async def reconnect_during_request() -> None:
+            async with self.options.api() as api:
+                asyncio.get_running_loop().call_soon(model.process_message, Connected(version=""), 0)
+                await self.top.read_statuses(api)
+
+        asyncio.run(reconnect_during_request())
+        self.assertEqual(list(model.shards), [7])
+        self.assertIsNone(model.change, "the next request has to ask for all statuses")

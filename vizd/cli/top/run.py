@@ -131,14 +131,17 @@ class Top:
         """
         # Count before the request: a summary that arrives during it can be newer than the answer, and has to wait on.
         waiting_count = self.model.waiting_count
+        after = self.model.change
         try:
-            cluster = await _request_cluster(api, after=self.model.change)
+            cluster = await _request_cluster(api, after)
         finally:
             # The summary is shown even after an error, or it would freeze. It comes before ``update_statuses``, which
             # shows only the statuses that the summary counts.
             self.model.show_waiting(waiting_count)
         self.model.has_statuses = cluster is not None
-        if cluster is not None:
+        # After a reconnect during the request, the model expects all statuses, but this answer has only changes.
+        is_outdated = self.model.change != after
+        if cluster is not None and not is_outdated:
             self._process_answer(self.model.update_statuses, cluster)
 
     async def read_nodes(self, api: Api) -> None:
