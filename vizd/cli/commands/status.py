@@ -75,9 +75,7 @@ async def _read_model(api: Api) -> Model:
 
     Problems of the severity ``info`` do not count, because a monitoring system has no status for them.
     """
-    model = Model()
-    # A new model reports that its live stream is still connecting. This command uses no stream.
-    model.connection_error = None
+    model = Model(has_stream=False)
     try:
         answer = await api.incidents(only_open=True)
     except DaemonError as error:

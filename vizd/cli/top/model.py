@@ -53,12 +53,13 @@ class Model:
     :ivar shard_measurements: the newest answer of ``/api/shards``; ``None`` if there is none.
     :ivar rates: the numbers of events in the last seconds.
     :ivar has_statuses: false for a daemon without ``/api/cluster``.
-    :ivar connection_error: why there is no connection; ``None`` if there is one.
+    :ivar connection_error: why the live stream is not connected; ``None`` if it is, or if no stream is used.
     :ivar gap_count: the number of gaps in the stream.
     :ivar is_truncated: whether keys were missing in the state with which the stream has started.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, *, has_stream: bool = True) -> None:
+        """:param has_stream: whether a live stream will fill the model. If so, it starts as not yet connected."""
         self.nodes: dict[int, NodeRow] = {}
         self.shards: dict[int, Status] = {}
         self.change: int | None = None
@@ -69,7 +70,7 @@ class Model:
         self.shard_measurements: Mapping[str, Any] | None = None
         self.rates = EventRates()
         self.has_statuses = True
-        self.connection_error: str | None = "connecting"
+        self.connection_error: str | None = "connecting" if has_stream else None
         self.gap_count = 0
         self.is_truncated = False
         self._has_verdicts = False
