@@ -67,8 +67,10 @@ class DaemonStatus:
     :ivar present: knows whether the daemon is stale, that is, has stored nothing for seconds.
     :ivar is_http_listening: whether the HTTP port is open; ``Vizd`` sets it.
     :ivar is_draining: whether the daemon is stopping; ``Vizd`` sets it.
+    :ivar archive: the archive of incidents; ``Vizd`` sets it if there is one.
     :ivar log_time: compares the time of the log with the clock; ``None``: they are not compared.
     :ivar certificate_problem: returns a sentence if the daemon's certificate expires soon, or has expired.
+        ``Vizd`` sets it if there is a certificate.
     """
 
     log: ILog
@@ -87,7 +89,7 @@ class DaemonStatus:
     archive: Archive | None = None
     cluster_name: str | None = None
     log_time: LogTimeCheck | None = None
-    certificate_problem: Callable[[], str | None] = lambda: None
+    certificate_problem: Callable[[], str | None] | None = None
 
     def health(self) -> tuple[int, dict[str, Any]]:
         """Return the HTTP status and the body of ``/health``."""
@@ -112,7 +114,7 @@ class DaemonStatus:
         clock_problem = self.log_time.problem if self.log_time else None
         if clock_problem:
             reasons.append(clock_problem)
-        certificate_problem = self.certificate_problem()
+        certificate_problem = self.certificate_problem() if self.certificate_problem else None
         if certificate_problem:
             reasons.append(certificate_problem)
         return reasons
