@@ -118,8 +118,8 @@ class Top:
             try:
                 await read(api)
             except DaemonError as error:
-                # If the daemon is gone, the live stream shows that on the screen. An older daemon lacks some endpoints,
-                # and answers 404. Any other error would leave outdated data on the screen without notice.
+                # A busy or restarting daemon is asked again; if it is gone, the live stream shows that. An older daemon
+                # answers 404 for some endpoints. Any other error would leave outdated data on the screen unnoticed.
                 if not error.retryable and error.status != HTTPStatus.NOT_FOUND:
                     raise
             await asyncio.sleep(interval_s)
