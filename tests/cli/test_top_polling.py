@@ -2,54 +2,53 @@
 
 import asyncio
 import io
+from collections.abc import Awaitable, Callable
 
 from rich.console import Console
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.web.scripted_daemon import Answer, ScriptedDaemon
 from vizd.cli.options import CommonOptions
 from vizd.cli.top import run
+from vizd.cli.top.sections import connection_line
+from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.messages import Connected
-from vizd.client.subscription import Subscription
 
 
 class PollingTests(SynchronousTestCase):
     def prepare(self, **answers: list[Answer]) -> None:
-        """Create a ``top`` for a server with these answers."""
-        daemon = ScriptedDaemon(self, [{"type": "connected", "version": ""}], **answers)
+        """Create a connected ``top`` for a server with these answers."""
+        daemon = ScriptedDaemon(self, **answers)
         self.options = CommonOptions(url=daemon.url)
         self.top = run.Top(self.options, Console(file=io.StringIO()), is_live=False)
+        self.top.model.process_message(Connected(version=""), 0)
 
-    def poll_until_error(self) -> DaemonError:
-        """Run the stream and the polling loops, and return the error that ends one of them."""
+    def poll(self, read: Callable[[Api], Awaitable[None]]) -> str:
+        """Make one request, and return the line of the screen that says whether it is current."""
 
-        async def poll() -> None:
-            async with self.options.api() as api, self.options.subscriber(Subscription()) as stream:
-                coroutines = [self.top.read_stream(stream), *self.top.polling_loops(api)]
-                tasks = [asyncio.create_task(each) for each in coroutines]
-                try:
-                    await asyncio.wait_for(asyncio.gather(*tasks), TIMEOUT_S)
-                finally:
-                    for task in tasks:
-                        task.cancel()
-                    await asyncio.wait(tasks)
+        async def request() -> None:
+            async with self.options.api() as api:
+                await self.top.poll(api, read)
 
-        return self.assertRaises(DaemonError, asyncio.run, poll())
+        asyncio.run(request())
+        return connection_line(self.top.model, now_ms=0, url="", is_paused=False).plain
 
-    def test_a_refused_token_ends_the_polling(self) -> None:
-        self.prepare(cluster=[401])
-        self.assertEqual(self.poll_until_error().status, 401)
+    def test_a_failed_request_is_shown_until_one_of_its_kind_succeeds(self) -> None:
+        self.prepare(cluster=[503, 401, b"<html>Sign in</html>", {"change": 1, "statuses": []}])
+        for reason in ("status 503", "status 401", "not JSON"):
+            self.assertRegex(self.poll(self.top.read_statuses), f"^partly outdated: .*{reason}")
+        self.assertRegex(self.poll(self.top.read_coverage), "^partly outdated")
+        self.assertRegex(self.poll(self.top.read_statuses), "^live")
 
-    def test_a_page_of_a_proxy_ends_the_polling(self) -> None:
-        self.prepare(cluster=[b"<html>Sign in</html>"])
-        self.assertIn("the answer is not JSON", str(self.poll_until_error()))
+    def test_an_endpoint_that_an_older_daemon_lacks_is_no_failure(self) -> None:
+        self.prepare(timeline=[404])
+        self.assertRegex(self.poll(self.top.read_nodes), "^live")
 
-    def test_a_busy_or_older_daemon_is_asked_again(self) -> None:
-        self.patch(run, "POLL_NODES_S", 0)
-        self.prepare(timeline=[503, 404, 401])
-        self.assertEqual(self.poll_until_error().status, 401)
+    def test_json_of_another_shape_ends_the_polling(self) -> None:
+        self.prepare(coverage=[{}])
+        with self.assertRaisesRegex(DaemonError, "not understood"):
+            self.poll(self.top.read_nodes)
 
     def test_a_reconnect_during_a_request_for_changes_loses_no_statuses(self) -> None:
         self.prepare(cluster=[{"change": 1, "statuses": []}])

@@ -50,7 +50,7 @@ async def _run_top(options: CommonOptions, console: Console, *, once: bool) -> N
     subscription = Subscription(findings=True, incidents=True, max_kbps=MAX_KBPS)
     async with options.api() as api:
         # This request also reports a wrong address or token before the screen is drawn.
-        screen.model.update_coverage(await api.coverage())
+        await screen.read_coverage(api)
         async with options.subscriber(subscription) as stream:
             if is_live:
                 show = screen.run_screen()
@@ -114,6 +114,7 @@ def _cluster_map(model: Model, now_ms: int) -> dict[str, object]:
         "at_risk": model.at_risk,
         "findings": [finding.id for finding in model.open_findings],
         "events_per_s": {name: counts[-1] for name, counts in rates.items()},
+        "request_error": model.request_error,
     }
 
 

@@ -54,6 +54,7 @@ class Model:
     :ivar rates: the numbers of events in the last seconds.
     :ivar has_statuses: false for a daemon without ``/api/cluster``.
     :ivar connection_error: why the live stream is not connected; ``None`` if it is, or if no stream is used.
+    :ivar request_errors: for each kind of request whose last one has failed, the reason.
     :ivar gap_count: the number of gaps in the stream.
     :ivar is_truncated: whether keys were missing in the state with which the stream has started.
     """
@@ -71,6 +72,7 @@ class Model:
         self.rates = EventRates()
         self.has_statuses = True
         self.connection_error: str | None = "connecting" if has_stream else None
+        self.request_errors: dict[str, str] = {}
         self.gap_count = 0
         self.is_truncated = False
         self._has_verdicts = False
@@ -286,6 +288,11 @@ class Model:
         if self._has_verdicts:
             return [node for node in self.nodes.values() if node.verdict]
         return list(self.nodes.values())
+
+    @property
+    def request_error(self) -> str | None:
+        """Why statuses or measurements are outdated; ``None`` if the last request of each kind has succeeded."""
+        return next(iter(self.request_errors.values()), None)
 
     @property
     def labels(self) -> dict[int, str]:

@@ -38,6 +38,10 @@ _UP_KEYS = (b"\x1b[A", b"\x1bOA", b"k")
 _Answer = dict[str, Any]
 
 
+class _NotUnderstood(DaemonError):
+    """The JSON of an answer has another shape than that of a daemon."""
+
+
 class _Moment(NamedTuple):
     """A model, and the time for which it is drawn."""
 
@@ -102,8 +106,8 @@ class Top:
     def polling_loops(self, api: Api) -> list[Coroutine[Any, Any, None]]:
         """Return the endless coroutines that request what the live stream does not have. The caller runs them.
 
-        Each repeats a request that has failed. It raises ``DaemonError`` if that would not help, as after a wrong token
-        or an answer that is not understood.
+        Each keeps the error of its last request in the model, and asks again. It raises ``DaemonError`` only if the
+        JSON of an answer has another shape.
         """
         return [
             self._repeat(api, self.read_statuses, POLL_STATUSES_S),
@@ -115,14 +119,22 @@ class Top:
         # The requests need the daemon's time, which the first message of the stream has.
         await self._connected.wait()
         while True:
-            try:
-                await read(api)
-            except DaemonError as error:
-                # A busy or restarting daemon is asked again; if it is gone, the live stream shows that. An older daemon
-                # answers 404 for some endpoints. Any other error would leave outdated data on the screen unnoticed.
-                if not error.retryable and error.status != HTTPStatus.NOT_FOUND:
-                    raise
+            await self.poll(api, read)
             await asyncio.sleep(interval_s)
+
+    async def poll(self, api: Api, read: Callable[[Api], Awaitable[None]]) -> None:
+        """Call one of the methods that request data, and note in the model whether it has failed."""
+        try:
+            await read(api)
+        except _NotUnderstood:
+            # Asking again would not help.
+            raise
+        except DaemonError as error:
+            # An older daemon answers 404 for some endpoints. The screen then shows nothing of them.
+            if error.status != HTTPStatus.NOT_FOUND:
+                self.model.request_errors[read.__name__] = str(error)
+                return
+        self.model.request_errors.pop(read.__name__, None)
 
     async def read_statuses(self, api: Api) -> None:
         """Request the changes of nodes and shards, and show them with the summary that has waited for them.
@@ -144,10 +156,14 @@ class Top:
         if cluster is not None and not is_outdated:
             self._process_answer(self.model.update_statuses, cluster)
 
-    async def read_nodes(self, api: Api) -> None:
-        """Request the names, lost events and measurements of the nodes."""
+    async def read_coverage(self, api: Api) -> None:
+        """Request the names and the lost events of the nodes."""
         coverage = await api.coverage()
         self._process_answer(self.model.update_coverage, coverage)
+
+    async def read_nodes(self, api: Api) -> None:
+        """Request the coverage and the measurements of the nodes."""
+        await self.read_coverage(api)
         now_ms = self.clock.now_ms()
         timeline = await api.timeline(from_ms=now_ms - TIMELINE_MS, to_ms=now_ms, step_ms=STEP_MS)
         self._process_answer(self.model.update_measures, timeline)
@@ -167,7 +183,7 @@ class Top:
         try:
             update(answer)
         except (KeyError, TypeError) as error:
-            raise DaemonError(f"{self._options.url}: an answer is not understood ({error!r})") from error
+            raise _NotUnderstood(f"{self._options.url}: an answer is not understood ({error!r})") from error
 
     # The live screen.
 

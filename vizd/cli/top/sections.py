@@ -118,6 +118,8 @@ def connection_line(model: Model, now_ms: int, url: str, is_paused: bool) -> Tex
     if model.summary is not None and model.summary.stale is not None:
         as_of = time_text(model.summary.stale["since_ms"])[TIME_OF_DAY]
         return Text(escape_unprintable(f"not live: everything below is as of {as_of}Z  {url}"), _STYLES["unknown"])
+    if model.request_error is not None:
+        return Text(escape_unprintable(f"partly outdated: {model.request_error}"), _STYLES["unknown"])
     mode = "paused" if is_paused else "live"
     parts = [mode, time_text(now_ms)[TIME_OF_DAY] + "Z"]
     if model.gap_count:
