@@ -323,6 +323,12 @@ class Bounds(TestCase):
             self.assertEqual(len(set(kept) - set(all_of_them)), 0)
             self.assertTrue(bounded.truncated or kept == all_of_them)
 
+    def test_keys_that_exceed_the_bounds_do_not_wait_for_their_expiry(self) -> None:
+        log = Log(Projection(MAX_AGE_MS, max_keys=3))
+        log.add([window_event("Swim.Confirm", node=node) for node in range(1, 11)])
+        waiting = list(log.projection._entries._expiry.pop_expired(now_ms=10**9))
+        self.assertEqual(len(waiting), 3)
+
     def test_invented_keys_do_not_increase_the_memory(self) -> None:
         log = Log(Projection(MAX_AGE_MS, max_keys=500))
         facet, _ = window_event("Cache", name="x")

@@ -129,6 +129,7 @@ class BoundedEntries:
                 self._record_missing(rank, end_ms)
                 key_count -= 1
                 memory_bytes = other_chains_bytes + chain.memory_bytes
+        self._expiry.discard_keys(deleted_keys)
         return deleted_keys
 
     def _record_missing(self, rank: int, end_ms: int) -> None:

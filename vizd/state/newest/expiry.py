@@ -5,7 +5,7 @@ end of the event's window.
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from operator import itemgetter
 
 from vizd.events.definitions import LOG_AGE
@@ -41,7 +41,10 @@ class _Queue:
 
 
 class Expiry:
-    """Keeps one queue for each lifetime. There are only a few lifetimes, and each queue expires from its front."""
+    """Keeps one queue for each lifetime. There are only a few lifetimes, and each queue expires from its front.
+
+    The bounds of the state also limit the queues, because the owner calls ``discard_keys`` for the keys that it evicts.
+    """
 
     def __init__(self, log_age_ms: int) -> None:
         """:param log_age_ms: how long the log keeps events: the value for ``LOG_AGE``, and the longest lifetime."""
@@ -65,6 +68,12 @@ class Expiry:
             # Move the key to the end of the queue.
             queue.ends_ms.pop(key, None)
             queue.ends_ms[key] = end_ms
+
+    def discard_keys(self, keys: Sequence[bytes]) -> None:
+        """Remove these keys from all queues. Unknown keys are ignored."""
+        for queue in self._queues.values():
+            for key in keys:
+                queue.ends_ms.pop(key, None)
 
     def pop_expired(self, now_ms: int) -> Iterator[tuple[bytes, int]]:
         """Remove and yield the key and ``end_ms`` of each expired event.
