@@ -16,3 +16,11 @@ class ExpiryTests(SynchronousTestCase):
         expiry.record_events([b"pressure"], [pressure], ends_ms=[50_000])
         expiry.record_events([b"earlier pressure"], [pressure], ends_ms=[2_000])
         self.assertEqual(list(expiry.pop_expired(70_000)), [(b"dead", 1_000), (b"earlier pressure", 2_000)])
+
+    def test_many_keys_expire_at_once_and_each_only_once(self) -> None:
+        expiry = Expiry(log_age_ms=60_000)
+        confirm, _ = window_event("Swim.Confirm")
+        keys = [b"%d" % number for number in range(1_000)]
+        expiry.record_events(keys, [confirm] * len(keys), ends_ms=range(len(keys)))
+        self.assertEqual([key for key, _ in expiry.pop_expired(60_900)], keys[:900])
+        self.assertEqual([key for key, _ in expiry.pop_expired(70_000)], keys[900:])

@@ -6,6 +6,7 @@ end of the event's window.
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import takewhile
 from operator import itemgetter
 
 from vizd.events.definitions import LOG_AGE
@@ -28,16 +29,16 @@ class _Queue:
         self.newest_ms = 0
         self.is_sorted = True
 
-    def pop_before(self, before_ms: int) -> Iterator[tuple[bytes, int]]:
-        """Remove and yield the keys with an earlier end, each with its end."""
+    def pop_before(self, before_ms: int) -> list[tuple[bytes, int]]:
+        """Remove and return the keys with an earlier end, each with its end."""
         if not self.is_sorted:
             self.ends_ms = dict(sorted(self.ends_ms.items(), key=itemgetter(1)))
             self.is_sorted = True
-        while self.ends_ms:
-            oldest_key = next(iter(self.ends_ms))
-            if self.ends_ms[oldest_key] >= before_ms:
-                return
-            yield oldest_key, self.ends_ms.pop(oldest_key)
+        # One pass finds all of them. Each new iterator of a dict has to skip the slots of the deleted keys again.
+        expired = list(takewhile(lambda key_and_end: key_and_end[1] < before_ms, self.ends_ms.items()))
+        for key, _ in expired:
+            del self.ends_ms[key]
+        return expired
 
 
 class Expiry:
