@@ -5,6 +5,8 @@ from twisted.trial.unittest import TestCase
 from vizd.eventlog.window import PublisherId, PublisherMark
 from vizd.state.nodes import Node, Nodes
 
+NOW_MS = 1_000
+
 
 def mark(node: int = 1, incarnation: int = 1, connected: bool | None = None, name: str = "one") -> PublisherMark:
     """Return a mark without events."""
@@ -15,12 +17,12 @@ class MarksOfNodes(TestCase):
     def after(self, *marks: PublisherMark) -> Node | None:
         nodes = Nodes()
         for next_mark in marks:
-            nodes.fold_mark(next_mark)
+            nodes.fold_mark(next_mark, NOW_MS)
         return nodes.snapshot().get(1)
 
     def test_a_node_is_connected_while_its_stream_is_open(self) -> None:
         self.assertEqual(self.after(mark(connected=True)), Node("one", 1, True))
-        self.assertEqual(self.after(mark(connected=True), mark(connected=False)), Node("one", 1, False))
+        self.assertEqual(self.after(mark(connected=True), mark(connected=False)), Node("one", 1, False, away_ms=NOW_MS))
 
     def test_a_node_that_sends_a_message_is_connected(self) -> None:
         self.assertEqual(self.after(mark()), Node("one", 1, True))
@@ -37,14 +39,14 @@ class MarksOfNodes(TestCase):
     def test_a_refused_publisher_does_not_change_the_node(self) -> None:
         refused = PublisherMark(PublisherId(1, "other", 1), 1, 0, refused=True)
         self.assertIsNone(self.after(refused))
-        self.assertEqual(self.after(mark(connected=False), refused), Node("one", 1, False))
+        self.assertEqual(self.after(mark(connected=False), refused), Node("one", 1, False, away_ms=NOW_MS))
 
     def test_a_snapshot_does_not_change(self) -> None:
         nodes = Nodes()
-        nodes.fold_mark(mark())
+        nodes.fold_mark(mark(), NOW_MS)
         shown = nodes.snapshot()
-        nodes.fold_mark(mark(connected=False))
-        nodes.fold_mark(mark(node=2))
+        nodes.fold_mark(mark(connected=False), NOW_MS)
+        nodes.fold_mark(mark(node=2), NOW_MS)
         self.assertEqual(dict(shown), {1: Node("one", 1, True)})
         self.assertEqual(list(nodes.snapshot()), [1, 2])
 
@@ -63,12 +65,12 @@ class MarksOfNodes(TestCase):
 
         nodes = Few()
         for node in (1, 2, 3):
-            nodes.fold_mark(mark(node))
+            nodes.fold_mark(mark(node), NOW_MS)
         for node in (3, 2):
-            nodes.fold_mark(mark(node, connected=False))
-        nodes.fold_mark(mark(4))
+            nodes.fold_mark(mark(node, connected=False), NOW_MS)
+        nodes.fold_mark(mark(4), NOW_MS)
         self.assertEqual(set(nodes.snapshot()), {1, 2, 4})
         self.assertEqual((nodes.get(3), nodes.get(4)), (None, Node("one", 1, True)))
-        nodes.fold_mark(mark(5))
-        nodes.fold_mark(mark(6))
+        nodes.fold_mark(mark(5), NOW_MS)
+        nodes.fold_mark(mark(6), NOW_MS)
         self.assertEqual(set(nodes.snapshot()), {4, 5, 6})

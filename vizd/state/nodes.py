@@ -50,11 +50,10 @@ class Nodes:
         """Return a node; ``None`` if it is not known."""
         return self._nodes.current.get(node)
 
-    def fold_mark(self, mark: PublisherMark, now_ms: int | None = None) -> None:
+    def fold_mark(self, mark: PublisherMark, now_ms: int) -> None:
         """Process the next mark of the log.
 
-        :param now_ms: the time of the log. It becomes ``Node.away_ms`` if the mark is a disconnect. With ``None``,
-            ``trim`` keeps the disconnected node.
+        :param now_ms: the time of the log. It becomes ``Node.away_ms`` if the mark is a disconnect.
         """
         publisher = mark.publisher
         known = self.get(publisher.node)
