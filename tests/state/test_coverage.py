@@ -327,4 +327,4 @@ class CoverageTests(Case):
         for number in range(0, 3_000, 100):
             at_ms = 1_000 + number * 700
             covered = self.coverage.range_coverage(1, at_ms, at_ms + 700)
-            self.assertEqual(covered and covered.disconnected_ms, 700)
+            self.assertEqual(covered and covered.disconnected_for_ms, 700)

@@ -44,18 +44,18 @@ class RangeCoverage:
     """The coverage of a node in a time range.
 
     :ivar lost: the number of lost events, in all losses of known size that overlap the range.
-    :ivar disconnected_ms: for how many milliseconds of the range the node was disconnected.
+    :ivar disconnected_for_ms: for how many milliseconds of the range the node was disconnected.
     :ivar is_uncertain: a loss of unknown size overlaps the range, so more than ``lost`` events may be missing.
     """
 
     lost: int
-    disconnected_ms: int
+    disconnected_for_ms: int
     is_uncertain: bool = False
 
     @property
     def status(self) -> str:
         """The worst status in the range: ``disconnected``, else ``lossy``, else ``complete``."""
-        if self.disconnected_ms:
+        if self.disconnected_for_ms:
             return DISCONNECTED
         if self.lost or self.is_uncertain:
             return LOSSY
@@ -317,7 +317,7 @@ class Coverage:
         disconnected = node.disconnected_spans(from_ms, to_ms)
         return RangeCoverage(
             lost=sum(span.events for span in lost if span.has_count),
-            disconnected_ms=sum(span.to_ms - span.from_ms for span in disconnected),
+            disconnected_for_ms=sum(span.to_ms - span.from_ms for span in disconnected),
             is_uncertain=not all(span.has_count for span in lost),
         )
 

@@ -4,11 +4,11 @@ It is read in slices, so that the reactor can do other work in between. There ar
 most important events first, for readers with a limit. ``slices_oldest_first`` has the order of time.
 """
 
+import itertools
 from bisect import bisect_left, bisect_right
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import chain
 
 from vizd.eventlog.window import Position
 from vizd.events.facet import Facet
@@ -107,7 +107,7 @@ class View:
         If the caller releases the view, the iterator releases each chunk after reading it.
         """
         readers = [_ChainReader(chain_view, self.position.seq, count) for chain_view in self.chains]
-        return chain.from_iterable([reader.newest_first() for reader in readers])
+        return itertools.chain.from_iterable([reader.newest_first() for reader in readers])
 
 
 class _ChainReader:
