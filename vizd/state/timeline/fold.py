@@ -8,7 +8,7 @@ when somebody reads them. Old records are *compacted*: merged into wider ones, a
 """
 
 from collections import deque
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator, Mapping
 
 from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES
@@ -17,6 +17,7 @@ from vizd.state.rounding import divide_up
 from vizd.state.timeline.counts import merge_counts, pack_counts
 from vizd.state.timeline.keyframe import COUNTS_INDEX, TimelineHeader, decode_timeline, encode_parts, restore_records
 from vizd.state.timeline.node import LIVENESS, TimelineNode
+from vizd.state.timeline.node_table import NodeTable
 from vizd.state.timeline.open_values import OpenValues
 from vizd.state.timeline.series import Series, finest_width_s
 from vizd.state.timeline.steps import Steps, steps_of
@@ -46,7 +47,6 @@ class Timeline:
     :ivar members: set by the owner to the nodes of the cluster; ``None``: all nodes. The liveness of any other node is
         kept only while the log contains the report.
     :ivar counts: the number of events by type, as records for ``unpack_counts``.
-    :ivar nodes: the nodes by number.
     :cvar MAX_NODES: as in the coverage. With ``MAX_BYTES``, it limits the memory even if events invent node numbers.
     """
 
@@ -57,24 +57,23 @@ class Timeline:
         self.coverage = coverage
         self.members: Container[int] | None = None
         self.counts = Series(merge_counts)
-        self._max_nodes = max_nodes
         self._max_bytes = max_bytes
         self._oldest_ms: int | None = None
         self._newest_ms = 0
 
-        self.nodes: dict[int, TimelineNode] = {}
-        self._nodes_by_index: dict[int, TimelineNode] = {}
-        """The same nodes, by ``TimelineNode.index``."""
-        self._last_index = 0
+        self._node_table = NodeTable(max_nodes)
         self._indexes_to_compact: deque[int] = deque()
         """The nodes that have not had their turn in the current round."""
         self._left_out_s: int | None = None
         """When a node was last left out because of ``max_nodes``."""
-        self._has_left_out_publisher = False
-        """Whether a node that publishes was left out in the current window."""
 
         self._open_second: int | None = None
-        self._open_values = OpenValues(self._get_or_add_node)
+        self._open_values = OpenValues(self._node_table.get_or_add)
+
+    @property
+    def nodes(self) -> Mapping[int, TimelineNode]:
+        """The nodes by number."""
+        return self._node_table.by_number
 
     @property
     def truncated(self) -> bool:
@@ -130,8 +129,10 @@ class Timeline:
         has_events = bool(window.types)
         if has_events:
             self._open_values.add_window(window, second)
-        if self._has_left_out_publisher:
-            self._make_room_for_publisher()
+            left_out = self._node_table.take_left_out()
+            if left_out:
+                self._left_out_s = second
+                self._make_room_for_publisher(left_out)
         self._compact_next_nodes(second)
 
     def trim(self, before_ms: int) -> None:
@@ -140,13 +141,13 @@ class Timeline:
             self._oldest_ms = max(self._oldest_ms, before_ms)
 
     def flush(self) -> None:
-        """Move the values of the open second into its records. Call this before reading ``counts`` or ``nodes``."""
+        """Move the values of the open second into its records. Until then, ``counts`` and ``nodes`` lack them."""
         second = self._open_second
         if second is None:
             return
         self.counts.add_record(second, self._open_values.take_counts())
         for index, record in self._open_values.take_readings().items():
-            self._nodes_by_index[index].readings.add_record(second, record)
+            self._node_table.by_index[index].readings.add_record(second, record)
 
     def _close_seconds_before(self, next_second: int) -> None:
         """Write the open second, and zeros for the quiet ones after it. A second without a record has no data."""
@@ -157,26 +158,10 @@ class Timeline:
 
     # Nodes.
 
-    def _get_or_add_node(self, number: int) -> TimelineNode | None:
-        """Return a node, and add it if it is new. Return ``None`` if there are too many nodes."""
-        node = self.nodes.get(number)
-        if node is not None:
-            return node
-        if len(self.nodes) >= self._max_nodes:
-            self._left_out_s = self._open_second
-            if number in self.coverage:
-                # Room is made after this window, because removing a node flushes the open second.
-                self._has_left_out_publisher = True
-            return None
-        self._last_index += 1
-        node = TimelineNode(number, self._last_index)
-        self.nodes[number] = node
-        self._nodes_by_index[node.index] = node
-        return node
-
-    def _make_room_for_publisher(self) -> None:
-        """Remove a node that does not publish. The publisher that was left out is added with its next event."""
-        self._has_left_out_publisher = False
+    def _make_room_for_publisher(self, left_out: Iterable[int]) -> None:
+        """If one of these nodes publishes, remove a node that does not. The publisher is added with its next event."""
+        if not any(number in self.coverage for number in left_out):
+            return
         non_publisher = next((node for node in self.nodes.values() if node.number not in self.coverage), None)
         if non_publisher is not None:
             self._remove_node(non_publisher)
@@ -184,8 +169,7 @@ class Timeline:
     def _remove_node(self, node: TimelineNode) -> None:
         # The open second must not refer to the node afterwards.
         self.flush()
-        del self.nodes[node.number]
-        del self._nodes_by_index[node.index]
+        self._node_table.remove_node(node)
 
     def _compact_next_nodes(self, second: int) -> None:
         """Compact the next few nodes of the current round. A *round* compacts the counts, and then each node once.
@@ -195,9 +179,9 @@ class Timeline:
         for _ in range(1 + len(self.nodes) // _WINDOWS_PER_ROUND):
             if not self._indexes_to_compact:
                 self.counts.compact(second, self._oldest_s)
-                self._indexes_to_compact.extend(self._nodes_by_index)
+                self._indexes_to_compact.extend(self._node_table.by_index)
                 continue
-            node = self._nodes_by_index.get(self._indexes_to_compact.popleft())
+            node = self._node_table.by_index.get(self._indexes_to_compact.popleft())
             if node is not None:
                 self._compact_node(node, second)
 
@@ -239,7 +223,7 @@ class Timeline:
             oldest_ms=self._oldest_ms,
             newest_ms=self._newest_ms,
             open_second=self._open_second,
-            last_index=self._last_index,
+            last_index=self._node_table.last_index,
             left_out_s=self._left_out_s,
             indexes_to_compact=list(self._indexes_to_compact),
             counts_extent=self.counts.extent(),
@@ -257,18 +241,16 @@ class Timeline:
         self._oldest_ms = header.oldest_ms
         self._newest_ms = header.newest_ms
         self._open_second = header.open_second
-        self._last_index = header.last_index
         self._left_out_s = header.left_out_s
         self._indexes_to_compact.extend(header.indexes_to_compact)
         self.counts.restore_extent(header.counts_extent, header.open_second or 0)
-        self.nodes = {node.number: node for node in nodes}
-        self._nodes_by_index = {node.index: node for node in nodes}
+        self._node_table.restore(nodes, header.last_index)
 
     def restore_history(self, part: str, pieces: Iterable[bytes]) -> None:
         """Restore the records in one part of a keyframe. For each part, the oldest keyframe must be restored first.
 
         :raises ValueError: the part is invalid; then its records are missing.
         """
-        series = {index: node.readings for index, node in self._nodes_by_index.items()}
+        series = {index: node.readings for index, node in self._node_table.by_index.items()}
         series[COUNTS_INDEX] = self.counts
         restore_records(part, pieces, series)
