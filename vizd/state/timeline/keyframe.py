@@ -120,8 +120,9 @@ class _SavedSeries:
         return columns
 
     def mark_saved(self, tier: int) -> None:
-        """Leave the complete records of a tier out of later keyframes."""
-        self._series.mark_saved(tier, self._complete_to_s(tier))
+        """Leave the complete records of a tier out of later keyframes, unless this keyframe is whole."""
+        if not self._is_whole:
+            self._series.mark_saved(tier, self._complete_to_s(tier))
 
     def _complete_to_s(self, tier: int) -> int:
         """Return the second before which the records of a tier were complete when the keyframe was started."""
@@ -151,20 +152,19 @@ def encode_parts(
         for node, row in zip(nodes, rows, strict=True):
             all_series.append(_SavedSeries(node.index, node.readings, row.readings_extent, second, whole=whole))
     for part, tier in _TIER_OF_PART.items():
-        parts[part] = _records_codec.encode_contents(_tier_records(all_series, tier, whole=whole))
+        parts[part] = _records_codec.encode_contents(_tier_records(all_series, tier))
     return parts
 
 
-def _tier_records(all_series: Sequence[_SavedSeries], tier: int, *, whole: bool) -> Iterator[_Records]:
+def _tier_records(all_series: Sequence[_SavedSeries], tier: int) -> Iterator[_Records]:
     """Yield the contents of one part. After the last one, its records count as saved, unless the keyframe is whole."""
     for batch in batched(all_series, _SERIES_PER_PIECE):
         rows = [(series.index, series.columns(tier)) for series in batch]
         rows = [(index, columns) for index, columns in rows if columns.starts]
         if rows:
             yield _Records(rows)
-    if not whole:
-        for series in all_series:
-            series.mark_saved(tier)
+    for series in all_series:
+        series.mark_saved(tier)
 
 
 def decode_timeline(pieces: Iterable[bytes]) -> tuple[TimelineHeader, list[TimelineNode]]:
