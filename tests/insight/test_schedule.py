@@ -21,12 +21,17 @@ class Item:
     turn: int = 0
 
 
+def new_schedule() -> Schedule[Item]:
+    """Return a schedule whose owner has nothing to do before an item changes."""
+    return Schedule(before_change=lambda item: None)
+
+
 class ScheduleTests(SynchronousTestCase):
     @given(ADDITIONS, st.integers(0, 60))
     def test_items_are_due_once_at_their_earliest_time_in_order(
         self, additions: list[tuple[int, int]], now_ms: int
     ) -> None:
-        schedule = Schedule[Item]()
+        schedule = new_schedule()
         items = [Item() for _ in range(ITEM_COUNT)]
         earliest_ms: dict[Item, int] = {}
         for index, at_ms in additions:
@@ -45,7 +50,7 @@ class ScheduleTests(SynchronousTestCase):
             self.assertEqual(item.due_ms, expected_ms)
 
     def test_cancelled_items_are_skipped_and_removed(self) -> None:
-        schedule = Schedule[Item]()
+        schedule = new_schedule()
         kept = Item()
         schedule.add_item(kept, at_ms=7, item_count=1)
         for _ in range(10 * MAX_OUTDATED):
@@ -57,7 +62,7 @@ class ScheduleTests(SynchronousTestCase):
         self.assertEqual(list(schedule.pop_due(10**9)), [kept])
 
     def test_an_item_that_is_rescheduled_during_the_iteration_is_yielded_again(self) -> None:
-        schedule = Schedule[Item]()
+        schedule = new_schedule()
         schedule.add_item(Item(), at_ms=1, item_count=1)
         yield_count = 0
         for item in schedule.pop_due(10):
@@ -65,3 +70,11 @@ class ScheduleTests(SynchronousTestCase):
             if yield_count < 3:
                 schedule.add_item(item, at_ms=yield_count, item_count=1)
         self.assertEqual(yield_count, 3)
+
+    def test_the_owner_sees_a_due_item_before_its_time_is_cleared(self) -> None:
+        seen_ms: list[int | None] = []
+        schedule = Schedule[Item](before_change=lambda item: seen_ms.append(item.due_ms))
+        schedule.add_item(Item(), at_ms=7, item_count=1)
+        self.assertEqual(seen_ms, [])
+        [item] = schedule.pop_due(10)
+        self.assertEqual((seen_ms, item.due_ms), ([7], None))

@@ -1,6 +1,6 @@
 """Timers that run on the time of the log, for code that has no clock.
 
-Nothing is called back: at the end of each window, the owner of a schedule asks which items are due. Each item stores
+No timer fires by itself: at the end of each window, the owner of a schedule asks which items are due. Each item stores
 when it is due, so the schedule need not be saved. It can be rebuilt from the saved items.
 """
 
@@ -49,7 +49,7 @@ class Schedule(Generic[Item]):
     an entry is *outdated*, and is skipped when its time comes.
     """
 
-    def __init__(self, before_change: Callable[[Item], object] = lambda item: None) -> None:
+    def __init__(self, before_change: Callable[[Item], object]) -> None:
         """
         :param before_change: ``pop_due`` calls it with each due item, just before it clears the item's ``due_ms``.
         """
