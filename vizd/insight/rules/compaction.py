@@ -1,5 +1,7 @@
 """Rules about compactions that start and do not finish.
 
+Their findings outlast a disconnect: the process may still run, and its compactions may still fail or hang.
+
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
 
@@ -8,7 +10,7 @@ from typing import Any
 import msgspec
 
 from vizd.eventlog.window import Position
-from vizd.insight.rule import Guidance, NodeRule, Subjects, Threshold, Wording, after_s
+from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording, after_s
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
@@ -21,7 +23,7 @@ _LAPSES_AFTER_MS = 600_000
 """A finding about failures closes if no compaction starts for this time. A shorter time would split slow retries into
 several findings."""
 
-_Level = tuple[int, int | None, int]
+_LevelKey = tuple[int, int | None, int]
 """The node, the shard and the level of a compaction. Each shard on a node has its own storage engine, with levels."""
 
 
@@ -48,7 +50,7 @@ class _Attempts(msgspec.Struct, array_like=True):
     starts: list[Position] = []
 
 
-class CompactionFailing(NodeRule):
+class CompactionFailing(Rule):
     """The compactions of one level fail again and again.
 
     Nodes do not report that a compaction has failed. The rule infers a failure if the next compaction of the level
@@ -85,27 +87,27 @@ class CompactionFailing(NodeRule):
     )
 
     def prepare_subjects(self) -> None:
-        self._attempts: Subjects[_Level, _Attempts] = self.create_subjects("attempts", tuple[_Level, _Attempts])
+        self._attempts: Subjects[_LevelKey, _Attempts] = self.create_subjects("attempts", tuple[_LevelKey, _Attempts])
 
     def process_event(self, event: Event) -> None:
-        level = (event.subject_node, event.shard, event.data["level"])
+        key = (event.subject_node, event.shard, event.data["level"])
         if event.kind == "Finish":
-            self._attempts.pop(level, None)
+            self._attempts.pop(key, None)
             self.cases.end_condition(_level_subject(event))
             return
-        attempts = self._count_start(level)
+        attempts = self._count_start(key)
         if attempts.failed >= self.threshold_values["times"]:
             self._report_failures(event, attempts)
 
-    def _count_start(self, level: _Level) -> _Attempts:
+    def _count_start(self, key: _LevelKey) -> _Attempts:
         """Record that a compaction has started, and return the attempts of its level."""
-        attempts = self._attempts.get(level)
+        attempts = self._attempts.get(key)
         if attempts is None:
             attempts = _Attempts(first_ms=self.cluster.time.now_ms)
         else:
             # The previous one has started, and has not finished.
             attempts.failed += 1
-        self._attempts.set_newest(level, attempts)
+        self._attempts.set_newest(key, attempts)
         attempts.starts.append(self.cluster.time.position)
         attempts.starts = attempts.starts[-_MAX_POSITIONS:]
         return attempts
@@ -123,16 +125,15 @@ class CompactionFailing(NodeRule):
         )
 
     def process_node_end(self, node: int, reason: str) -> None:
-        # After a disconnect, the process may still run, and its compactions may still fail.
         if reason == "disconnected":
             return
-        super().process_node_end(node, reason)
+        self.cases.close_cases_of_node(node)
         for engine_node, shard, level in list(self._attempts):
             if engine_node == node:
                 del self._attempts[node, shard, level]
 
 
-class CompactionUnfinished(NodeRule):
+class CompactionUnfinished(Rule):
     """A compaction reports no progress for a long time.
 
     The condition holds for every running compaction. Each report of progress restarts the wait for a finding.
@@ -171,6 +172,5 @@ class CompactionUnfinished(NodeRule):
         self.cases.restart_condition(subject, detail, witnesses=(event.node,))
 
     def process_node_end(self, node: int, reason: str) -> None:
-        # After a disconnect the compaction may continue, and the node may report it later.
         if reason != "disconnected":
-            super().process_node_end(node, reason)
+            self.cases.close_cases_of_node(node)
