@@ -7,9 +7,9 @@ either falls behind, the engine blocks further writes: it *stalls*.
 """
 
 from collections.abc import Collection, Container
-from typing import TypeVar
+from typing import Any, TypeVar
 
-from vizd.insight.rule import Guidance, NodeRule, Subjects, Wording, after_s
+from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Wording, after_s
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
 
@@ -24,12 +24,81 @@ _COMPACTION_LASTS_MS = 600_000
 _PRESSURE_LASTS_MS = 60_000
 """A finding about write pressure needs both a stall and a high pressure within this time."""
 _NO_FLUSH = "no flush runs"
-"""The reason of a stall that only a flush can end."""
+"""The reason of a stall that only a flush can end. Such a case is recognized by this text, also after a restart."""
 
 _Engine = tuple[int, int | None]
 """The node and the shard of an engine. It is a plain tuple, because one is made for each event."""
 _Levels = TypeVar("_Levels", bound=Collection[int])
 """Some levels of an engine: a set of their numbers, or a dict with their numbers as keys."""
+
+
+class _Compactions:
+    """The compactions of all engines. A compaction *works* if it runs, and its level is not failing.
+
+    A level is *failing* if its last compaction has failed, until the next one makes progress or finishes.
+    """
+
+    def __init__(self, rule: Rule) -> None:
+        self._time = rule.cluster.time
+        self._running: Subjects[_Engine, dict[int, int]] = rule.create_subjects(
+            "running", tuple[_Engine, dict[int, int]]
+        )
+        """When each running compaction was last reported: by engine, then by level, of which there are at most 256."""
+        self._failing: Subjects[_Engine, set[int]] = rule.create_subjects("failing", tuple[_Engine, set[int]])
+        """The failing levels of each engine."""
+
+    def record(self, engine: _Engine, event: Event) -> bool:
+        """Record the start, the progress or the end of a compaction. Return whether that compaction works now."""
+        level = event.data["level"]
+        running = self._running.get(engine, {})
+        failing = self._failing.get(engine, set())
+        match event.kind:
+            case "Start":
+                # If a compaction starts before the previous one has finished, the previous one has failed.
+                if level in running:
+                    failing.add(level)
+                running[level] = self._time.now_ms
+            case "Progress":
+                failing.discard(level)
+                running[level] = self._time.now_ms
+            case "Finish":
+                failing.discard(level)
+                running.pop(level, None)
+        _store_levels(self._running, engine, running)
+        _store_levels(self._failing, engine, failing)
+        return level in running and level not in failing
+
+    def is_any_working(self, engine: _Engine) -> bool:
+        """Return whether an engine has a compaction that works, and was reported within ``_COMPACTION_LASTS_MS``."""
+        failing = self._failing.get(engine, ())
+        for level, reported_ms in self._running.get(engine, {}).items():
+            if level not in failing and self._time.now_ms - reported_ms < _COMPACTION_LASTS_MS:
+                return True
+        return False
+
+    def is_any_failing(self, engine: _Engine) -> bool:
+        """Return whether an engine has a failing level."""
+        return engine in self._failing
+
+    def forget_node(self, node: int) -> None:
+        """Forget the compactions of all engines of a node."""
+        _remove_engines(self._running, node)
+        _remove_engines(self._failing, node)
+
+
+def _store_levels(by_engine: Subjects[_Engine, _Levels], engine: _Engine, levels: _Levels) -> None:
+    """Store the levels of an engine. An engine without any needs no entry."""
+    if levels:
+        by_engine.set_newest(engine, levels)
+    else:
+        by_engine.pop(engine, None)
+
+
+def _remove_engines(by_engine: Subjects[_Engine, Any], node: int) -> None:
+    """Remove the entries of all engines of a node."""
+    for engine_node, shard in list(by_engine):
+        if engine_node == node:
+            del by_engine[node, shard]
 
 
 class StallWithoutCompaction(NodeRule):
@@ -83,12 +152,7 @@ class StallWithoutCompaction(NodeRule):
     stops_engine = True
 
     def prepare_subjects(self) -> None:
-        self._running: Subjects[_Engine, dict[int, int]] = self.create_subjects(
-            "running", tuple[_Engine, dict[int, int]]
-        )
-        """When each running compaction was last reported: by engine, then by level, of which there are at most 256."""
-        self._failing: Subjects[_Engine, set[int]] = self.create_subjects("failing", tuple[_Engine, set[int]])
-        """The levels whose last compaction has failed. The next compaction counts only once it makes progress."""
+        self._compactions = _Compactions(self)
         self._flushed_ms: Subjects[_Engine, int] = self.create_subjects("flushed_ms", tuple[_Engine, int])
         """When each engine last reported a flush."""
 
@@ -99,29 +163,9 @@ class StallWithoutCompaction(NodeRule):
         elif event.kind in ("FlushStart", "FlushComplete"):
             self._flushed_ms.set_newest(engine, self.cluster.time.now_ms)
         else:
-            self._process_compaction(engine, event)
-
-    def _process_compaction(self, engine: _Engine, event: Event) -> None:
-        level = event.data["level"]
-        running = self._running.get(engine, {})
-        failing = self._failing.get(engine, set())
-        match event.kind:
-            case "Start":
-                # If a compaction starts before the previous one has finished, the previous one has failed.
-                if level in running:
-                    failing.add(level)
-                running[level] = self.cluster.time.now_ms
-            case "Progress":
-                failing.discard(level)
-                running[level] = self.cluster.time.now_ms
-            case "Finish":
-                failing.discard(level)
-                running.pop(level, None)
-        _store_levels(self._running, engine, running)
-        _store_levels(self._failing, engine, failing)
-        is_working = level in running and level not in failing
-        if is_working and not self._waits_for_flush(event):
-            self.cases.end_condition(event.engine_subject)
+            is_working = self._compactions.record(engine, event)
+            if is_working and not self._waits_for_flush(event):
+                self.cases.end_condition(event.engine_subject)
 
     def _waits_for_flush(self, event: Event) -> bool:
         """Return whether the engine of an event has a stall that no compaction can end."""
@@ -132,55 +176,37 @@ class StallWithoutCompaction(NodeRule):
         """Report the condition for a stalled engine, or end it if the flush or compaction that it needs is running."""
         files = event.data["file_count"]
         allowed = event.data["threshold"]
+        needs_flush = files < allowed
+        is_worked_on = self._is_flushing(engine) if needs_flush else self._compactions.is_any_working(engine)
+        if is_worked_on:
+            self.cases.end_condition(event.engine_subject)
+            return
         where = self.cluster.engine_text(event)
-        if files < allowed:
-            is_worked_on = self._is_flushing(engine)
+        if needs_flush:
             reason = _NO_FLUSH
             level_0 = f"Level 0 is not the cause: it has {files} files, and {allowed} are allowed."
             detail = f"Writes to {where} stall, and {reason}. {level_0}"
         else:
-            is_worked_on = self._is_compacting(engine)
-            reason = "its compactions fail" if engine in self._failing else "no compaction runs"
+            reason = "its compactions fail" if self._compactions.is_any_failing(engine) else "no compaction runs"
             detail = f"Writes to {where} stall: {files} files in level 0, {allowed} are allowed, and {reason}."
-        if is_worked_on:
-            self.cases.end_condition(event.engine_subject)
-        else:
-            self.cases.report_condition(
-                event.engine_subject,
-                detail,
-                values={"reason": reason},
-                witnesses=(event.node,),
-                lapses_after_ms=_STALL_LASTS_MS,
-            )
+        self.cases.report_condition(
+            event.engine_subject,
+            detail,
+            values={"reason": reason},
+            witnesses=(event.node,),
+            lapses_after_ms=_STALL_LASTS_MS,
+        )
 
     def _is_flushing(self, engine: _Engine) -> bool:
         flushed_ms = self._flushed_ms.get(engine)
         return flushed_ms is not None and self.cluster.time.now_ms - flushed_ms < _FLUSH_LASTS_MS
 
-    def _is_compacting(self, engine: _Engine) -> bool:
-        failing = self._failing.get(engine, ())
-        for level, reported_ms in self._running.get(engine, {}).items():
-            if level not in failing and self.cluster.time.now_ms - reported_ms < _COMPACTION_LASTS_MS:
-                return True
-        return False
-
     def process_node_end(self, node: int, reason: str) -> None:
         super().process_node_end(node, reason)
-        # After a disconnect the process may still run, so what is known about its compactions stays.
-        if reason == "disconnected":
-            return
-        for by_engine in (self._running, self._failing, self._flushed_ms):
-            for engine_node, shard in list(by_engine):
-                if engine_node == node:
-                    del by_engine[node, shard]
-
-
-def _store_levels(by_engine: Subjects[_Engine, _Levels], engine: _Engine, levels: _Levels) -> None:
-    """Store the levels of an engine. An engine without any needs no entry."""
-    if levels:
-        by_engine.set_newest(engine, levels)
-    else:
-        by_engine.pop(engine, None)
+        # After a disconnect the process may still run, so what is known about its compactions and flushes stays.
+        if reason != "disconnected":
+            self._compactions.forget_node(node)
+            _remove_engines(self._flushed_ms, node)
 
 
 class WritePressure(NodeRule):
