@@ -162,9 +162,11 @@ class Cases:
         self._schedule = Schedule[Case](before_change=lambda case: self._cases.get(case.key))
 
     def __len__(self) -> int:
+        """Return the number of cases, with or without a finding. So ``if cases`` asks whether there are any."""
         return len(self._cases)
 
     def __contains__(self, subject: Mapping[str, Any]) -> bool:
+        """Return whether a subject has a case, with or without a finding."""
         return _key(subject) in self._cases
 
     def get(self, subject: Mapping[str, Any]) -> Case | None:
@@ -302,7 +304,7 @@ class Cases:
         return list(self._waiting)
 
     def restore(self, cases: Iterable[tuple[str, Case]], open_keys: Iterable[str], waiting_keys: Iterable[str]) -> None:
-        """Restore the cases from a keyframe.
+        """Restore the cases from a keyframe. There must be no cases yet.
 
         :raises LookupError: a key belongs to none of the cases.
         """

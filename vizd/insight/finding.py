@@ -141,7 +141,10 @@ class FindingStore:
         self.restore(self.change_count, kept)
 
     def trim(self, before_ms: int) -> None:
-        """Remove closed findings in the order in which they closed, up to the first that lasted until ``before_ms``."""
+        """Remove closed findings that ended before ``before_ms``.
+
+        They are checked in the order in which they closed, and the first one that has to stay ends the search.
+        """
         while self._closed:
             oldest = next(iter(self._closed.values()))
             if oldest.last_ms >= before_ms:

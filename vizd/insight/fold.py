@@ -166,11 +166,11 @@ class Insight:
     # Keyframes.
 
     def keyframe(self) -> Iterator[bytes]:
-        """Return the current state as the pieces of a keyframe. ``fold`` may be called before all of them are read."""
+        """Return the pieces of a keyframe of the rules and of ``cluster``. ``fold`` may run before all are read."""
         return keyframe_pieces(self._cluster, self._finding_store, self._rules, self._seen_inputs)
 
     def restore(self, pieces: Iterable[bytes]) -> None:
-        """Restore the state from a keyframe.
+        """Restore the rules and ``cluster`` from a keyframe. Neither may have folded a window yet.
 
         The state of a rule that is disabled now is ignored. A rule that the keyframe lacks starts without state.
 

@@ -4,7 +4,8 @@ A keyframe is the saved state at one position of the log, from which a daemon co
 small *pieces*, so that writing it never blocks for long. This part has a header, then the evidence of ``Cluster``, then
 the findings, and then the cases and the memory of each rule.
 
-The structs are the stored format: their tags, and the names and the order of their fields, must stay.
+The structs are the stored format. Their tags and the order of their fields must stay, and so must the names of the
+fields of ``Evidence``, which is not stored as an array.
 """
 
 from collections.abc import Iterable, Iterator, Sequence

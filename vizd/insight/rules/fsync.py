@@ -65,6 +65,7 @@ class FsyncStopped(NodeRule):
                 # The time in which the node was not up does not count.
                 since_ms = max(disk.fsync_ms, cluster.statuses.nodes[node].changed_ms)
                 self.cases.report_condition(subject, detail, witnesses=(node,), since_ms=since_ms)
+            # Usually no node has a case, and there is nothing to end.
             elif self.cases:
                 self._end_case(node, disk.fsync_ms)
 

@@ -1,6 +1,7 @@
 """Rules about the streams of nodes: nodes that are disconnected, lose events or have a wrong clock, and a late daemon.
 
-These rules read no events. Their evidence comes from marks: the log's notes on the stream of each publisher.
+These rules read no events. They read marks, which are the log's notes on the stream of each publisher, or what the
+verdicts have concluded from the marks.
 
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """

@@ -16,8 +16,8 @@ from vizd.verdicts.status import NEVER_OPENED, TALKING
 __all__ = ["WatchFailing"]
 
 _UNUSUAL_CHARACTER = re.compile(r"[^\w ,.:/()\[\]'-]", re.ASCII)
-"""Matches a character that the watcher never sends. Any publisher can send these events, and their texts become part
-of sentences for operators, so such characters are replaced."""
+"""Matches a character that the watcher's own sentences do not need. Any publisher can send these events, and their
+texts become part of sentences for operators, so such characters are replaced."""
 _LAPSES_AFTER_MS = 45_000
 """A finding closes if its trouble is not reported again for this time. That is longer than the watcher's interval for
 repeating it, plus a request to the node that runs into all timeouts."""
