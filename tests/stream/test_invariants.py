@@ -22,7 +22,7 @@ from tests.support.stream.reference_filter import passes
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import PageLimits, Position, WindowDraft
 from vizd.state.newest.projection import Projection
-from vizd.stream import head_reader, live, snapshot, state_scan
+from vizd.stream import head_reader, live, pending_state, snapshot, state_scan
 from vizd.stream import history as history_module
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
@@ -690,6 +690,6 @@ class RandomClientTests(SynchronousTestCase):
         self.patch(head_reader, "MAX_EVENTS", MERGED_EVENTS)
         self.patch(live, "CATCH_UP_WINDOWS", PAGE_WINDOWS)
         self.patch(head_reader, "NEAR_WINDOWS", NEAR_WINDOWS)
-        self.patch(live, "MAX_STATE_DELAY_MS", MAX_HELD_UP_MS)
+        self.patch(pending_state, "MAX_STATE_DELAY_MS", MAX_HELD_UP_MS)
         self.patch(history_module, "PAGE_LIMITS", PageLimits(windows=PAGE_WINDOWS, scanned=9))
         run_state_machine_as_test(AnyClient, settings=examples(37, steps=40))

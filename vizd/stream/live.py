@@ -11,7 +11,7 @@ Events that the client has not read stay in the log. If they are deleted, or the
 receives a ``gap``. A page that was read can be dropped at any time, because the position changes only when it is sent.
 
 The state is the newest event of each key. A client can have it sent at the start, after a gap, and with a new filter.
-Live events wait until it is complete, unless it is postponed: see ``MAX_STATE_DELAY_MS``.
+Live events wait until it is complete, unless it is postponed: see ``pending_state``.
 """
 
 from collections import Counter
@@ -30,6 +30,7 @@ from vizd.stream.head_reader import HeadReader
 from vizd.stream.history import PageRequest, ReadRequest
 from vizd.stream.interfaces import ICursor, IEncoder, StreamStart
 from vizd.stream.lag_limit import LagLimit
+from vizd.stream.pending_state import PendingState, StateScope
 from vizd.stream.position import parse_and_check_against_log
 from vizd.stream.snapshot import Snapshot, StateRequest
 
@@ -37,10 +38,6 @@ __all__ = ["CATCH_UP_WINDOWS", "MAX_LAG_MS", "LiveCursor"]
 
 MAX_LAG_MS = 10_000
 """How far a client may be behind the head, unless it chooses another ``max_lag_ms``."""
-MAX_STATE_DELAY_MS = 1_000
-"""How long live events may wait for states, by the log's time. Each change of the filter restarts an incomplete state,
-so frequent changes could stop the live events for good. After this time, the next change postpones its state: first
-the live events are sent up to the head, or one page of them."""
 
 CATCH_UP_WINDOWS = 100
 """The maximum of windows in a page for a client that is further behind. A page becomes one message."""
@@ -49,26 +46,6 @@ CATCH_UP_BYTES = {"json": 640 << 10, "messagepack": 96 << 10}
 that: JSON is only copied, and MessagePack has to be made from it."""
 FILTERED_CATCH_UP_BYTES = {"json": 384 << 10, "messagepack": 128 << 10}
 """The same with a filter, which has to split the JSON into events."""
-
-
-class _StateScope(NamedTuple):
-    """Which part of the state a client is to receive.
-
-    :ivar changed_after_ms: only the keys that have changed since this time; ``None``: all keys.
-    """
-
-    state_request: StateRequest
-    changed_after_ms: int | None = None
-
-
-_NO_STATE = _StateScope(StateRequest.NONE)
-
-
-class _PostponedState(NamedTuple):
-    """A state that is sent after the live stream has continued from ``position``."""
-
-    scope: _StateScope
-    position: Position
 
 
 class _Skip(NamedTuple):
@@ -107,18 +84,13 @@ class LiveCursor:
         self.gaps: Counter[str] = Counter()
         self._log = log
         self._stalling = as_stalling(log)
-        self._view = view
         self._frames = frames
         self._encoder = encoder
         self._reader = HeadReader(log, frames, encoder, event_filter, position=log.head, interval_ms=interval_ms)
         if max_lag_ms:
             max_lag_ms += interval_ms
         self._lag_limit = LagLimit(max_lag_ms)
-        # A state is either being sent or postponed, never both.
-        self._snapshot: Snapshot | None = None
-        self._postponed: _PostponedState | None = None
-        # The head at the time when live events started to wait for a state.
-        self._delayed_since: Position | None = None
+        self._state = PendingState(log, view, frames, encoder, self._reader)
         # The result of the last read: a page, or the position after windows that can't be read.
         self._unsent_page: EncodedPage | None = None
         self._after_damage: Position | None = None
@@ -140,11 +112,11 @@ class LiveCursor:
     def start_at(self, position_text: str | None, now_ms: float) -> StreamStart:
         gap = None
         if position_text is None:
-            self._start_state(_StateScope(self.state_request))
+            self._state.start(StateScope(self.state_request))
         else:
             gap = self._resume_at(position_text)
         self._reader.record_position_sent(now_ms)
-        if gap or self._snapshot:
+        if gap or self._state.snapshot:
             return StreamStart(position_text=None, gap=gap)
         return StreamStart(self._frames.position_text(self.position))
 
@@ -156,7 +128,7 @@ class LiveCursor:
             return self._report_gap(restart_gap(self._log))
         self._reader.position = parsed.position
         if parsed.is_before_state:
-            self._start_state(_StateScope(self.explicit_state_request))
+            self._state.start(StateScope(self.explicit_state_request))
         gap = None
         if self.position.seq < self._log.oldest.seq:
             gap = self._skip_to(self._log.oldest, "trimmed")
@@ -167,18 +139,21 @@ class LiveCursor:
         """Replace the filter. A state that is not complete starts again under the new one."""
         self._reader.filter = event_filter
         self._unsent_page = None
-        scope = _StateScope(self.explicit_state_request) if with_state else self._pending_state
-        if scope.state_request is not StateRequest.NONE and self._has_waited_too_long():
-            self._postpone_state(scope)
+        if not (with_state or self._state.is_pending):
+            return
+        scope = StateScope(self.explicit_state_request) if with_state else self._state.scope
+        if self._state.has_delayed_too_long and not self.is_paused:
+            self._state.postpone(scope)
+            self._lag_limit.start_catching_up(self.lag_ms())
         else:
-            self._start_state(scope)
+            self._state.restart(scope)
 
     def pause(self) -> None:
         """Pause the live events. A state is still sent, and a postponed one starts now."""
         self.is_paused = True
         self._unsent_page = None
-        if self._postponed:
-            self._start_state(self._postponed.scope)
+        if self._state.postponed_at:
+            self._state.restart(self._state.scope)
 
     def resume(self, *, catch_up: bool) -> Frame | None:
         if not self.is_paused:
@@ -197,11 +172,11 @@ class LiveCursor:
     # Sending.
 
     def due_in_ms(self, now_ms: float) -> float | None:
-        if self._snapshot:
-            return 0 if self._snapshot.is_due() else None
+        if self._state.snapshot:
+            return 0 if self._state.snapshot.is_due() else None
         if self.is_paused:
             return None
-        if self._unsent_page is not None or self._is_postponed_state_due or self._required_skip() is not None:
+        if self._unsent_page is not None or self._state.is_postponement_over or self._required_skip() is not None:
             return 0
         if not self._reader.is_near:
             return None
@@ -211,7 +186,7 @@ class LiveCursor:
         self._reader.interval_ms = 0
 
     def shared_reader(self) -> HeadReader | None:
-        has_own_messages = self._snapshot or self._postponed or self._unsent_page
+        has_own_messages = self._state.snapshot or self._state.postponed_at or self._unsent_page
         if has_own_messages or self.is_paused or self._lag_limit.is_catching_up:
             return None
         if not self._reader.is_at_head or self._reader.has_provisional_windows:
@@ -219,8 +194,8 @@ class LiveCursor:
         return self._reader
 
     def pull(self, now_ms: float) -> Frame | None:
-        if self._snapshot:
-            return self._pull_state(self._snapshot, now_ms)
+        if self._state.snapshot:
+            return self._pull_state(self._state.snapshot, now_ms)
         if self.is_paused:
             return None
 
@@ -240,53 +215,16 @@ class LiveCursor:
             frame = self._reader.pull_position(now_ms)
 
         self._record_lag()
-        if self._postponed and self._is_postponed_state_due:
-            self._delayed_since = None
-            self._start_state(self._postponed.scope)
+        if self._state.postponed_at and self._state.is_postponement_over:
+            self._state.start(self._state.scope)
         return frame
 
     # The state.
 
-    @property
-    def _pending_state(self) -> _StateScope:
-        """The state that was requested and is not complete."""
-        if self._postponed:
-            return self._postponed.scope
-        if self._snapshot:
-            return _StateScope(self._snapshot.state_request, self._snapshot.changed_after_ms)
-        return _NO_STATE
-
-    def _start_state(self, scope: _StateScope) -> None:
-        """Start to send the state as of the position, before later events. ``StateRequest.NONE`` cancels it."""
-        previous_view = self._snapshot.view if self._snapshot else None
-        self._snapshot = None
-        self._postponed = None
-        self._reader.is_before_state = False
-        if scope.state_request is StateRequest.NONE:
-            return
-
-        if self._delayed_since is None:
-            self._delayed_since = self._log.head
-        self._snapshot = Snapshot(
-            position=self.position,
-            event_filter=self.filter,
-            state_request=scope.state_request,
-            encoder=self._encoder,
-            frames=self._frames,
-            changed_after_ms=scope.changed_after_ms,
-        )
-        # Two views are at hand: that of the replaced snapshot, and that of the head. If neither is of this position,
-        # the snapshot requests one, which has to be computed from the log.
-        for view in (previous_view, self._view()):
-            if view and view.position.seq == self.position.seq:
-                self._snapshot.set_view(view)
-                break
-
     def _pull_state(self, snapshot: Snapshot, now_ms: float) -> Frame | None:
         frame = snapshot.pull()
         if snapshot.ended:
-            self._snapshot = None
-            self._delayed_since = None
+            self._state.clear()
             # Events that arrive while the state is sent are no reason for a gap.
             self._lag_limit.start_catching_up(self.lag_ms())
             self._reader.record_position_sent(now_ms)
@@ -296,36 +234,14 @@ class LiveCursor:
         """Continue at the head, because the state at the position is no longer available; return the ``gap``."""
         gap = self._skip_to(self._log.head, "trimmed")
         if gap is None:
-            self._snapshot = None
-            self._delayed_since = None
+            self._state.clear()
         return gap
-
-    def _has_waited_too_long(self) -> bool:
-        """Return whether live events have waited for a state for more than ``MAX_STATE_DELAY_MS``."""
-        if self._delayed_since is None or self.is_paused or self._reader.is_at_head:
-            return False
-        delay_ms = (self._log.head.end_ms or 0) - (self._delayed_since.end_ms or 0)
-        return delay_ms > MAX_STATE_DELAY_MS
-
-    def _postpone_state(self, scope: _StateScope) -> None:
-        """Send a part of the live stream before the state."""
-        self._snapshot = None
-        self._postponed = _PostponedState(scope, self.position)
-        self._reader.is_before_state = True
-        self._lag_limit.start_catching_up(self.lag_ms())
-
-    @property
-    def _is_postponed_state_due(self) -> bool:
-        """Whether the postponed state is next: live events were sent and, near the head, all of them."""
-        if self._postponed is None or self.position.seq == self._postponed.position.seq:
-            return False
-        return self._reader.is_at_head or not self._reader.is_near
 
     # Pages, further behind the head.
 
     def next_request(self) -> ReadRequest | None:
-        if self._snapshot:
-            return self._snapshot.next_request()
+        if self._state.snapshot:
+            return self._state.snapshot.next_request()
         if self.is_paused or self._unsent_page or self._reader.is_near:
             return None
         bytes_by_encoding = CATCH_UP_BYTES if self.filter.matches_all else FILTERED_CATCH_UP_BYTES
@@ -396,7 +312,7 @@ class LiveCursor:
         return max(0, (self._log.head.end_ms or 0) - waiting_since_ms)
 
     def _record_lag(self) -> None:
-        if self._lag_limit.is_catching_up and not self._snapshot:
+        if self._lag_limit.is_catching_up and not self._state.snapshot:
             self._lag_limit.record_lag(self.lag_ms())
 
     # Gaps.
@@ -425,24 +341,22 @@ class LiveCursor:
         if gap.events or reason == "trimmed":
             return self._report_gap(gap)
         # The state starts again at the new position, because the log may no longer have it for the old one.
-        if self._snapshot:
-            self._start_state(self._pending_state)
+        if self._state.snapshot:
+            self._state.restart(self._state.scope)
         return None
 
     def _report_gap(self, gap: Gap) -> Frame:
         """Count a gap that ends at the position, start the state that follows it, and return its frame."""
         self.gaps[gap.reason] += 1
         self._reader.record_position_known()
-        self._delayed_since = None
-        self._start_state(self._state_after(gap))
-        position_text = self._frames.position_text(self.position, is_before_state=self._snapshot is not None)
+        self._state.start(self._state_after(gap))
+        position_text = self._frames.position_text(self.position, is_before_state=self._state.is_pending)
         return make_gap_message(gap, position_text, self._encoder)
 
-    def _state_after(self, gap: Gap) -> _StateScope:
+    def _state_after(self, gap: Gap) -> StateScope:
         # A state that was requested before the gap is still sent.
-        pending = self._pending_state
-        if pending.state_request is not StateRequest.NONE:
-            return pending
+        if self._state.is_pending:
+            return self._state.scope
         if self.state_request is StateRequest.ONCE:
-            return _StateScope(self.state_request, changed_after_ms=gap.from_ms)
-        return _StateScope(self.state_request)
+            return StateScope(self.state_request, changed_after_ms=gap.from_ms)
+        return StateScope(self.state_request)

@@ -81,8 +81,6 @@ class Scanner(Protocol):
 class Snapshot:
     """One state for one client.
 
-    :ivar state_request: how much of it was requested.
-    :ivar changed_after_ms: only keys that have changed in windows that ended later are sent; ``None``: all keys.
     :ivar view: the state; ``None``: it is not available yet.
     :ivar ended: all messages were pulled.
     """
@@ -99,13 +97,15 @@ class Snapshot:
         in_history: bool = False,
     ) -> None:
         """
+        :param state_request: how much of the state is sent.
+        :param changed_after_ms: only keys that have changed in windows that ended later are sent; ``None``: all keys.
         :param in_history: the state belongs to a history. Its messages have no position, because a position is where
             the live stream resumes.
         """
-        self.state_request = state_request
-        self.changed_after_ms = changed_after_ms
         self.view: View | None = None
         self.ended = False
+        self._state_request = state_request
+        self._changed_after_ms = changed_after_ms
         self._position = position
         self._filter = event_filter
         self._encoder = encoder
@@ -125,7 +125,7 @@ class Snapshot:
     def set_view(self, view: View) -> None:
         """Set the state at the position."""
         self.view = view
-        self._scan = OrderedStateScan(view, self._filter, self.state_request.max_events, self.changed_after_ms)
+        self._scan = OrderedStateScan(view, self._filter, self._state_request.max_events, self._changed_after_ms)
 
     def scan_entries(self) -> None:
         """Do one step of the scan. It ends early once a batch is due."""
@@ -169,8 +169,8 @@ class Snapshot:
             self._filter,
             self._encoder.name,
             self._position.seq,
-            self.state_request,
-            self.changed_after_ms,
+            self._state_request,
+            self._changed_after_ms,
             self._batch_count,
             self._in_history,
         )
