@@ -23,7 +23,7 @@ class InitialStateTests(StreamCase):
     """The part of the state that is sent before the live stream."""
 
     def first(self, kbps: int = 20, most: int = ALL, encoder: Any = JSON, **limits: list[int]) -> InitialState:
-        self.budget = ClientBudget(kbps / STATE_BUDGET_SHARE, 0)
+        self.budget = ClientBudget(kbps / STATE_BUDGET_SHARE)
         self.unsent = UnsentState(self.log.epoch, is_in_positions=False)
         view = self.projection.view()
         return InitialState(view, Filter.of(**limits), most, encoder, self.budget, self.unsent)

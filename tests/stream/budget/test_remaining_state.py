@@ -22,7 +22,7 @@ class RemainingStateTests(StreamCase):
 
     def rest(self, kbps: int = 20, since: Position | None = None) -> RemainingState:
         """Return the rest of the whole state, or the changes after ``since``."""
-        budget = ClientBudget(kbps / STATE_BUDGET_SHARE, self.now_ms)
+        budget = ClientBudget(kbps / STATE_BUDGET_SHARE)
         self.position = self.log.head
         self.unsent = UnsentState(self.log.epoch, is_in_positions=True)
         self.unsent.needs_remaining_state = since is None

@@ -54,14 +54,15 @@ class _Entry(NamedTuple):
 class ByteBudget:
     """A budget, its credit, and what was sent recently. ``now_ms`` is always the time by a monotonic clock."""
 
-    def __init__(self, kbps: float, now_ms: float) -> None:
+    def __init__(self, kbps: float) -> None:
         """
         :param kbps: kilobits (of 1000 bits) a second of WebSocket payload.
         """
         self._bytes_per_ms = kbps / 8
         self._max_credit_bytes = max_credit_bytes(kbps)
         self._credit_bytes = self._max_credit_bytes
-        self._as_of_ms = now_ms
+        # The credit starts at its maximum, so the time before the first use adds nothing.
+        self._as_of_ms = 0.0
         self._recent_entries: deque[_Entry] = deque()
         self._recent_bytes = 0
 

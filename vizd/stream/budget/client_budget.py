@@ -26,17 +26,17 @@ class ClientBudget:
     :ivar is_enforced_by_stream: the client receives only its stream, so its frames need not be recorded.
     """
 
-    def __init__(self, kbps: float, now_ms: float) -> None:
+    def __init__(self, kbps: float) -> None:
         state_kbps = kbps * STATE_BUDGET_SHARE
         self.allows_remaining_state = state_kbps >= MIN_STATE_KBPS
         self.min_state_batch_bytes = min_batch_bytes(state_kbps)
         self.previous_stream_budget: ByteBudget | None = None
         self.is_enforced_by_stream = False
         # Frames beside the stream are charged to both budgets, those of the stream only to the total.
-        self._state = ByteBudget(state_kbps, now_ms)
-        self._total = ByteBudget(kbps, now_ms)
+        self._state = ByteBudget(state_kbps)
+        self._total = ByteBudget(kbps)
         # Until this time, the stream alone could exceed the budget.
-        self._record_until_ms = now_ms
+        self._record_until_ms = -math.inf
 
     def max_frame_bytes(self, now_ms: float) -> float:
         """Return the size of the largest frame that need not wait."""

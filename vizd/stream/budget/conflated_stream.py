@@ -122,7 +122,7 @@ class ConflatedStream:
         self._on_left = on_left
 
         self._kbps = kbps
-        self._budget = previous_budget.copy() if previous_budget else ByteBudget(kbps, now_ms)
+        self._budget = previous_budget.copy() if previous_budget else ByteBudget(kbps)
         self._min_batch_bytes = min_batch_bytes(kbps)
         self._empty_batch_bytes = _measure_empty_batch(source, encoder)
 

@@ -81,8 +81,7 @@ class BudgetCursor:
         self._position = log.head
         self._position_sent_ms = 0.0
         self._is_shutting_down = False
-        # ``start_at`` replaces this budget when the time is known.
-        self._budget = ClientBudget(kbps, now_ms=0)
+        self._budget = ClientBudget(kbps)
         self._unsent = UnsentState(log.epoch, is_in_positions=state_request is StateRequest.NONE)
         self._request_state()
         # Behind the head.
@@ -105,7 +104,6 @@ class BudgetCursor:
 
     def start_at(self, position_text: str | None, now_ms: float) -> StreamStart:
         self._position_sent_ms = now_ms
-        self._budget = ClientBudget(self.kbps, now_ms)
         if position_text is not None:
             gap = self._resume_at(position_text)
             if gap:
