@@ -28,12 +28,10 @@ from vizd.stream.budget.client_budget import ClientBudget
 from vizd.stream.budget.conflated_stream import CHECK_INTERVAL_MS, ConflatedStreams
 from vizd.stream.budget.initial_state import InitialState
 from vizd.stream.budget.remaining_state import RemainingState
-from vizd.stream.budget.source import CatchUpStep
 from vizd.stream.budget.unsent_state import UnsentState
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, make_gap_message
 from vizd.stream.gaps import SkipReason, restart_gap, skipped_gap
-from vizd.stream.head_reader import NEAR_WINDOWS
 from vizd.stream.history import PageRequest
 from vizd.stream.interfaces import ICursor, IEncoder, StreamStart, TooFarBehind
 from vizd.stream.live import CATCH_UP_WINDOWS
@@ -239,16 +237,11 @@ class BudgetCursor:
         return self.position.seq < self._log.oldest.seq
 
     @property
-    def _is_near(self) -> bool:
-        """Whether the windows up to the head are few, and in memory."""
-        return self.position.seq >= max(self._log.tail.seq, self._log.head.seq - NEAR_WINDOWS)
-
-    @property
     def _needs_page(self) -> bool:
         """Whether the next windows have to be read from the log, because no step over them is at hand."""
-        if self._catch_up_reader.steps or self._is_near:
+        if self._catch_up_reader.steps:
             return False
-        return self._source.cached_step(self.position, self.filter) is None
+        return not self._source.has_steps_at_hand(self.position, self.filter)
 
     def _pull_behind_head(self, now_ms: float) -> Frame | None:
         """Return the next message on the way to the head. Once there, start the state or join the stream."""
@@ -259,44 +252,28 @@ class BudgetCursor:
         if self._needs_page:
             return None
 
-        reader = self._catch_up_reader
-        if not reader.steps:
-            reader.steps += self._next_steps()
-        self._position, frame = reader.read_message(self.position)
-        is_at_head = self.position.seq >= self._log.head.seq
-        if frame is None and is_at_head:
-            frame = reader.pull_counts(self.position, self._budget.max_frame_bytes(now_ms))
+        frame = self._make_catch_up_batch(now_ms)
         if frame is not None:
             self._budget.spend_on_catching_up(len(frame.payload), now_ms)
             return frame
 
-        has_caught_up = is_at_head and reader.unreported_since is None
+        has_caught_up = self._position.seq >= self._log.head.seq and self._catch_up_reader.unreported_since is None
         if not has_caught_up:
             return None
         if self._unsent.needs_whole_state:
             return self._pull_initial_state(self._start_initial_state(), now_ms)
         return self._pull_from_stream(self._join_stream(now_ms), now_ms)
 
-    def _next_steps(self) -> list[CatchUpStep]:
-        """Return the steps that need no read: all up to the head if it is near, else those of other clients."""
-        position = self.position
-        if self._is_near:
-            windows = []
-            while window := self._log.window_after(position):
-                windows.append(window)
-                position = window.position
-            page = Page(gap=None, windows=windows, position=position)
-            return self._source.make_steps(self.position, page, self.filter)
-
-        steps: list[CatchUpStep] = []
-        # With the limit of a page, this takes no longer than a read.
-        while len(steps) < PAGE_LIMITS.scanned:
-            step = self._source.cached_step(position, self.filter)
-            if step is None:
-                break
-            steps.append(step)
-            position = step.position
-        return steps
+    def _make_catch_up_batch(self, now_ms: float) -> Frame | None:
+        """Advance over the next steps. Return their transitions or, at the head, the counts if they fit the budget."""
+        reader = self._catch_up_reader
+        if not reader.steps:
+            # With the limit of a page, this takes no longer than a read.
+            reader.steps += self._source.steps_at_hand(self._position, self.filter, max_cached=PAGE_LIMITS.scanned)
+        self._position, frame = reader.read_message(self._position)
+        if frame is None and self._position.seq >= self._log.head.seq:
+            return reader.pull_counts(self._position, self._budget.max_frame_bytes(now_ms))
+        return frame
 
     # The state at the head.
 

@@ -16,6 +16,7 @@ from vizd.state.newest.view import View
 from vizd.stream.budget.window_digest import WindowClasses, WindowDigest
 from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache
+from vizd.stream.head_reader import NEAR_WINDOWS
 from vizd.util.bounded import BoundedCache
 
 __all__ = ["CatchUpStep", "ConflationSource"]
@@ -120,6 +121,34 @@ class ConflationSource:
         """
         key = event_filter, start.seq
         return self._steps.get(key) or self._live_steps.get(key)
+
+    def has_steps_at_hand(self, start: Position, event_filter: Filter) -> bool:
+        """Return whether a reader at ``start`` can continue with ``steps_at_hand``, and needs no page."""
+        return self._is_near_head(start) or self.cached_step(start, event_filter) is not None
+
+    def steps_at_hand(self, start: Position, event_filter: Filter, max_cached: int) -> list[CatchUpStep]:
+        """Return the steps that need no read: all up to a near head, or else up to ``max_cached`` cached ones."""
+        position = start
+        if self._is_near_head(start):
+            windows = []
+            while window := self.log.window_after(position):
+                windows.append(window)
+                position = window.position
+            page = Page(gap=None, windows=windows, position=position)
+            return self.make_steps(start, page, event_filter)
+
+        steps: list[CatchUpStep] = []
+        while len(steps) < max_cached:
+            step = self.cached_step(position, event_filter)
+            if step is None:
+                break
+            steps.append(step)
+            position = step.position
+        return steps
+
+    def _is_near_head(self, position: Position) -> bool:
+        """Return whether the windows from ``position`` up to the head are few, and in memory."""
+        return position.seq >= max(self.log.tail.seq, self.log.head.seq - NEAR_WINDOWS)
 
     def store_live_step(self, window: Window, event_filter: Filter, digest: WindowDigest | None) -> None:
         """Keep the step over a window that a stream has read.
