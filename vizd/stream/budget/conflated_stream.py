@@ -102,7 +102,7 @@ class ConflatedStream:
         now_ms: float,
         previous_budget: ByteBudget | None,
         max_waiting_keys: Callable[[], int],
-        on_left: Callable[["ConflatedStream"], None],
+        on_left: Callable[[], object],
     ) -> None:
         """
         :param interval_ms: at most one batch is made in each interval of this length; 0: no limit.
@@ -171,7 +171,7 @@ class ConflatedStream:
         """Remove a reader."""
         self.reader_count -= 1
         if not self.reader_count:
-            self._on_left(self)
+            self._on_left()
 
     def copy_budget(self) -> ByteBudget:
         """Return a copy of the budget for a reader that leaves, at the full rate even if a share is reserved."""
@@ -333,12 +333,13 @@ class ConflatedStreams:
     """The streams of one daemon. A stream without readers is removed.
 
     :ivar source: what they read from.
-    :ivar on_created: called when there is a new stream.
+    :ivar on_created: called when there is a new stream. ``BudgetWaker`` sets it, to run its timer only while there are
+        streams. ``None``: there is no such timer, and the caller has to pull the waiting events by itself.
     """
 
     def __init__(self, source: ConflationSource) -> None:
         self.source = source
-        self.on_created: Callable[[], object] = lambda: None
+        self.on_created: Callable[[], object] | None = None
         self._streams: dict[tuple[Filter, str, int, int], ConflatedStream] = {}
 
     def __len__(self) -> int:
@@ -382,11 +383,9 @@ class ConflatedStreams:
                 now_ms=now_ms,
                 previous_budget=previous_budget,
                 max_waiting_keys=lambda: self.max_waiting_keys,
-                on_left=self._remove_stream,
+                on_left=lambda: self._streams.pop(key),
             )
             self._streams[key] = stream
-            self.on_created()
+            if self.on_created is not None:
+                self.on_created()
         return stream
-
-    def _remove_stream(self, unused: ConflatedStream) -> None:
-        self._streams = {key: stream for key, stream in self._streams.items() if stream is not unused}
