@@ -143,7 +143,7 @@ class HeadReader:
         if not self.is_near:
             raise TooFarBehind(f"window {self.position.seq + 1} is no longer near the head")
         wait_ms = self.due_in_ms(now_ms)
-        # ``None`` means that there is no window to read; then no batch is made below.
+        # The batch waits for the next interval. With ``None`` there is no new window, so no batch is made below either.
         if wait_ms:
             return self.pull_position(now_ms)
 
