@@ -146,7 +146,7 @@ class SwimFlapping(Rule):
         event_types="swim",
     )
     opens_when = "A node was suspected `times` times within `within_s`, and the same process was alive in between."
-    closes_when = "The node is not suspected for `within_s`; or it leaves or restarts."
+    closes_when = "That has not happened again for `within_s`; or the node leaves or restarts."
     limitations = "Lost suspicions are not counted."
     kinds = ("Swim.Alive", "Swim.Suspect", "Swim.Confirm", "Swim.Leave")
     inputs = ("Swim", "Watch.Peer")
