@@ -3,7 +3,8 @@
 By default, a cluster has three nodes and 12 shards. Node 1 leads shard 0, node 2 leads shard 1, and so on in turn.
 """
 
-from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
+from tests.support.folds.restored import Keyframes, fold
+from tests.support.folds.scripted_cluster import HOUR_MS, ScriptedCluster, ScriptedTests
 from vizd.insight.thresholds import Thresholds, parse_thresholds
 from vizd.verdicts.shards import Shards
 
@@ -213,6 +214,20 @@ class WritesTests(ShardTests):
         cluster.write(2, 1, 2, 3)
         self.assertEqual(cluster.said(), "All 3 nodes are up, all 12 shards take writes.")
         self.assertEqual(cluster.steps()[-1], "Fsyncs continued on nodes 2 and 3.")
+
+    def test_a_stall_is_forgotten_if_its_rule_is_disabled_at_a_restart(self) -> None:
+        cluster = self.cluster
+        for _ in range(30):
+            cluster.send(cluster.event("Lsm.L0Stall", 2, node=2, owner=1, file_count=9, threshold=4))
+            cluster.wait(1)
+        self.assertEqual(cluster.statuses.shards[1].writes_reason, "stalled")
+        keyframes = Keyframes(alone=True)
+        keyframes.draw(cluster.windows[-1].position, cluster.folds)
+        keyframes.make_all()
+        restored, _ = keyframes.restored(parse_thresholds('{"stall-without-compaction": {"enabled": false}}'))
+        cluster.send()
+        fold(restored, cluster.windows[-1], HOUR_MS)
+        self.assertEqual(restored.cluster.statuses.shards[1].writes_reason, "majority")
 
 
 class ReplicaTests(ShardTests):

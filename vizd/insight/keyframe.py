@@ -244,6 +244,9 @@ def restore_stored(stored: StoredInsight, cluster: Cluster, store: FindingStore,
     if not stored_rules.issuperset(rule_states):
         cluster.members.reconsider_all()
         cluster.shards.reconsider_all()
+    # Only the rule that has found a stalled engine reports the end of the stall. It may be disabled now.
+    if not any(rule.stops_engine for rule in rules):
+        cluster.shards.clear_stalled()
 
     findings = chain.from_iterable(content.newest for content in contents if isinstance(content, _Findings))
     store.restore(stored.header.findings, (finding for finding in findings if finding.rule in rule_states))

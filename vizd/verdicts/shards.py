@@ -186,6 +186,12 @@ class Shards:
         if is_fsync and replica.fsync_s != second:
             self._fsyncs.process_fsync(number, shard, node)
 
+    def clear_stalled(self) -> None:
+        """Forget which engines store no writes."""
+        for number in list(self.evidence):
+            for node in self.evidence[number].stalled:
+                self.set_stalled(node, number, is_stalled=False)
+
     def set_stalled(self, node: int, number: int, *, is_stalled: bool) -> None:
         """Record whether the engine of a shard on a node stores no writes. The next window judges the shard."""
         shard = self.evidence.get(number)
