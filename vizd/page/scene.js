@@ -34,6 +34,9 @@ export class Scene {
   #second;
   /** Whether more has changed since the last frame than that the plots of the nodes have moved. */
   #needsFullFrame = true;
+  /** Most pages never show these views, so each is made when it is first drawn. */
+  #wall;
+  #empty;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -45,8 +48,6 @@ export class Scene {
     this.share = new Share(page);
     this.timeline = new Timeline(page);
     this.controls = new Controls(page);
-    this.wall = new Wall(page);
-    this.empty = new Empty();
     watchTheme(() => this.invalidate());
     const resized = new ResizeObserver(() => this.invalidate());
     for (const id of ["wall", "cluster", "shards", "story-body"]) resized.observe(byId(id));
@@ -135,16 +136,20 @@ export class Scene {
     this.#drawMode();
     this.tab.draw();
     if (page.isWall) {
-      this.wall.draw(model);
+      this.#wall ??= new Wall(page);
+      this.#wall.draw(model);
       return;
     }
     // Reading a size after a change makes the browser compute the layout again. So sizes are read here, before the
     // changes, and by the story, which is drawn last.
     page.sizes = measure(page.isPhone, model.nodes, model.shards.length);
     this.header.draw();
-    this.empty.draw(page.isEmpty, page.stats);
+    setHidden(byId("empty"), !page.isEmpty);
     document.documentElement.style.setProperty("--gutter", `${page.sizes.x}px`);
-    if (!page.isEmpty) {
+    if (page.isEmpty) {
+      this.#empty ??= new Empty();
+      this.#empty.draw(page.stats);
+    } else {
       this.nodes.draw(model);
       this.shards.draw(model);
     }

@@ -47,7 +47,10 @@ type FileInfo = { from_ms: number; to_ms: number; exact: boolean; damage: string
 type Stats = {
   total_events_received: number;
   oldest_event_ms: number | null;
-  grpc?: object;
+  connected_publishers: number;
+  buffer_events: number;
+  refusals: Record<string, number>;
+  grpc: { interfaces: string[]; port: number };
   archive?: object;
   cluster_name?: string;
   file?: FileInfo;

@@ -35,19 +35,6 @@ const WIDE_SPACE = "\u2003";
 export class Wall {
   constructor(/** @type {Page} */ page) {
     this.page = page;
-  }
-
-  draw(/** @type {Model} */ model) {
-    if (!this.headline) this.#build();
-    const headline = headlineOf(this.page);
-    this.#drawHeadline(headline);
-    this.#drawNodes(model.nodes);
-    this.#drawShardsNote(model.shards);
-    this.#drawBars(model);
-    this.#drawFooter(headline.outage);
-  }
-
-  #build() {
     const wall = byId("wall");
     this.symbol = element("span");
     this.sentences = element("span", [element("b"), element("span.rest")]);
@@ -57,6 +44,15 @@ export class Wall {
     add(wall, "p.label", [element("b.text", "Shards"), this.shardsNote]);
     this.bars = add(wall, "ul.bars");
     this.footer = add(wall, "footer", [element("span"), element("span.text")]);
+  }
+
+  draw(/** @type {Model} */ model) {
+    const headline = headlineOf(this.page);
+    this.#drawHeadline(headline);
+    this.#drawNodes(model.nodes);
+    this.#drawShardsNote(model.shards);
+    this.#drawBars(model);
+    this.#drawFooter(headline.outage);
   }
 
   #drawHeadline({ symbol, first, rest, affectsUsers }) {
