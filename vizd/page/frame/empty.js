@@ -22,10 +22,12 @@ export class Empty {
   }
 
   draw(/** @type {Stats} */ stats) {
-    const { address, isLocal } = grpcAddress(stats.grpc);
-    setText(this.watch, `vizctl watch --grpc ${address} 10.0.1.10,10.0.1.11,10.0.1.12`);
+    const { address, isLocal } = grpcAddress(stats.grpc, location.hostname);
+    // A shell would read the brackets of an IPv6 address as a pattern for file names.
+    const argument = address.startsWith("[") ? `"${address}"` : address;
+    setText(this.watch, `vizctl watch --grpc ${argument} 10.0.1.10,10.0.1.11,10.0.1.12`);
     setText(this.address, `${location.protocol}//${address}`);
-    setText(this.simulate, `vizctl simulate --grpc ${address} --nodes 5 --shards 24`);
+    setText(this.simulate, `vizctl simulate --grpc ${argument} --nodes 5 --shards 24`);
     // Requests for unknown paths say nothing about nodes that cannot connect.
     const refused = sum(Object.values({ ...stats.refusals, not_found: 0 }));
     const rows = [
@@ -51,13 +53,19 @@ function addCommand(parent, caption) {
   return code;
 }
 
-/** From `/api/stats`: the address for nodes, and whether it accepts only local connections. */
-function grpcAddress({ interfaces, port }) {
-  const external = interfaces.find((host) => !isLoopback(host));
-  if (external === undefined) return { address: `127.0.0.1:${port}`, isLocal: true };
-  const isEveryInterface = external === "0.0.0.0" || external === "::";
-  const host = isEveryInterface ? location.hostname : external;
-  return { address: `${host}:${port}`, isLocal: false };
+/**
+ * Return the `address` for nodes, and whether it accepts only local connections.
+ * @param {Stats["grpc"]} grpc
+ * @param {string} pageHost the host in the URL of the page. It is used if the daemon listens on all interfaces.
+ */
+export function grpcAddress({ interfaces, port }, pageHost) {
+  const chosen = interfaces.find((ip) => !isLoopback(ip)) ?? interfaces[0];
+  const isEveryInterface = chosen === "0.0.0.0" || chosen === "::";
+  const host = isEveryInterface ? pageHost : asHost(chosen);
+  return { address: `${host}:${port}`, isLocal: isLoopback(chosen) };
 }
 
-const isLoopback = (host) => host === "::1" || host.startsWith("127.");
+const isLoopback = (ip) => ip === "::1" || ip.startsWith("127.");
+
+/** Before a port, an IPv6 address needs brackets. */
+const asHost = (ip) => (ip.includes(":") ? `[${ip}]` : ip);
