@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { grpcAddress } from "../../../vizd/page/frame/empty.js";
+import { countGrpcRefusals, grpcAddress } from "../../../vizd/page/frame/empty.js";
 
 test("nodes are offered an address on which the daemon listens", () => {
   for (const [interfaces, address, isLocal] of [
@@ -14,4 +14,9 @@ test("nodes are offered an address on which the daemon listens", () => {
     [["::"], "vizd.example:9091", false],
   ])
     assert.deepEqual(grpcAddress({ interfaces, port: 9091 }, "vizd.example"), { address, isLocal });
+});
+
+test("refused HTTP requests do not count as refusals of the gRPC port", () => {
+  assert.equal(countGrpcRefusals({ UNAUTHENTICATED: 12, not_found: 1, grpc_token: 2, grpc_name: 3 }), 5);
+  assert.equal(countGrpcRefusals({}), 0);
 });

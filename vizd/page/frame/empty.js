@@ -28,12 +28,10 @@ export class Empty {
     setText(this.watch, `vizctl watch --grpc ${argument} 10.0.1.10,10.0.1.11,10.0.1.12`);
     setText(this.address, `${location.protocol}//${address}`);
     setText(this.simulate, `vizctl simulate --grpc ${argument} --nodes 5 --shards 24`);
-    // Requests for unknown paths say nothing about nodes that cannot connect.
-    const refused = sum(Object.values({ ...stats.refusals, not_found: 0 }));
     const rows = [
       ["gRPC port", isLocal ? `${address}, for this machine only` : address],
       ["Connections now", formatCount(stats.connected_publishers)],
-      ["Refused so far", formatCount(refused)],
+      ["Refused so far", formatCount(countGrpcRefusals(stats.refusals))],
       ["Buffer", `${formatCount(stats.buffer_events)} events`],
     ];
     rebuild(this.stats, rows, () => definitions(rows));
@@ -51,6 +49,12 @@ function addCommand(parent, caption) {
   });
   parent.append(element("p", caption), element("div.command", [code, copy]));
   return code;
+}
+
+/** The number of refused gRPC calls. `refusals` also has those of HTTP, which say nothing about the nodes. */
+export function countGrpcRefusals(/** @type {Stats["refusals"]} */ refusals) {
+  const reasons = Object.keys(refusals).filter((reason) => reason.startsWith("grpc_"));
+  return sum(reasons.map((reason) => refusals[reason]));
 }
 
 /**
