@@ -2,8 +2,8 @@
 import { token } from "../net/api.js";
 import { byId, element } from "../ui/dom.js";
 
-/** The characters of URL-safe base64, of which tokens are made. */
-const VALID_TOKEN = /^[A-Za-z0-9_-]+=*$/;
+/** The daemon has no tokens with other characters. Some of those, such as `=`, would make `new WebSocket` throw. */
+const VALID_TOKEN = /^[A-Za-z0-9_-]+$/;
 
 /** Show the prompt, unless it is shown already. `onEntered` is called when there is a new token to try. */
 export function askForToken(onEntered) {
