@@ -30,6 +30,8 @@ class TokenTests(PageTestCase):
     def test_it_asks_until_the_token_is_valid_and_then_shows_the_cluster(self) -> None:
         self.start_cluster("--token-file", str(self.path))
         page = self.open()
+        page.wait_for("it asks", lambda: page.find("#token[open] input"))
+        page.press(Keys.ESCAPE, Keys.ESCAPE)
         self.enter(page, "wrong")
         page.wait_for("it reports the invalid token", lambda: "refused" in page.text("#token[open]"))
         self.enter(page, "x=")

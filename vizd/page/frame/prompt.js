@@ -27,12 +27,15 @@ export function askForToken(onEntered) {
       return;
     }
     token.set(text);
+    dialog.onclose = null;
     dialog.close();
     onEntered();
   });
   dialog.replaceChildren(form);
   // Esc must not close it: without a token, the page has nothing to show.
   dialog.oncancel = (event) => event.preventDefault();
+  // Chromium closes it anyway if the user has not clicked or typed since the last Esc.
+  dialog.onclose = () => dialog.showModal();
   dialog.showModal();
   field.focus();
 }
