@@ -42,6 +42,7 @@ test("labels that would be equal when they are cut lose their common beginning",
 
 test("control characters and bidirectional marks are removed from names", () => {
   assert.equal(visible(" a\u202Eb\nc\u0000\u2066 "), "abc");
+  assert.equal(visible("a\u061Cb\u200E\u200F"), "ab");
 });
 
 test("a name that fits is not cut", () => assert.equal(cutMiddle("node-1", 6, width), "node-1"));

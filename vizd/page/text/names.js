@@ -20,7 +20,7 @@ export function compareNatural(one, other) {
 }
 
 /** A name without control characters and bidi controls, which are invisible or change the direction of the text. */
-export const visible = (name) => name.replace(/[\p{Cc}\u200E\u200F\u202A-\u202E\u2066-\u2069]/gu, "").trim();
+export const visible = (name) => name.replace(/[\p{Cc}\p{Bidi_Control}]/gu, "").trim();
 
 /** A label at the beginning of a row or sentence. `node 2` becomes `Node 2`; a node's own name keeps its case. */
 export const atBeginning = (label) => (/^node \d/.test(label) ? `N${label.slice(1)}` : label);
