@@ -40,6 +40,10 @@ test("labels that would be equal when they are cut lose their common beginning",
   ]);
 });
 
+test("a label with which the similar ones begin keeps its own beginning", () => {
+  assert.deepEqual(cutDistinct(["eu-west-1-1", "eu-west-1-1-1"], 7, width), ["eu-…1-1", "…-1"]);
+});
+
 test("control characters and bidirectional marks are removed from names", () => {
   assert.equal(visible(" a\u202Eb\nc\u0000\u2066 "), "abc");
   assert.equal(visible("a\u061Cb\u200E\u200F"), "ab");

@@ -60,6 +60,8 @@ export function cutDistinct(texts, width, measure) {
     const characters = [...text];
     const alike = texts.filter((_, other) => cut[other] === cut[index]).map((other) => [...other]);
     const firstDifference = characters.findIndex((character, at) => alike.some((other) => other[at] !== character));
+    // All others begin with this whole text, so nothing of it would be left.
+    if (firstDifference < 0) return cut[index];
     return cutMiddle(`…${characters.slice(firstDifference).join("")}`, width, measure);
   });
 }

@@ -20,7 +20,7 @@ function nameWidth(name) {
 /** The last result of `fittedNames`, which is slow, and what it was made from. */
 let fitted = { nodes: undefined, key: "", names: new Map() };
 
-/** By node, its name as it fits beside the plots. The names stay distinct. */
+/** By node, its name as it fits beside the plots. Similar names keep the place where they begin to differ. */
 export function fittedNames(/** @type {Page} */ { nodeLabels: { nodes }, sizes }) {
   const key = `${sizes.x}/${theme.version}`;
   if (fitted.nodes === nodes && fitted.key === key) return fitted.names;
