@@ -6,6 +6,7 @@
  */
 import { endOf, lasts, neighbour } from "./data/incidents.js";
 import { sortedBy } from "./data/lists.js";
+import { AddressBar } from "./frame/address-bar.js";
 import { LIVE_PAGE, followLink, openArchived } from "./frame/archive.js";
 import { Fetches } from "./net/fetches.js";
 import { LiveStream } from "./net/live-stream.js";
@@ -18,13 +19,9 @@ import { readUrl, writeUrl } from "./url.js";
 
 /** Requests to the daemon wait until the user has not moved in time for this long. */
 const SETTLES_MS = 120;
-/** Browsers limit the rate of URL changes, so the URL is written only after this time without a change. */
-const URL_WAIT_MS = 200;
 
 export class Page extends PageState {
-  /** The query that was last written to the URL, or waits to be written. */
-  #url;
-  #urlTimer;
+  #addressBar = new AddressBar();
   #fetchTimer;
   /** The id of the incident in the URL, until it has been shown. */
   #linkedIncident;
@@ -286,19 +283,13 @@ export class Page extends PageState {
 
   // The URL.
 
-  /** Save the current view in the URL, after `URL_WAIT_MS`. */
+  /** Save the current view in the URL when it has stopped changing. */
   updateUrlSoon() {
-    const search = this.#currentSearch();
-    if (search === this.#url) return;
-    this.#url = search;
-    clearTimeout(this.#urlTimer);
-    this.#urlTimer = setTimeout(() => replaceSearch(search), URL_WAIT_MS);
+    this.#addressBar.writeSoon(this.#currentSearch());
   }
 
   updateUrlNow() {
-    this.#url = this.#currentSearch();
-    clearTimeout(this.#urlTimer);
-    replaceSearch(this.#url);
+    this.#addressBar.writeNow(this.#currentSearch());
   }
 
   #currentSearch() {
@@ -359,9 +350,4 @@ export class Page extends PageState {
     const hasReachedPresent = hasAdvanced && this.time.isLive;
     if (hasReachedPresent) this.#timeChanged();
   }
-}
-
-/** Change the query of the URL without a new entry in the browser's history. */
-function replaceSearch(search) {
-  history.replaceState(null, "", search || location.pathname);
 }
