@@ -138,6 +138,10 @@ class DetailTests(DeadNodeCase):
         page.press("e")
         page.wait_for("it has drawn again", lambda: page.part("events"))
         page.wait_for("it is live", lambda: page.mode == "live")
+        page.shown("#blocks button").click()
+        page.wait_for("the link names the incident", lambda: "incident=" in page.driver.current_url)
+        page.press(Keys.END)
+        page.wait_for("it no longer does", lambda: "incident=" not in page.driver.current_url)
 
 
 class TimeZoneTests(DeadNodeCase):

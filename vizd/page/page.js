@@ -233,6 +233,7 @@ export class Page extends PageState {
   goLive() {
     this.selection.incident = undefined;
     if (this.time.isLive) {
+      this.updateUrlSoon();
       this.invalidate();
       return;
     }
@@ -278,7 +279,6 @@ export class Page extends PageState {
   close() {
     if (this.hasPanel) this.#open({});
     else this.goLive();
-    this.updateUrlSoon();
   }
 
   // The URL.
