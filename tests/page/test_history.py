@@ -178,3 +178,5 @@ class LostWritesTests(PageTestCase):
         page.wait_for("it is selected", lambda: "incident=" in page.driver.current_url)
         page.wait_for("the step is marked", lambda: page.find(".step[aria-current=time]"))
         self.assertTrue(page.find("[data-part=incident]")[0].is_displayed())
+        page.run("history.replaceState(null, '', '/'); history.pushState(null, '', '#note'); history.back()")
+        page.wait_for("Back has returned to the present", lambda: page.mode != "past")

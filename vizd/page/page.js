@@ -14,7 +14,7 @@ import { PageState } from "./page-state.js";
 import { Scene } from "./scene.js";
 import { Events } from "./story/events.js";
 import { zone } from "./text/clocks.js";
-import { WINDOWS_S } from "./time.js";
+import { USUAL_WINDOW_S, WINDOWS_S } from "./time.js";
 import { readUrl, writeUrl } from "./url.js";
 
 /** Requests to the daemon wait until the user has not moved in time for this long. */
@@ -35,7 +35,7 @@ export class Page extends PageState {
     this.events = new Events(this);
     this.scene = new Scene(this);
     this.#restore();
-    window.addEventListener("popstate", () => this.#restore());
+    window.addEventListener("popstate", () => this.#followHistory());
   }
 
   /** Reconnect without waiting for the next retry. */
@@ -303,6 +303,14 @@ export class Page extends PageState {
       isUtc: zone.isUtc,
       isWall: this.isWall,
     });
+  }
+
+  /** Back or Forward has changed the URL without loading the page again. It names no time if its view is live. */
+  #followHistory() {
+    this.time.goLive();
+    this.time.setWindow(USUAL_WINDOW_S);
+    this.#restore();
+    this.#timeChanged();
   }
 
   /** Show the view of the URL. A wall ignores its time and selection, so that it stays live. */
