@@ -119,3 +119,16 @@ test("the answer and the stream give each event and gap once, in any order and w
     );
   }
 });
+
+/** A batch with an election in `shard`, whose window ends at `at`. */
+const electionAt = (at, shard) => ({
+  window_start: at - 50,
+  window_end: at,
+  events: [{ ...elected(shard, 1, 1), ts: at }],
+});
+
+test("the rows about omitted events count towards the limit of the list", () => {
+  const list = new EventList(nameOf);
+  for (let shard = 1; shard <= 400; shard++) list.receive({ data: electionAt(shard * 100, shard), sent: 1, of: 2 });
+  assert.equal(list.rows.length, 300);
+});

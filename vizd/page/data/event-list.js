@@ -95,10 +95,6 @@ export class EventList {
     const row = { ...described, at, count: 1, ...voteFields(event, [], this.nameOf) };
     this.#byKey.set(described.key, row);
     this.#insert(row);
-    if (this.rows.length > MAX_ROWS) {
-      const removed = this.rows.pop();
-      if (this.#byKey.get(removed.key) === removed) this.#byKey.delete(removed.key);
-    }
   }
 
   /**
@@ -130,10 +126,14 @@ export class EventList {
     return first < 0 ? [] : this.rows.slice(first, first + count);
   }
 
+  /** Insert a row by its time. If the list is then too long, drop the oldest row. */
   #insert(row) {
     let index = 0;
     while (index < this.rows.length && this.rows[index].at > row.at) index++;
     this.rows.splice(index, 0, row);
+    if (this.rows.length <= MAX_ROWS) return;
+    const removed = this.rows.pop();
+    if (this.#byKey.get(removed.key) === removed) this.#byKey.delete(removed.key);
   }
 }
 
