@@ -132,3 +132,13 @@ test("the rows about omitted events count towards the limit of the list", () => 
   for (let shard = 1; shard <= 400; shard++) list.receive({ data: electionAt(shard * 100, shard), sent: 1, of: 2 });
   assert.equal(list.rows.length, 300);
 });
+
+test("gaps of an answer are one row only if no event is between them", () => {
+  const gap = (to_ms, events) => ({ reason: "corrupt", from_ms: to_ms - 100, to_ms, events });
+  const list = new EventList(nameOf);
+  list.replace({ batches: [electionAt(2_000, 1)], gaps: [gap(1_000, 2), gap(3_000, 3), gap(4_000, 4)] }, false);
+  assert.deepEqual(
+    list.rows.map((row) => row.subject ?? row.text),
+    ["7 events were left out.", "Shard 1", "2 events were left out."],
+  );
+});

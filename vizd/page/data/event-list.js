@@ -3,6 +3,7 @@
  */
 import { describe } from "../text/describe.js";
 import { formatCount } from "../text/numbers.js";
+import { sortedBy } from "./lists.js";
 import { placedEvents } from "./store.js";
 
 /** The user can scroll through this many rows. Older events are requested when the user goes to an earlier time. */
@@ -43,11 +44,11 @@ export class EventList {
   replace({ batches, gaps }, isLive) {
     const recent = isLive ? this.#recent : [];
     this.clear();
-    for (const gap of gaps) {
-      // That the log starts somewhere is not worth a row.
-      if (gap.reason !== "trimmed") this.#addGap(gap);
-    }
-    for (const { event, at } of placedEvents(batches)) this.add(event, at);
+    // That the log starts somewhere is not worth a row.
+    const shownGaps = gaps.filter((gap) => gap.reason !== "trimmed");
+    const messages = [...shownGaps, ...batches.map((batch) => ({ data: batch }))];
+    // In the order of the stream, so that gaps with events between them stay separate rows.
+    for (const message of sortedBy(messages, endOf)) this.#addMessage(message);
     this.#answered = batches;
     this.#answeredTo = Math.max(batches.at(-1)?.window_end ?? 0, gaps.at(-1)?.to_ms ?? 0);
     for (const message of recent) this.receive(message);
@@ -55,15 +56,18 @@ export class EventList {
 
   /** Add a batch or a gap of the stream, except what the last answer had. */
   receive(message) {
-    const { data: batch } = message;
-    const end = batch ? batch.window_end : message.to_ms;
+    const end = endOf(message);
     // A gap without an end can't be compared with an answer.
     if (end) {
       if (end <= this.#answeredTo) return;
       this.#recent.push(message);
       if (this.#recent.length > MAX_RECENT) this.#recent.shift();
     }
-    if (batch) this.#addBatch(message);
+    this.#addMessage(message);
+  }
+
+  #addMessage(message) {
+    if (message.data) this.#addBatch(message);
     else this.#addGap(message);
   }
 
@@ -136,6 +140,9 @@ export class EventList {
     if (this.#byKey.get(removed.key) === removed) this.#byKey.delete(removed.key);
   }
 }
+
+/** When the batch or the gap of a message ends, in ms. */
+const endOf = (message) => (message.data ? message.data.window_end : message.to_ms);
 
 function gapText(count) {
   if (count === null) return "Some events are missing.";
