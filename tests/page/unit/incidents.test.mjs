@@ -258,3 +258,14 @@ test("the sides of a partition have names, and a line if they stand together", (
   );
   assert.equal(sidesOf({ incident: cut, incidentsThen: [] }).size, 0);
 });
+
+test("of too many incidents, the oldest one that has ended is dropped", async () => {
+  const incidents = new Incidents();
+  const answer = { summary: {}, incidents: [open("lasting", 1), incident("newer", 3), incident("older", 2)] };
+  await incidents.load(Promise.resolve(answer), () => true);
+  for (let index = 0; index < 998; index++) incidents.update(incident(`streamed-${index}`, 10 + index));
+  assert.deepEqual(
+    ["lasting", "newer", "older"].filter((id) => incidents.get(id)),
+    ["lasting", "newer"],
+  );
+});

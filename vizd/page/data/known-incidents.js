@@ -7,7 +7,7 @@
 import { HOUR_MS } from "../text/numbers.js";
 import { sortedBy } from "./lists.js";
 
-/** This bounds the memory of a page that stays open for long. Beyond it, the one that was added first is dropped. */
+/** This bounds the memory of a page that stays open for long. Beyond it, the oldest one that has ended is dropped. */
 const MAX_INCIDENTS = 1_000;
 
 export class Incidents {
@@ -95,10 +95,14 @@ export class Incidents {
     for (const updates of this.#updatesByRequest) updates.set(incident.id, incident);
     if (incident.part_of) this.byId.delete(incident.id);
     else this.byId.set(incident.id, incident);
-    if (this.byId.size > MAX_INCIDENTS) {
-      const [oldest] = this.byId.keys();
-      this.byId.delete(oldest);
-    }
+    if (this.byId.size > MAX_INCIDENTS) this.#dropOldest();
+  }
+
+  /** Drop the oldest incident that has ended; if all are open, the oldest of those. */
+  #dropOldest() {
+    const all = this.newestFirst();
+    const oldest = all.findLast((incident) => !incident.open) ?? all.at(-1);
+    this.byId.delete(oldest.id);
   }
 
   get(id) {
