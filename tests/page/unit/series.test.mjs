@@ -66,3 +66,13 @@ test("an empty answer changes nothing, and an empty series has no values", () =>
   assert.equal(series.lastValue(1, "p99", BASE), NaN);
   assert.deepEqual(series.values(1, "p99", 0, BASE), []);
 });
+
+test("older steps that do not fit into the ring do not replace newer ones", () => {
+  const series = new Series();
+  series.take(timeline(BASE + 300_000, 1_000, Array(300).fill(2)));
+  series.take(timeline(BASE, 1_000, Array(300).fill(1)));
+  assert.deepEqual(
+    [0, 299, 300, 599].map((by) => series.count(BASE / 1_000 + by)),
+    [NaN, 1, 2, 2],
+  );
+});

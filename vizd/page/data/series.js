@@ -82,17 +82,18 @@ export class Series {
       this.end = from;
     }
     this.#extend(Math.min(this.first, from), Math.max(this.end, from + count));
-    for (const type of TYPES) write(this.counts[type], from, answer.counts[type]);
+    for (const type of TYPES) this.#write(this.counts[type], from, answer.counts[type]);
     for (const item of answer.nodes) this.#writeNode(item, from);
     this.version += 1;
   }
 
   /** Let the stored range be the steps [first, end), or the newest of them that fit. The added steps are empty. */
   #extend(first, end) {
+    const firstThatFits = Math.max(first, end - STEPS);
     this.#forget(this.end, end);
-    this.#forget(first, this.first);
+    this.#forget(firstThatFits, this.first);
+    this.first = firstThatFits;
     this.end = end;
-    this.first = Math.max(first, end - STEPS);
   }
 
   /** Store the arrays of one node of an answer, which begin at the step `from`. */
@@ -104,8 +105,15 @@ export class Series {
       // Only nodes with requests have the arrays about them.
       if (!values) continue;
       columns[field] ??= emptyColumn();
-      write(columns[field], from, values);
+      this.#write(columns[field], from, values);
       if (values.some((value) => value !== null)) this.reported.add(field);
+    }
+  }
+
+  /** Store `values` from the step `from` on. Steps before the stored range are skipped: newer ones have their places. */
+  #write(column, from, values) {
+    for (let index = Math.max(0, this.first - from); index < values.length; index++) {
+      column[(from + index) % STEPS] = values[index] ?? NaN;
     }
   }
 
@@ -178,10 +186,3 @@ export class Series {
 
 const emptyColumn = () => new Float32Array(STEPS).fill(NaN);
 const emptyCounts = () => Object.fromEntries(TYPES.map((type) => [type, emptyColumn()]));
-
-/** Store `values` from the step `from` on; only the last ones if there are too many. */
-function write(column, from, values) {
-  for (let index = Math.max(0, values.length - STEPS); index < values.length; index++) {
-    column[(from + index) % STEPS] = values[index] ?? NaN;
-  }
-}
