@@ -219,3 +219,10 @@ test("the rate is computed from the newest complete seconds", () => {
   assert.equal(of.eventRate(BASE + 4_500), 300);
   assert.ok(Number.isNaN(new Store().eventRate(BASE)));
 });
+
+test("a heat beyond the limit adds no slot and no level, and known heats still change", () => {
+  const storage = new Storage(2);
+  for (let shard = 0; shard < 40_000; shard++) storage.fold(heat(2, 1, 0, 0.5, shard), BASE);
+  for (const event of [heat(2, 1, 1, 1), heat(2, 5, 0, 1), heat(2, 1, 0, 0.9)]) storage.fold(event, BASE);
+  assert.deepEqual([storage.heatOf(1), storage.deepest], [[0.9], 1]);
+});

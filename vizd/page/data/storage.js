@@ -86,15 +86,15 @@ export class Storage {
   }
 
   #setHeat({ level, slot, heat }, shard) {
-    if (!this.levels.has(level)) this.levels.set(level, new Map());
-    const slots = this.levels.get(level);
-    if (!slots.has(slot)) slots.set(slot, new Map());
-    const heats = slots.get(slot);
-    if (!heats.has(shard)) {
+    const isKnown = this.levels.get(level)?.get(slot)?.has(shard);
+    if (!isKnown) {
       if (this.heatCount >= MAX_HEATS) return;
       this.heatCount += 1;
     }
-    heats.set(shard, heat);
+    if (!this.levels.has(level)) this.levels.set(level, new Map());
+    const slots = this.levels.get(level);
+    if (!slots.has(slot)) slots.set(slot, new Map());
+    slots.get(slot).set(shard, heat);
   }
 
   #updateCompaction({ level, kind }, shard, at) {
