@@ -226,3 +226,14 @@ test("a heat beyond the limit adds no slot and no level, and known heats still c
   for (const event of [heat(2, 1, 1, 1), heat(2, 5, 0, 1), heat(2, 1, 0, 0.9)]) storage.fold(event, BASE);
   assert.deepEqual([storage.heatOf(1), storage.deepest], [[0.9], 1]);
 });
+
+test("a long stall stays while many short ones of another node are dropped", () => {
+  const { writePressure } = store();
+  const lastSecond = 6_300;
+  for (let second = 0; second <= lastSecond; second++) {
+    writePressure.fold(stall(1), BASE + second * 1_000);
+    if (second % 3 === 0) writePressure.fold(stall(2), BASE + second * 1_000);
+  }
+  assert.ok(writePressure.runs.length <= 2_000);
+  assert.equal(writePressure.stall(1, BASE + lastSecond * 1_000)?.from, BASE);
+});

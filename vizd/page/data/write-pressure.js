@@ -66,7 +66,14 @@ export class WritePressure {
       const started = { node, from: at, to: at, files, threshold, shard };
       this.runs.push(started);
       this.#newestRuns.set(node, started);
-      if (this.runs.length > MAX_RUNS) this.runs.splice(0, MAX_RUNS / 10);
+      if (this.runs.length > MAX_RUNS) this.#dropOldest();
     }
+  }
+
+  /** Drop the oldest runs, except the newest of each node: that one may still last. */
+  #dropOldest() {
+    const isNewest = (run) => this.#newestRuns.get(run.node) === run;
+    const dropped = new Set(this.runs.filter((run) => !isNewest(run)).slice(0, MAX_RUNS / 10));
+    this.runs = this.runs.filter((run) => !dropped.has(run));
   }
 }
