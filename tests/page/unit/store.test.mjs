@@ -237,3 +237,16 @@ test("a long stall stays while many short ones of another node are dropped", () 
   assert.ok(writePressure.runs.length <= 2_000);
   assert.equal(writePressure.stall(1, BASE + lastSecond * 1_000)?.from, BASE);
 });
+
+test("a move that both the stream and the history have is listed once", () => {
+  const of = store();
+  const phases = ["Plan", "SnapshotStart", "SnapshotDone", "Cutover"];
+  const batches = phases.map((kind, index) => batch(BASE + index * 1_000, moved(7, kind)));
+  for (const each of batches) of.applyBatch(each);
+  const answered = batches.slice(0, 3).map((each) => each.data);
+  of.replaceHistory({ change: 0, statuses: [] }, [], answered);
+  assert.deepEqual(
+    of.clusterHistory.changes.map((change) => change.kind),
+    phases,
+  );
+});

@@ -58,7 +58,10 @@ export class Store {
     const clusterHistory = new ClusterHistory();
     for (const status of cluster.statuses) clusterHistory.addStatus(status);
     for (const event of [...state].sort((one, other) => one.ts - other.ts)) clusterHistory.fold(event, event.ts);
-    for (const { event, at } of [...placedEvents(batches), ...this.#streamedMoves]) clusterHistory.fold(event, at);
+    const answered = placedEvents(batches);
+    const answeredKeys = new Set(answered.map(moveKey));
+    const onlyStreamed = this.#streamedMoves.filter((move) => !answeredKeys.has(moveKey(move)));
+    for (const { event, at } of [...answered, ...onlyStreamed]) clusterHistory.fold(event, at);
     this.clusterHistory = clusterHistory;
     this.change = cluster.change;
   }
@@ -124,6 +127,11 @@ export class Store {
     if (this.#streamedMoves.length > MAX_STREAMED_MOVES) this.#streamedMoves.splice(0, MAX_STREAMED_MOVES / 5);
     this.clusterHistory.fold(event, at, isSnapshot);
   }
+}
+
+/** Equal for the same Shard event in an answer and in the stream. */
+function moveKey({ event: { ts, node, event } }) {
+  return `${ts}/${node}/${event.data.shard}/${event.data.kind}`;
 }
 
 /** When an event of the window from `start` to `end` is shown: at its timestamp if that is trusted, at most `end`. */
