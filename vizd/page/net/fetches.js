@@ -6,7 +6,7 @@
  */
 import { LIVE_PAGE, describeArchive } from "../frame/archive.js";
 import { DAY_MS } from "../text/numbers.js";
-import { get } from "./api.js";
+import { ApiError, get } from "./api.js";
 import { HistoryFetch } from "./history-fetch.js";
 import { PlotFetch } from "./plot-fetch.js";
 import { Latest } from "./requests.js";
@@ -226,12 +226,13 @@ export class Fetches {
   }
 }
 
-/** The reasons why the daemon is not healthy; none if it is, or if it does not answer. */
+/** The reasons why the daemon is not healthy; none if it is, or if the request fails with another status than 503. */
 async function healthProblems() {
   try {
     const { status, reasons = [] } = await get("health");
     return status === "degraded" ? reasons : [];
   } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
     return error.status === 503 ? [error.message] : [];
   }
 }

@@ -41,7 +41,8 @@ export class Latest {
       const answer = await get(path, parameters, controller.signal);
       return controller === this.#controller ? answer : undefined;
     } catch (error) {
-      if (controller !== this.#controller || !(error instanceof ApiError)) return undefined;
+      if (controller !== this.#controller) return undefined;
+      if (!(error instanceof ApiError)) throw error;
       this.error = error;
       failed?.(error);
       return undefined;
