@@ -2,7 +2,39 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { Latest } from "../../../vizd/page/net/requests.js";
+import { StorageFetch } from "../../../vizd/page/net/storage-fetch.js";
+import { PageState } from "../../../vizd/page/page-state.js";
+
+const BASE = 1_765_000_000_000;
+
+/** The state of a live page with a buffer of one minute. It has no scene to draw. */
+function livePage() {
+  const page = Object.assign(new PageState(), { oldestAt: BASE - 60_000, changed() {}, invalidate() {} });
+  page.time.synchronize(BASE, performance.now());
+  return page;
+}
+
+/** Replace the browser's `fetch`. The returned list gets a function for each request, which answers it. */
+function holdRequests() {
+  const requests = [];
+  globalThis.document = { baseURI: "http://127.0.0.1/" };
+  globalThis.fetch = () => new Promise((resolve) => requests.push((body) => resolve(Response.json(body))));
+  return requests;
+}
 
 test("an error of the page itself is not taken for a failed request", async () => {
   await assert.rejects(new Latest().ask("api/stats", null), TypeError);
+});
+
+test("a late answer about the present storage is not shown for a time before the buffer", async () => {
+  const requests = holdRequests();
+  const page = livePage();
+  const storages = new StorageFetch(page);
+  page.selection = { node: 1 };
+  const fetched = storages.fetch();
+  page.time.goTo(page.oldestAt - 1);
+  await storages.fetch();
+  requests[0]({ events: [] });
+  await fetched;
+  assert.equal(page.store.storages.size, 0);
 });

@@ -11,7 +11,7 @@ const GONE = 410;
 export class StorageFetch {
   /** By open node, its request. */
   #requests = new Map();
-  /** By node, the timer that repeats its request after a failure. */
+  /** By open node, the timer that repeats its request after a failure. */
   #retryTimers = new Map();
 
   constructor(/** @type {Page} */ page) {
@@ -22,10 +22,8 @@ export class StorageFetch {
   async fetch() {
     const { node, secondNode } = this.page.selection;
     const open = [node, secondNode].filter((id) => id !== undefined);
-    for (const byNode of [this.#requests, this.page.store.storages]) {
-      for (const id of byNode.keys()) {
-        if (!open.includes(id)) byNode.delete(id);
-      }
+    for (const id of this.#requests.keys()) {
+      if (!open.includes(id)) this.#forget(id);
     }
     await Promise.all(open.map((id) => this.#fetchNode(id)));
   }
@@ -45,7 +43,7 @@ export class StorageFetch {
     const { time, store } = page;
     const { isLive, instant } = time;
     if (this.#isTooEarly) {
-      store.storages.delete(node);
+      this.#forget(node);
       return;
     }
 
@@ -64,19 +62,20 @@ export class StorageFetch {
     if (!answer) return;
     for (const event of answer.events) storage.fold(event, event.ts);
     storage.isComplete = true;
-    if (this.#isOpen(node)) store.storages.set(node, storage);
+    store.storages.set(node, storage);
     page.changed();
-  }
-
-  #isOpen(node) {
-    return this.#requests.has(node);
   }
 
   #retry(node) {
     clearTimeout(this.#retryTimers.get(node));
-    const timer = setTimeout(() => {
-      if (this.#isOpen(node)) this.#fetchNode(node);
-    }, RETRY_MS);
+    const timer = setTimeout(() => this.#fetchNode(node), RETRY_MS);
     this.#retryTimers.set(node, timer);
+  }
+
+  /** Drop the storage of a node. Its request and its retry are cancelled, so that no late answer brings it back. */
+  #forget(node) {
+    this.#requests.get(node)?.cancel();
+    clearTimeout(this.#retryTimers.get(node));
+    for (const byNode of [this.#requests, this.#retryTimers, this.page.store.storages]) byNode.delete(node);
   }
 }
