@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { EventFeed } from "../../../vizd/page/net/event-feed.js";
 import { Latest } from "../../../vizd/page/net/requests.js";
 import { StorageFetch } from "../../../vizd/page/net/storage-fetch.js";
 import { PageState } from "../../../vizd/page/page-state.js";
@@ -37,4 +38,23 @@ test("a late answer about the present storage is not shown for a time before the
   requests[0]({ events: [] });
   await fetched;
   assert.equal(page.store.storages.size, 0);
+});
+
+test("playback does not replace a request for events that still waits", (context) => {
+  const requests = holdRequests();
+  globalThis.WebSocket = class {
+    close() {}
+  };
+  const page = livePage();
+  const feed = new EventFeed(page, () => ({ types: ["raft"], nodes: [], shards: [], unknown: [] }));
+  page.time.goTo(BASE - 30_000);
+  page.time.play();
+  feed.start();
+  context.after(() => {
+    feed.stop();
+    for (const answer of requests) answer({ batches: [], gaps: [], total_events: 0, next_from: null });
+  });
+  page.time.advance(5_000);
+  feed.fetchIfDue();
+  assert.equal(requests.length, 1);
 });

@@ -75,6 +75,8 @@ export class EventFeed {
 
   /** Repeat the request after a temporary error, or if playback has moved on. */
   fetchIfDue() {
+    // A repeat cancels the request that waits, so a slow one would never end.
+    if (this.#request.isWaiting) return;
     const { time } = this.page;
     const isRetryDue = this.#request.canRetry && performance.now() - this.#requestedAt > RETRY_MS;
     const hasPlayedOn = time.isPlaying && Math.abs(time.at - this.#requestedTime) > PLAYED_MS;
