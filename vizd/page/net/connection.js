@@ -6,11 +6,11 @@
  */
 import { token, urlOf } from "./api.js";
 import { BlockDetector } from "./block-detector.js";
+import { Pings } from "./pings.js";
 import { Repeats } from "./repeats.js";
 
-const PING_EVERY_MS = 1_000;
-/** The timer can fire a little early, and the ping must not wait for the next tick then. */
-const TIMER_TOLERANCE_MS = 20;
+/** How often the socket and a planned retry are checked: twice in the interval of the pings. */
+const TICK_MS = 500;
 /** The stream is stale if a ping has had no answer for this long. */
 const STALE_AFTER_MS = 2_000;
 /** It is also stale if more connections than this have ended in a row, however quickly. */
@@ -28,21 +28,17 @@ export class Connection {
   retryAt;
   /** When the last message arrived that is known to be current. */
   receivedAt = performance.now();
-  /** @type {number} the time from the last ping to its pong */
-  roundTripMs;
   #position;
   /** Whether the current socket was told to pause. A new socket is not paused. */
   #isPaused = false;
   /** The connections that have ended since the last current message. */
   #tries = 0;
   #blockDetector = new BlockDetector();
+  #pings = new Pings();
   #repeats = new Repeats();
   #timer;
   #socket;
   #socketCreatedAt;
-  #lastPingAt = 0;
-  /** Since when a pong is awaited; undefined: all pings have been answered. */
-  #unansweredSince;
 
   /**
    * @param {URLSearchParams} query of ws/events, without a position.
@@ -52,7 +48,7 @@ export class Connection {
   constructor(query, on) {
     this.query = query;
     this.on = on;
-    this.#timer = setInterval(() => this.#tick(), PING_EVERY_MS / 2);
+    this.#timer = setInterval(() => this.#tick(), TICK_MS);
   }
 
   /** Whether messages of the daemon arrive without a long delay. */
@@ -63,6 +59,11 @@ export class Connection {
   /** Whether the daemon answers requests, but no WebSocket reaches it. */
   get isBlocked() {
     return this.#blockDetector.isBlocked;
+  }
+
+  /** The round trip that the last pong has measured; undefined: none has arrived. */
+  get roundTripMs() {
+    return this.#pings.roundTripMs;
   }
 
   /** Connect now, without waiting for the next retry. */
@@ -105,11 +106,9 @@ export class Connection {
   #receive(message) {
     const now = performance.now();
     if (message.position !== undefined) this.#position = message.position;
-    if (message.type === "pong") this.roundTripMs = now - this.#lastPingAt;
-    const isCurrent = message.type === "pong" || this.#unansweredSince === undefined;
-    if (isCurrent) {
+    if (message.type === "pong") this.#pings.pongReceived(now);
+    if (!this.#pings.isAwaitingPong) {
       this.receivedAt = now;
-      this.#unansweredSince = undefined;
       this.#tries = 0;
       this.#setStale(false);
     }
@@ -118,9 +117,7 @@ export class Connection {
   }
 
   #ping() {
-    const now = performance.now();
-    this.#unansweredSince ??= now;
-    this.#lastPingAt = now;
+    this.#pings.pingSent(performance.now());
     this.send({ type: "ping" });
   }
 
@@ -139,15 +136,14 @@ export class Connection {
   /** Send a ping if one is due, and give up a socket that has not opened or answered for too long. */
   #checkSocket() {
     const now = performance.now();
-    const silentMs = now - (this.#unansweredSince ?? now);
-    if (silentMs >= STALE_AFTER_MS) this.#setStale(true);
-    const isBroken = !this.isOpen || silentMs >= CLOSE_AFTER_MS;
-    const isPingDue = now - this.#lastPingAt >= PING_EVERY_MS - TIMER_TOLERANCE_MS;
+    const unansweredMs = this.#pings.unansweredMs(now);
+    if (unansweredMs >= STALE_AFTER_MS) this.#setStale(true);
+    const isBroken = !this.isOpen || unansweredMs >= CLOSE_AFTER_MS;
     if (isBroken && now - this.#socketCreatedAt >= CLOSE_AFTER_MS) {
       // A browser starts no further handshake while this one waits.
       this.#socket.close();
       this.#planRetry();
-    } else if (this.isOpen && isPingDue) {
+    } else if (this.isOpen && this.#pings.isDue(now)) {
       this.#ping();
     }
   }
@@ -156,11 +152,12 @@ export class Connection {
   #planRetry() {
     if (!this.isOpen) this.#blockDetector.socketFailed();
     this.#drop();
+    const now = performance.now();
     // As after a ping, messages count as current again only from the next pong on.
-    this.#unansweredSince ??= performance.now();
-    this.retryAt = performance.now() + RETRY_MS[Math.min(this.#tries, RETRY_MS.length - 1)];
+    this.#pings.awaitPong(now);
+    this.retryAt = now + RETRY_MS[Math.min(this.#tries, RETRY_MS.length - 1)];
     this.#tries += 1;
-    const silentMs = performance.now() - this.receivedAt;
+    const silentMs = now - this.receivedAt;
     if (silentMs >= STALE_AFTER_MS || this.#tries > STALE_AFTER_TRIES) this.#setStale(true);
     this.on.status();
   }
