@@ -45,18 +45,18 @@ export function modelAt(sources, at, { incidents = [], judgedAt = at, isLive = f
   // While live, a time that does not change lets the shards be reused from frame to frame.
   const movesAt = isLive ? Infinity : at;
   const { shards, leads } = shardsAt(clusterHistory, judgedAt, movesAt, problemsOf(incidents));
-  const known = nodesAt(sources, at, judgedAt);
   const faults = faultsOf(incidents);
-  for (const node of known) {
-    node.leads = leads.get(node.id) ?? 0;
-    node.fault = shownFault(node, faults.get(node.id), clusterHistory, judgedAt);
-  }
+  const known = nodesAt(sources, at, judgedAt).map((node) => ({
+    ...node,
+    leads: leads.get(node.id) ?? 0,
+    fault: shownFault(node, faults.get(node.id), clusterHistory, judgedAt),
+  }));
   const byNode = new Map(known.map((node) => [node.id, node]));
   const name = (id) => byNode.get(id)?.label ?? `node ${id}`;
   return { at, nodes: known.filter((node) => node.verdict !== FORGOTTEN), byNode, shards, name };
 }
 
-/** The verdicts and measurements of all nodes, also of former members. Only `modelAt` fills in `leads` and `fault`. */
+/** The verdicts and measurements of all nodes, also of former members. `modelAt` adds `leads` and `fault`. */
 export function nodesAt(/** @type {Sources} */ sources, at, judgedAt = at) {
   const { store, nodeLabels, oldestAt = -Infinity } = sources;
   return nodeLabels.nodes.map((label) => {
@@ -75,9 +75,9 @@ function shownFault(node, fault, clusterHistory, judgedAt) {
 const shardsMemo = new Memo();
 
 /** The shards, and how many each node `leads`. They are the same objects until something changes. */
-function shardsAt(history, judgedAt, at, problems) {
-  return shardsMemo.get([history, history.version, judgedAt, at, [...problems].join()], () => {
-    const shards = history.shardIds().flatMap((id) => shardAt(history, id, judgedAt, at, problems.get(id)) ?? []);
+function shardsAt(history, judgedAt, movesAt, problems) {
+  return shardsMemo.get([history, history.version, judgedAt, movesAt, [...problems].join()], () => {
+    const shards = history.shardIds().flatMap((id) => shardAt(history, id, judgedAt, movesAt, problems.get(id)) ?? []);
     return { shards, leads: countBy(shards, (shard) => shard.leader) };
   });
 }
@@ -99,9 +99,9 @@ function problemsOf(incidents) {
  * A shard of the model; undefined if nothing was known about it then. Its `leader` is null if it has none, and
  * undefined if that is not known. `changedAt` is set if the leader has replaced another one.
  */
-function shardAt(clusterHistory, id, judgedAt, at, problem) {
+function shardAt(clusterHistory, id, judgedAt, movesAt, problem) {
   const leadership = clusterHistory.leadership(id, judgedAt)?.value;
-  const phase = clusterHistory.moving(id, at);
+  const phase = clusterHistory.moving(id, movesAt);
   if (!leadership && phase === undefined) return undefined;
   const { leader, term, before, candidates, since } = leadership ?? {};
   const verdict = clusterHistory.writes(id, judgedAt)?.value ?? {};
@@ -126,13 +126,11 @@ function nodeAt(/** @type {Sources} */ { store, writePressure }, label, at, stat
     verdict: status?.value,
     since: status?.at,
     look,
-    leads: 0,
     limit,
     stall,
     isSlow: p99 > fsyncLimitMs,
     // Real nodes report high pressure all the time. It is a problem only while writes stall.
     isPressed: stall !== undefined && pressure > limit,
-    fault: undefined,
     pressure,
     p99,
     latency: last("latency", LATENCY_HOLDS_MS),
