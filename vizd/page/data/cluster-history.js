@@ -12,7 +12,7 @@ import { ValueHistory } from "./value-history.js";
 const MAX_CHANGES = 10_000;
 /** The state of a node that is no longer a member, or of a shard that the log no longer has. */
 export const FORGOTTEN = "forgotten";
-/** Nodes that are no members any more are kept for earlier times, up to this number. */
+/** Former members are kept for earlier times, up to this number. */
 const MAX_FORMER = 100;
 /** A phase that is this much older than the newest one was restated by a node that had no part in the later phases. */
 const RESTATED_MS = 10_000;
@@ -33,7 +33,7 @@ export class ClusterHistory {
   version = 0;
   /** The cache of `shardIds`. */
   #ids;
-  /** The nodes that are no members any more, the oldest first. */
+  /** The nodes that are no longer members, the oldest first. */
   #former = new Set();
   /** By node, since when its stream is closed. */
   #closedAt = new Map();

@@ -1,6 +1,8 @@
 /**
- * The stake of a shard says in one word whether users can write to it. It decides the colours of the whole page: red
- * means that users are affected, or probably are; any other fault is amber. Pure.
+ * Whether users are affected, according to a shard, a summary or an incident. This decides the colours of the whole
+ * page: red means that they are, or probably are; any other fault is amber.
+ *
+ * The stake of a shard says in one word whether users can write to it. Pure.
  */
 
 /** The stake of a shard: `yes`, `no`, `risk` if it probably takes no writes, or `unknown` if nothing shows this. */

@@ -14,7 +14,7 @@ const MAX_STREAMED_MOVES = 5_000;
 const TRUSTED_BEFORE_MS = 10_000;
 const TRUSTED_AFTER_MS = 1_000;
 /** The rate of fsyncs is the mean over this time, so that the number does not change too fast to read. */
-const STORED_MS = 10_000;
+const FSYNC_MEAN_MS = 10_000;
 /** The rate of events is the mean of this many steps. */
 const RATE_STEPS = 3;
 
@@ -108,7 +108,7 @@ export class Store {
     const { series } = this;
     // The newest step is not complete yet.
     const to = Math.min(at, series.range[1] - series.stepMs);
-    const from = to - Math.max(STORED_MS, 2 * series.stepMs);
+    const from = to - Math.max(FSYNC_MEAN_MS, 2 * series.stepMs);
     const fsyncs = series.reported.has("fsyncs") ? series.totalRate("fsyncs", from, to) : NaN;
     const reports = [...series.nodes.keys()].map((node) => series.lastValue(node, "writes", at));
     const writes = reports.filter((report) => !Number.isNaN(report));
