@@ -72,6 +72,11 @@ class ParseTests(SynchronousTestCase):
         with self.assertRaisesRegex(ValueError, "high"):
             event_from_json(changed(sample(kind), 1, "event", "data", "kind", "high"))
 
+    def test_an_integer_that_is_too_large_for_a_float_is_an_invalid_value(self) -> None:
+        event = {"ts": 5, "node": 1, "event": {"type": "Cache", "data": {"name": "block", "hit_ratio": 10**400}}}
+        with self.assertRaisesRegex(ValueError, "hit_ratio"):
+            event_from_json(event)
+
     @given(good(), st.data())
     def test_an_invalid_event_raises_only_value_error(self, sent: Sent, data: st.DataObject) -> None:
         [text] = Decoder(1, Facets()).decode([sent.event], 9).fragments

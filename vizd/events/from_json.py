@@ -101,5 +101,5 @@ def _set(message: Any, name: str, value: Any, where: str) -> None:
         raise ValueError(f"{where} has an invalid value")
     try:
         setattr(message, name, value)
-    except (TypeError, ValueError):
+    except (TypeError, ValueError, OverflowError):  # OverflowError: an integer is too large for a float.
         raise ValueError(f"{where} has an invalid value") from None
