@@ -91,6 +91,12 @@ class ProbeTests(SynchronousTestCase):
         self.assertIn("open the HTTP port of the node", str(why))
         self.assertEqual(why.cause, "")
 
+    def test_a_failure_of_http_is_no_evidence_about_the_node_if_both_protocols_share_a_port(self) -> None:
+        port = reserved_port()
+        self.address = replace(self.address, grpc_port=port, http_port=port)
+        causes = [self.assertRaises(Refused, self.ask, question).cause for question in (Probe.view, Probe.health)]
+        self.assertEqual(causes, ["refused", ""])
+
     def test_a_stopped_node_refuses_and_a_frozen_one_does_not_answer(self) -> None:
         self.node.running.clear()
         for question in (Probe.view, Probe.health):

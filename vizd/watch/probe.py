@@ -10,6 +10,7 @@ import ipaddress
 import socket
 from contextlib import aclosing, suppress
 from dataclasses import replace
+from typing import NamedTuple
 
 import anyio._backends._asyncio  # noqa: F401 -- httpx would import it after twistd has dropped its privileges
 import grpc.aio
@@ -61,6 +62,13 @@ class NoAnswer(Exception):
 
 class Refused(NoAnswer):
     """The port refuses connections, which usually means that no process listens on it."""
+
+
+class _Port(NamedTuple):
+    """One of the two ports of a node. Both can have the same number, because a proxy can serve both protocols there."""
+
+    number: int
+    is_grpc: bool
 
 
 async def resolve_host(host: str) -> set[str]:
@@ -141,7 +149,7 @@ class Probe:
 
     async def _get(self, path: str) -> bytes:
         """Return the body of an answer of the HTTP port."""
-        port = self._address.http_port
+        port = _Port(self._address.http_port, is_grpc=False)
         body = bytearray()
         try:
             async with asyncio.timeout(self.timeout_s):
@@ -173,7 +181,7 @@ class Probe:
 
     async def _grpc_error(self, code: grpc.StatusCode) -> Exception:
         """Return the error for a gRPC call that has failed with this status."""
-        port = self._address.grpc_port
+        port = _Port(self._address.grpc_port, is_grpc=True)
         if code is grpc.StatusCode.DEADLINE_EXCEEDED:
             return self._timeout_error(port)
         if code is grpc.StatusCode.RESOURCE_EXHAUSTED:
@@ -185,17 +193,11 @@ class Probe:
             return connection_error
         return NoAnswer("does not answer with gRPC: use the gRPC port of a NoriKV node")
 
-    def _timeout_error(self, port: int) -> NoAnswer:
+    def _timeout_error(self, port: _Port) -> NoAnswer:
         text = f"does not answer within {self.timeout_s:g} s"
-        return self._silence_error(port, text, grpc_advice="check the node, the port and the network")
+        return _silence_error(port, text, grpc_advice="check the node, the port and the network")
 
-    def _silence_error(self, port: int, text: str, grpc_advice: str) -> NoAnswer:
-        """Return the error for a silent port. For the HTTP port, ``_HTTP_ADVICE`` replaces ``grpc_advice``."""
-        if port == self._address.grpc_port:
-            return NoAnswer(f"{text}: {grpc_advice}", UNANSWERED)
-        return NoAnswer(f"{text}: {_HTTP_ADVICE}")
-
-    async def _find_connection_error(self, port: int) -> NoAnswer | None:
+    async def _find_connection_error(self, port: _Port) -> NoAnswer | None:
         """Try a plain TCP connection, and return why it fails; ``None`` if it succeeds.
 
         gRPC and httpx have tried to connect before, but they tell the cause of a failure only as text.
@@ -203,15 +205,22 @@ class Probe:
         loop = asyncio.get_running_loop()
         try:
             async with asyncio.timeout(self.timeout_s):
-                transport, _ = await loop.create_connection(asyncio.Protocol, self._address.host, port)
+                transport, _ = await loop.create_connection(asyncio.Protocol, self._address.host, port.number)
         except TimeoutError:
             return self._timeout_error(port)
         except ConnectionRefusedError:
-            if port == self._address.grpc_port:
+            if port.is_grpc:
                 return Refused("refuses connections: start the node, or check its gRPC port", REFUSED)
             return Refused(f"refuses connections: {_HTTP_ADVICE}")
         except OSError as error:
             error_name = errno.errorcode.get(error.errno or 0)
-            return self._silence_error(port, f"can't be reached ({error_name})", grpc_advice="check the network")
+            return _silence_error(port, f"can't be reached ({error_name})", grpc_advice="check the network")
         transport.close()
         return None
+
+
+def _silence_error(port: _Port, text: str, grpc_advice: str) -> NoAnswer:
+    """Return the error for a silent port. For the HTTP port, ``_HTTP_ADVICE`` replaces ``grpc_advice``."""
+    if port.is_grpc:
+        return NoAnswer(f"{text}: {grpc_advice}", UNANSWERED)
+    return NoAnswer(f"{text}: {_HTTP_ADVICE}")
