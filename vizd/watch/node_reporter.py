@@ -30,7 +30,7 @@ __all__ = ["NodeReporter"]
 _DESCRIBE_INTERVAL_S = 30.0
 """How often the daemon is asked whether a node that publishes itself still does."""
 _MAX_QUOTE_LENGTH = 150
-"""A trouble quotes at most this much of the daemon's error. Its whole text has to fit into 256 bytes of an event."""
+"""A trouble quotes at most this many characters of the daemon's error, so that its text usually fits into an event."""
 
 
 class _StandIn(NamedTuple):

@@ -7,6 +7,7 @@ import logging
 import time
 
 from vizd.client.publisher import Publisher
+from vizd.events.to_json import MAX_STRING_BYTES
 from vizd.wire.vizd_pb2 import VizEvent, WatchEvt
 
 __all__ = ["TroubleReporter"]
@@ -45,11 +46,12 @@ class TroubleReporter:
         """Report a trouble. If it is the same as before, it is not logged, and published only every ``_REPEAT_S``.
 
         :param address: the host and the port, as the user should see them.
-        :param reason: a clause that follows the address, such as ``refuses connections``.
+        :param reason: a clause that follows the address, such as ``refuses connections``. The event has only its
+            start if it is too long.
         :param cause: ``REFUSED`` or ``UNANSWERED`` of ``vizd.events.watchers``; empty for any other cause.
         """
         now_s = time.monotonic()
-        trouble = WatchEvt.Trouble(address=address, reason=reason, cause=cause)
+        trouble = WatchEvt.Trouble(address=address, reason=_shorten(reason), cause=cause)
         # The daemon keeps one trouble for each address. If the address is now shown differently, end the old trouble.
         if self._published is not None and self._published.address != address:
             self._withdraw()
@@ -79,3 +81,10 @@ class TroubleReporter:
             over = WatchEvt.TroubleOver(address=self._published.address)
             self._stream.emit(VizEvent(watch=WatchEvt(trouble_over=over)))
         self._published = None
+
+
+def _shorten(text: str) -> str:
+    """Return as much of a text as fits into an event. The daemon rejects an event with a longer string."""
+    start = text.encode()[:MAX_STRING_BYTES]
+    # The last character can be incomplete.
+    return start.decode(errors="ignore")
