@@ -229,11 +229,7 @@ class AddressWatcher:
         was_silent = time.monotonic() - self.answered_at_s >= _SILENT_S
         self.answered_at_s = time.monotonic()
         self._roster.refusing.discard(view.name)
-        now_ms = _monotonic_ms()
-        if self._process is not None and self._process.is_source_of(view, now_ms):
-            self._process.update(view, now_ms)
-        else:
-            await self._follow_new_process(view)
+        await self._follow_process(view)
         self._reporter.cancel_failed_stand_in()
         self._answering.set()
         had_stand_in = self._reporter.has_stand_in
@@ -248,13 +244,17 @@ class AddressWatcher:
             is_back=was_silent or not had_stand_in,
         )
 
-    async def _follow_new_process(self, view: View) -> None:
-        """Start over with the process that has sent ``view``: the node's first one here, or the one after a restart."""
-        is_restart = self._process is not None
-        if not is_restart:
+    async def _follow_process(self, view: View) -> None:
+        """Record which process has sent ``view``: the node's first one here, the same one, or one after a restart."""
+        now_ms = _monotonic_ms()
+        if self._process is None:
             _log.info("watching %a at %s", view.name, self.shown_address.grpc)
-        self._process = Process(view, _monotonic_ms())
-        await self._reporter.follow_new_process(is_restart=is_restart)
+            self._process = Process(view, now_ms)
+        elif self._process.is_source_of(view, now_ms):
+            self._process.update(view, now_ms)
+        else:
+            self._process = Process(view, now_ms)
+            await self._reporter.follow_restart()
 
     async def _open_stand_in(self, view: View) -> None:
         try:

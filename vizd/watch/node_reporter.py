@@ -45,6 +45,54 @@ class _StandIn(NamedTuple):
     changes: Changes
 
 
+class _Incarnations:
+    """Chooses the incarnations for the stand-ins of one node, so that the daemon sees a restart only after one."""
+
+    def __init__(self) -> None:
+        self._last: int | None = None
+        """The incarnation of the last stand-in, even if that has ended."""
+        self._has_restarted = False
+        """Whether the process has changed since ``choose`` last returned."""
+
+    def record_restart(self) -> None:
+        """Note that the node has a new process."""
+        self._has_restarted = True
+
+    def choose(self, known: DescribeNodeResponse, view: View) -> int | None:
+        """Return the incarnation for the process that has sent ``view``; ``None`` if it publishes itself.
+
+        :param known: what the daemon knows about the node.
+        :raises NoAnswer: another watcher publishes for this node.
+        """
+        is_same_process = self._is_same_process(known, view)
+        self._has_restarted = False
+        if is_same_process and not is_stand_in(known.incarnation):
+            return None
+        if is_same_process:
+            self._last = known.incarnation
+        else:
+            # The prefix tells the daemon that this stream is a stand-in.
+            self._last = STAND_IN | secrets.randbits(FREE_BITS)
+        return self._last
+
+    def _is_same_process(self, known: DescribeNodeResponse, view: View) -> bool:
+        """Return whether the process that has sent ``view`` is the one that the daemon knows."""
+        # The daemon has never had a stream of this node.
+        if not known.HasField("incarnation"):
+            return False
+        is_own_stand_in = known.incarnation == self._last
+        if is_own_stand_in:
+            return not self._has_restarted
+        if known.is_sending and is_stand_in(known.incarnation):
+            raise NoAnswer("has the name of a node that another watcher publishes: watch each node at one address")
+        # The node itself is sending right now.
+        if known.is_sending:
+            return True
+        # The epoch rises each second, so it shows whether this process ran when the daemon last heard of the node.
+        was_running = view.epoch * 1_000 >= known.heard_ms_ago
+        return was_running and not self._has_restarted
+
+
 class NodeReporter:
     """Opens and ends the stand-ins of one address, and publishes on them."""
 
@@ -61,10 +109,7 @@ class NodeReporter:
         self._stand_in: _StandIn | None = None
         self._requests: RequestCounter | None = None
         """Counts the requests of the present process; ``None`` until the daemon has been asked about that process."""
-        self._incarnation: int | None = None
-        """The incarnation of the last stand-in, even if that has ended."""
-        self._has_restarted = False
-        """Whether the process has changed since the daemon was last asked about the node."""
+        self._incarnations = _Incarnations()
         self._describe_at_s = 0.0
         """For a node that publishes itself: when the daemon is asked about it again, by ``time.monotonic``."""
 
@@ -75,16 +120,16 @@ class NodeReporter:
 
     # The node and its processes.
 
-    async def follow_new_process(self, *, is_restart: bool) -> None:
-        """Start over for the first process that answers, or for the one after a restart."""
-        self._has_restarted = is_restart
+    async def follow_restart(self) -> None:
+        """Close the stand-in of the node's old process, and start over for the new one."""
+        self._incarnations.record_restart()
         self._requests = None
         await self.close_stand_in()
 
     def forget_node(self) -> None:
         """Stop publishing for the node, without suggesting to the daemon that the node has ended."""
         self.cancel_stand_in()
-        self._incarnation = None
+        self._incarnations = _Incarnations()
         self._requests = None
 
     # Opening the stand-in.
@@ -98,21 +143,14 @@ class NodeReporter:
         if time.monotonic() < self._describe_at_s:
             return
         known = await self._describe_node(view.name)
-        is_same_process = self._is_same_process(known, view)
-        self._has_restarted = False
+        incarnation = self._incarnations.choose(known, view)
         if self._requests is None:
             self._requests = RequestCounter(known.node)
-        publishes_itself = is_same_process and not is_stand_in(known.incarnation)
-        if publishes_itself:
+        if incarnation is None:
             self._describe_at_s = time.monotonic() + _DESCRIBE_INTERVAL_S
             return
-        if is_same_process:
-            self._incarnation = known.incarnation
-        else:
-            # The flag tells the daemon that this stream is a stand-in.
-            self._incarnation = STAND_IN | secrets.randbits(FREE_BITS)
         publisher = await self._link.open_stream(
-            known.node, view.name, self._incarnation, wait_to_send=self._wait_until_answering
+            known.node, view.name, incarnation, wait_to_send=self._wait_until_answering
         )
         self._stand_in = _StandIn(known.node, publisher, Changes(known.node))
 
@@ -122,26 +160,6 @@ class NodeReporter:
         except DaemonError as error:
             quote = str(error)[:_MAX_QUOTE_LENGTH]
             raise NoAnswer(f"is not published, because the daemon says {quote!a}") from None
-
-    def _is_same_process(self, known: DescribeNodeResponse, view: View) -> bool:
-        """Return whether the process that has sent ``view`` is the one that the daemon knows.
-
-        :raises NoAnswer: another watcher publishes for this node.
-        """
-        # The daemon has never had a stream of this node.
-        if not known.HasField("incarnation"):
-            return False
-        is_own_stand_in = known.incarnation == self._incarnation
-        if is_own_stand_in:
-            return not self._has_restarted
-        if known.is_sending and is_stand_in(known.incarnation):
-            raise NoAnswer("has the name of a node that another watcher publishes: watch each node at one address")
-        # The node itself is sending right now.
-        if known.is_sending:
-            return True
-        # The epoch rises each second, so it shows whether this process ran when the daemon last heard of the node.
-        was_running = view.epoch * 1_000 >= known.heard_ms_ago
-        return was_running and not self._has_restarted
 
     # Ending the stand-in.
 

@@ -89,7 +89,7 @@ class Watcher:
     async def _watch_entry(self, entry: NodeAddress, roster: Roster) -> None:
         """Open the stream of an entry, and keep resolving its host until the task is cancelled."""
         name = f"watcher of {entry.grpc}"
-        # The flag tells the daemon that this is the stream of a watcher, and not of a node.
+        # The prefix tells the daemon that this is the stream of a watcher, and not of a node.
         incarnation = WATCHER | secrets.randbits(FREE_BITS)
         stream = await self._link.open_stream(node_number(name), name, incarnation)
         addresses = _EntryAddresses(entry, stream, self._link, roster)
