@@ -12,7 +12,8 @@ another address. The ``Roster`` records which address has which node.
 import asyncio
 import logging
 import time
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterable
+from dataclasses import replace
 
 from vizd.client.publisher import Publisher
 from vizd.watch.address import NodeAddress
@@ -41,18 +42,68 @@ def _monotonic_ms() -> int:
     return time.monotonic_ns() // 1_000_000
 
 
-@dataclass(slots=True)
 class Roster:
-    """What all ``AddressWatcher`` objects of one ``Watcher`` share, so that they know of each other.
+    """Knows which node is at which address. All ``AddressWatcher`` objects of one ``Watcher`` share it.
 
     :ivar watchers: one for each IP address that is asked.
-    :ivar owners: for the name of each accepted node, the watcher of its address.
     :ivar refusing: the names of the nodes that refuse connections.
     """
 
-    watchers: set["AddressWatcher"] = field(default_factory=set)
-    owners: dict[str, "AddressWatcher"] = field(default_factory=dict)
-    refusing: set[str] = field(default_factory=set)
+    def __init__(self) -> None:
+        self.watchers: set[AddressWatcher] = set()
+        self.refusing: set[str] = set()
+        self._owners: dict[str, AddressWatcher] = {}
+        """For the name of each accepted node, the watcher of its address."""
+
+    def check_name_is_free(self, name: str, watcher: "AddressWatcher") -> None:
+        """Check that no node of this name answers at another address than that of ``watcher``.
+
+        :raises WatchedElsewhere: it answers at another address of the same entry.
+        :raises WrongAnswer: it answers at an address of another entry.
+        """
+        owner = self._owners.get(name)
+        if owner is None or owner is watcher:
+            return
+        # A node that no longer answers at its other address has moved.
+        if not owner.is_answering:
+            return
+        if owner.entry == watcher.entry:
+            raise WatchedElsewhere
+        raise WrongAnswer("has the name of a node at another address: list each node once, each with its own name")
+
+    def assign(self, name: str, watcher: "AddressWatcher") -> None:
+        """Record that a node is at the address of ``watcher``. Its old address and the old node there are given up."""
+        owner = self._owners.get(name)
+        if owner is watcher:
+            return
+        watcher.forget_node()
+        if owner is not None:
+            owner.forget_node()
+        self._owners[name] = watcher
+
+    def remove(self, name: str) -> None:
+        """Record that a node is at no watched address."""
+        self._owners.pop(name, None)
+        self.refusing.discard(name)
+
+    def are_settled(self, names: Iterable[str]) -> bool:
+        """Return whether all these nodes are watched and answer, and none has started recently."""
+        return all(name in self._owners and self._owners[name].is_settled for name in names)
+
+    def locate_absent_peers(self, view: View) -> dict[str, str]:
+        """Return the peers that belong to a watched address at which no node has answered: their addresses by name.
+
+        Nothing at such an address says which node should be there. But ``view`` lists where each peer listens for
+        Swim, and that can be compared with the watched addresses.
+        """
+        vacant = {watcher.address.swim: watcher.shown_address for watcher in self.watchers if not watcher.has_node}
+        if not vacant:
+            return {}
+        return {
+            name: vacant[swim_address].grpc
+            for name, swim_address in view.swim_addresses.items()
+            if swim_address in vacant and name not in self._owners
+        }
 
 
 class AddressWatcher:
@@ -60,6 +111,7 @@ class AddressWatcher:
 
     ``vizd.watch.watcher`` sets ``shown_address``, ``is_listed`` and ``is_spare`` each time that it resolves the entry.
 
+    :ivar entry: the entry to which the address belongs.
     :ivar address: the IP address, with the ports.
     :ivar shown_address: how events and messages name this address: as the entry, unless that has several nodes.
     :ivar is_listed: whether the entry still resolves to this address. If not, no new node is accepted here.
@@ -74,12 +126,12 @@ class AddressWatcher:
         :param ip: one address of the entry's host.
         :param stream: the watcher's own stream for the entry. The address is asked only while it is open.
         """
+        self.entry = entry
         self.address = replace(entry, host=ip)
         self.shown_address = entry
         self.is_listed = True
         self.is_spare = False
         self.answered_at_s = time.monotonic()
-        self._entry = entry
         self._stream = stream
         self._roster = roster
         self._probe = Probe(self.address, host_name=entry.host)
@@ -102,6 +154,16 @@ class AddressWatcher:
         """Whether a node has answered here, and no other address has taken it over since."""
         return self._process is not None
 
+    @property
+    def is_answering(self) -> bool:
+        """Whether the accepted node answers on its gRPC port, and its answer is not late."""
+        return self._answering.is_set()
+
+    @property
+    def is_settled(self) -> bool:
+        """Whether the node answers, and has not started recently."""
+        return self.is_answering and self._process is not None and self._process.view.epoch >= _SETTLED_EPOCH
+
     async def run(self) -> None:
         """Watch until the task is cancelled."""
         grpc_loop = PortLoop(
@@ -121,8 +183,17 @@ class AddressWatcher:
         try:
             await asyncio.gather(grpc_loop.run(), http_loop.run())
         finally:
-            self._forget_node()
+            self.forget_node()
             await self._probe.close()
+
+    def forget_node(self) -> None:
+        """Give up the accepted node: it has moved, another one has its address, or the watch ends."""
+        if self._process is not None:
+            self._roster.remove(self._process.view.name)
+        self._answering.clear()
+        self._reporter.forget_node()
+        self._is_known_to_daemon = False
+        self._process = None
 
     def _reports_trouble(self) -> bool:
         return self.is_listed and not self.is_spare
@@ -142,15 +213,8 @@ class AddressWatcher:
 
     async def _ask_grpc(self) -> bool:
         """Ask for the node's view, and publish what has changed. ``PortLoop`` explains the result and the errors."""
-        # The stand-in falls silent as soon as an answer is late, and not only when the question times out.
-        overdue = asyncio.get_running_loop().call_later(INTERVAL_S, self._answering.clear)
         try:
-            view = await self.node_check.ask_view()
-            is_known_node = self._process is not None and self._process.view.name == view.name
-            # Behind a load balancer, the known node is only one of several that answer.
-            if not is_known_node or self.node_check.is_load_balancer:
-                await self._check_new_node(view)
-                self._take_node(view.name)
+            view = await self._identify_node()
         except WrongAnswer:
             self._answering.clear()
             raise
@@ -162,12 +226,29 @@ class AddressWatcher:
             if self._is_known_to_daemon:
                 return False
             raise
-        finally:
-            overdue.cancel()
         await self._accept_view(view)
         return True
 
     # Which node is at this address.
+
+    async def _identify_node(self) -> View:
+        """Ask for the view and return it. If a new node has sent it, check that node, and assign it to this address.
+
+        :raises NoAnswer, WrongAnswer, WatchedElsewhere: as ``NodeCheck.ask_view`` and ``_check_new_node``.
+        """
+        # The stand-in falls silent as soon as an answer is late, and not only when the question times out.
+        overdue = asyncio.get_running_loop().call_later(INTERVAL_S, self._answering.clear)
+        try:
+            view = await self.node_check.ask_view()
+            is_known_node = self._process is not None and self._process.view.name == view.name
+            # Behind a load balancer, the known node is only one of several that answer.
+            if not is_known_node or self.node_check.is_load_balancer:
+                await self._check_new_node(view)
+                self._roster.assign(view.name, self)
+                self._former_name = view.name
+        finally:
+            overdue.cancel()
+        return view
 
     async def _check_new_node(self, view: View) -> None:
         """Check that the node which has sent ``view`` can be accepted at this address.
@@ -176,45 +257,13 @@ class AddressWatcher:
         :raises WatchedElsewhere: it is already watched at another address of this entry.
         """
         if not self.is_listed:
-            raise WrongAnswer(f"is no longer an address of {self._entry.host}")
-        self._check_name_is_free(view.name)
+            raise WrongAnswer(f"is no longer an address of {self.entry.host}")
+        self._roster.check_name_is_free(view.name, self)
         await self.node_check.check_no_load_balancer(view.name)
         others = [watcher.node_check for watcher in self._roster.watchers if watcher is not self]
         await check_cluster(view, self._former_name, others)
         # Another address can have taken the name during the waits.
-        self._check_name_is_free(view.name)
-
-    def _check_name_is_free(self, name: str) -> None:
-        """Check that no node of this name answers at another address."""
-        owner = self._roster.owners.get(name)
-        if owner is None or owner is self:
-            return
-        # A node that no longer answers at its other address has moved here.
-        if not owner._answering.is_set():
-            return
-        if owner._entry == self._entry:
-            raise WatchedElsewhere
-        raise WrongAnswer("has the name of a node at another address: list each node once, each with its own name")
-
-    def _take_node(self, name: str) -> None:
-        """Record that the node is at this address now. Its old address, and the old node here, are given up."""
-        owner = self._roster.owners.get(name)
-        if owner is not self:
-            self._forget_node()
-            if owner is not None:
-                owner._forget_node()
-        self._roster.owners[name] = self
-        self._former_name = name
-
-    def _forget_node(self) -> None:
-        """Give up the accepted node: it has moved, another one has its address, or the watch ends."""
-        if self._process is not None:
-            self._roster.owners.pop(self._process.view.name, None)
-            self._roster.refusing.discard(self._process.view.name)
-        self._answering.clear()
-        self._reporter.forget_node()
-        self._is_known_to_daemon = False
-        self._process = None
+        self._roster.check_name_is_free(view.name, self)
 
     # What the answers of the gRPC port mean for the node.
 
@@ -239,7 +288,7 @@ class AddressWatcher:
         self._reporter.publish_view(
             view,
             address=self.shown_address.grpc,
-            peer_addresses=self._locate_absent_peers(view),
+            peer_addresses=self._roster.locate_absent_peers(view),
             refusing=self._roster.refusing,
             is_back=was_silent or not had_stand_in,
         )
@@ -263,23 +312,6 @@ class AddressWatcher:
             self._answering.clear()
             raise
 
-    def _locate_absent_peers(self, view: View) -> dict[str, str]:
-        """Return the peers that belong to a watched address at which no node has answered: their addresses by name.
-
-        Nothing at such an address says which node should be there. But ``view`` lists where each peer listens for
-        Swim, and that can be compared with the watched addresses.
-        """
-        vacant = {
-            watcher.address.swim: watcher.shown_address for watcher in self._roster.watchers if not watcher.has_node
-        }
-        if not vacant:
-            return {}
-        return {
-            name: vacant[swim_address].grpc
-            for name, swim_address in view.swim_addresses.items()
-            if swim_address in vacant and name not in self._roster.owners
-        }
-
     # The HTTP port.
 
     async def _ask_http(self) -> bool:
@@ -291,7 +323,7 @@ class AddressWatcher:
             totals = await self._probe.requests()
         except NoAnswer:
             # This is a trouble of the HTTP port only while the gRPC port answers.
-            if self._answering.is_set():
+            if self.is_answering:
                 raise
             return False
         # The node can have restarted during the questions.
@@ -319,12 +351,4 @@ class AddressWatcher:
     def _is_quiet(self, previous: View, view: View) -> bool:
         """Return whether the node has kept its roles in all shards, and all nodes of its cluster are settled."""
         is_unchanged = previous.name == view.name and previous.shards == view.shards
-        if not is_unchanged or not view.are_peers_alive:
-            return False
-        owners = [self._roster.owners.get(name) for name in view.names]
-        return all(owner is not None and owner._is_settled for owner in owners)
-
-    @property
-    def _is_settled(self) -> bool:
-        """Whether the node answers, and has not started recently."""
-        return self._answering.is_set() and self._process is not None and self._process.view.epoch >= _SETTLED_EPOCH
+        return is_unchanged and view.are_peers_alive and self._roster.are_settled(view.names)

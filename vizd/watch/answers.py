@@ -20,6 +20,7 @@ __all__ = [
     "Health",
     "Outcomes",
     "RequestTotals",
+    "ShardSample",
     "View",
     "WrongAnswer",
     "parse_health",
