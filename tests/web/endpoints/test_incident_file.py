@@ -2,6 +2,7 @@
 
 import io
 import urllib.request
+from dataclasses import replace
 from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
@@ -13,8 +14,11 @@ from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.processes.incident_files import exported
 from tests.support.web.memory_http import Answer, Browser
 from tests.support.web.served_log import serve_log
+from vizd.access.forwarded import parse_network
 from vizd.incident_file.reader import IncidentReader
-from vizd.web.endpoints.incident_file import MARGIN_MS
+from vizd.web.admission import Admission
+from vizd.web.endpoints.incident_file import MARGIN_MS, ExportEndpoint
+from vizd.web.site import Root
 
 
 def content_of(file: bytes) -> tuple[dict[str, Any], dict[str, list[Any]]]:
@@ -25,6 +29,30 @@ def content_of(file: bytes) -> tuple[dict[str, Any], dict[str, list[Any]]]:
         items[kind].append(item)
     assert reader.damage == [], reader.damage
     return reader.header, items
+
+
+class DaemonUrlTests(SynchronousTestCase):
+    """The ``url`` in the header of a file that is requested through a proxy with TLS."""
+
+    def exported_url(self, *, is_trusted: bool) -> Any:
+        cluster = LoggedCluster()
+        cluster.connect(1)
+        cluster.happen(fsyncs(1))
+        served = serve_log(cluster.log, cluster.folds)
+        admission = Admission(trusted_proxies=frozenset([parse_network("0.0.0.0/0")] if is_trusted else []))
+        root = Root(admission)
+        root.add_endpoint("/api/export", ExportEndpoint(replace(served.parts, admission=admission)))
+        browser = Browser(root, served.clock)
+        browser.ask("/api/export", X_Forwarded_Proto="https")
+        served.clock.advance(0)
+        header, _ = content_of(browser.heard().body)
+        return header["url"]
+
+    def test_it_has_the_scheme_that_a_trusted_proxy_reports(self) -> None:
+        self.assertEqual(self.exported_url(is_trusted=True), "https://localhost:9090")
+
+    def test_the_scheme_that_another_peer_reports_is_ignored(self) -> None:
+        self.assertEqual(self.exported_url(is_trusted=False), "http://localhost:9090")
 
 
 class IncidentFileTests(SynchronousTestCase):

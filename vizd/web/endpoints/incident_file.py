@@ -74,14 +74,20 @@ class _DownloadEndpoint(PacedEndpoint):
         :param if_empty: the text of the refusal if the span has no events.
         """
         paced = PacedResponse(request, self.parts.read_scheduler)
-        scheme = "https" if request.isSecure() else "http"
-        host = header(request, "host") or ""
+        url = self._daemon_url(request)
         try:
             self._check_events(from_ms, to_ms)
-            await write_file(self.parts, paced, from_ms, to_ms, wait=paced.wait_until_ready, url=f"{scheme}://{host}")
+            await write_file(self.parts, paced, from_ms, to_ms, wait=paced.wait_until_ready, url=url)
         except NoWindows:
             paced.write(self.send_refusal(request, Refused(410, "gone", if_empty)))
         paced.finish()
+
+    def _daemon_url(self, request: Request) -> str:
+        """Return the URL under which the client reaches the daemon. A proxy may have terminated its TLS."""
+        own_scheme = "https" if request.isSecure() else "http"
+        scheme = self.client_of(request).scheme or own_scheme
+        host = header(request, "host") or ""
+        return f"{scheme}://{host}"
 
     def _check_events(self, from_ms: int | None, to_ms: int | None) -> None:
         """Check that the time span has an event, because a file without one could not be replayed.
