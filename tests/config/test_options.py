@@ -79,7 +79,7 @@ CASES: dict[str, Case] = {
     "data-dir": Case(
         default=None,
         valid={str(FILES): FILES, "/no/such/directory": Path("/no/such/directory")},
-        invalid=["", __file__, "a\0b"],
+        invalid=["", __file__, "a\0b", "a" * 300],
     ),
     "redis-url": Case(
         default=None,

@@ -166,7 +166,11 @@ def directory(name: str) -> Path:
     if not name or "\0" in name:
         raise ValueError("use a directory")
     path = Path(name)
-    if path.exists() and not path.is_dir():
+    try:
+        is_other_file = path.exists() and not path.is_dir()
+    except OSError as error:
+        raise ValueError(f"it can't be accessed ({describe_read_error(error)}); use another directory") from None
+    if is_other_file:
         raise ValueError("use a directory")
     return path.absolute()
 
