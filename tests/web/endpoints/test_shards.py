@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from twisted.internet.defer import Deferred
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -85,6 +86,16 @@ class ShardsTests(SynchronousTestCase):
         self.assertEqual((answer["from_ms"], answer["to_ms"]), (1_000_000, at_ms))
         self.assertEqual([answer["shards"][0][name] for name in ("leader", "elections", "fsync_p99_ms")], [1, 0, 3])
         self.get("at=999999", 410)
+
+    def test_a_request_for_the_past_is_refused_while_too_many_wait(self) -> None:
+        self.patch(shards, "MAX_PENDING", 1)
+        self.add([elected(1, 5)])
+        query = f"at={self.now_ms - 1}"
+        self.log.wait = Deferred()
+        Browser(self.root, self.clock).ask(f"/api/shards?{query}")
+        self.get(query, 503)
+        self.log.wait.callback(None)
+        self.get(query)
 
     def test_of_too_many_events_the_newest_are_read(self) -> None:
         self.patch(shards, "MAX_EVENTS", 3)

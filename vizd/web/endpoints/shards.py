@@ -22,7 +22,7 @@ from vizd.web.admission import Refused
 from vizd.web.parts import STALE, DaemonParts
 from vizd.web.query import AT, SHARDS
 from vizd.web.responses import BUSY_RETRY_S, PacedEndpoint, PacedResponse, json_items, with_fields, write_slices
-from vizd.web.scheduling import Urgency
+from vizd.web.scheduling import ReadScheduler, Urgency
 
 __all__ = ["ShardsEndpoint"]
 
@@ -80,11 +80,7 @@ class ShardsEndpoint(PacedEndpoint):
 
     def __init__(self, parts: DaemonParts) -> None:
         super().__init__(parts)
-        self._lock = DeferredLock()
-        self._pending_count = 0
-        # The last measurements that were read for the present, and for an earlier time.
-        self._present_storage: ShardStorage | None = None
-        self._past_storage: ShardStorage | None = None
+        self._measurements = _Measurements(parts.log, parts.read_scheduler)
 
     def get(self, request: Request) -> int:
         query = self.query(request)
@@ -100,7 +96,7 @@ class ShardsEndpoint(PacedEndpoint):
 
         if at_ms < oldest_ms:
             raise Refused(410, "gone", f"at: the log no longer contains this time: the oldest is {oldest_ms}")
-        if not is_present and self._pending_count >= MAX_PENDING:
+        if not is_present and self._measurements.pending_count >= MAX_PENDING:
             raise Refused(503, "busy", f"{MAX_PENDING} requests for past tables are waiting: try again", BUSY_RETRY_S)
         if self.start_response(request):
             answering = self._write_answer(request, shards, oldest_ms=oldest_ms, at_ms=at_ms, is_present=is_present)
@@ -112,46 +108,12 @@ class ShardsEndpoint(PacedEndpoint):
     ) -> None:
         from_ms = max(oldest_ms, at_ms - SPAN_MS)
         if is_present:
-            storage = await self._measure_present(from_ms, at_ms)
+            storage = await self._measurements.of_present(from_ms, at_ms)
         else:
-            storage = await self._measure_past(from_ms, at_ms)
+            storage = await self._measurements.of_past(from_ms, at_ms)
         slices = with_fields(self.parts.stale_field(), self._slices(storage, oldest_ms, at_ms, shards))
         paced = PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER)
         await write_slices(paced, slices)
-
-    async def _measure_present(self, from_ms: int, to_ms: int) -> ShardStorage:
-        """Return the measurements of a span, or the last ones if they are at most ``SHARED_MS`` old."""
-        async with self._lock:
-            # The difference is negative if the clock was set back.
-            if self._present_storage is None or abs(to_ms - self._present_storage.to_ms) > SHARED_MS:
-                self._present_storage = await self._read_measurements(from_ms, to_ms, Urgency.ANSWER)
-            return self._present_storage
-
-    async def _measure_past(self, from_ms: int, to_ms: int) -> ShardStorage:
-        """Return the measurements of an earlier span. The last ones are kept for further requests."""
-        self._pending_count += 1
-        try:
-            async with self._lock:
-                if self._past_storage is None or self._past_storage.to_ms != to_ms:
-                    self._past_storage = await self._read_measurements(from_ms, to_ms, Urgency.PAST)
-                return self._past_storage
-        finally:
-            self._pending_count -= 1
-
-    async def _read_measurements(self, from_ms: int, to_ms: int, urgency: Urgency) -> ShardStorage:
-        """Read a span of the log, one page in each turn. A span with over ``MAX_EVENTS`` loses its beginning."""
-        log = self.parts.log
-        from_ms = _limit_start_ms(log, from_ms, to_ms)
-        storage = ShardStorage(from_ms, to_ms)
-        position = log.position_before_ms(from_ms)
-        stop = log.position_before_ms(to_ms)
-        while position.seq < stop.seq:
-            await self.parts.read_scheduler.schedule_read(urgency)
-            page = await log.read_page(position, stop, _has_events, _PAGE_LIMITS)
-            position = page.position
-            for window in page.windows:
-                storage.add_window(window)
-        return storage
 
     def _slices(self, storage: ShardStorage, oldest_ms: int, at_ms: int, shards: Collection[int]) -> Iterator[bytes]:
         table = ShardTable(self.parts.statuses, oldest_ms, at_ms)
@@ -159,6 +121,56 @@ class ShardsEndpoint(PacedEndpoint):
         yield b'{"from_ms":%d,"to_ms":%d,"elections_from_ms":%d,"shards":[' % times_ms
         yield from json_items(table.rows(storage, shards), _ROWS_PER_SLICE)
         yield b"]}"
+
+
+class _Measurements:
+    """Reads measurements from the log, one span at a time, and keeps the last results for further requests.
+
+    :ivar pending_count: the number of requests for earlier times that are being read, or that wait for that.
+    """
+
+    def __init__(self, log: ILog, read_scheduler: ReadScheduler) -> None:
+        self._log = log
+        self._read_scheduler = read_scheduler
+        self._lock = DeferredLock()
+        # The last measurements that were read for the present, and for an earlier time.
+        self._present_storage: ShardStorage | None = None
+        self._past_storage: ShardStorage | None = None
+        self.pending_count = 0
+
+    async def of_present(self, from_ms: int, to_ms: int) -> ShardStorage:
+        """Return the measurements of a span, or the last ones if they are at most ``SHARED_MS`` old."""
+        async with self._lock:
+            # The difference is negative if the clock was set back.
+            if self._present_storage is None or abs(to_ms - self._present_storage.to_ms) > SHARED_MS:
+                self._present_storage = await self._read_span(from_ms, to_ms, Urgency.ANSWER)
+            return self._present_storage
+
+    async def of_past(self, from_ms: int, to_ms: int) -> ShardStorage:
+        """Return the measurements of an earlier span. The last ones are kept for further requests."""
+        self.pending_count += 1
+        try:
+            async with self._lock:
+                if self._past_storage is None or self._past_storage.to_ms != to_ms:
+                    self._past_storage = await self._read_span(from_ms, to_ms, Urgency.PAST)
+                return self._past_storage
+        finally:
+            self.pending_count -= 1
+
+    async def _read_span(self, from_ms: int, to_ms: int, urgency: Urgency) -> ShardStorage:
+        """Read a span of the log, one page in each turn. A span with over ``MAX_EVENTS`` loses its beginning."""
+        log = self._log
+        from_ms = _limit_start_ms(log, from_ms, to_ms)
+        storage = ShardStorage(from_ms, to_ms)
+        position = log.position_before_ms(from_ms)
+        stop = log.position_before_ms(to_ms)
+        while position.seq < stop.seq:
+            await self._read_scheduler.schedule_read(urgency)
+            page = await log.read_page(position, stop, _has_events, _PAGE_LIMITS)
+            position = page.position
+            for window in page.windows:
+                storage.add_window(window)
+        return storage
 
 
 def _limit_start_ms(log: ILog, from_ms: int, to_ms: int) -> int:
