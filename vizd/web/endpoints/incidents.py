@@ -121,26 +121,34 @@ class IncidentsEndpoint(SlicedEndpoint):
         from_ms, to_ms = query.range_ms()
         only_open = query[_OPEN]
         at_ms = _past_ms(parts.log, query[AT])
-
         if at_ms is None:
-            incidents = parts.incidents.between(from_ms, to_ms, only_open=only_open)
+            incidents = self._known_now(from_ms, to_ms, only_open=only_open)
+            # Only the summary of the present says whether the daemon is stale, and which silences hold.
+            summary = parts.present.summary(parts.incidents.summary())
         else:
-            incidents = [incident for incident in parts.incidents.at(at_ms) if incident.overlaps(from_ms, to_ms)]
-            if only_open:
-                incidents = [incident for incident in incidents if incident.open]
-        items: Iterator[dict[str, Any]] = (incident.fields(parts.position_text) for incident in incidents)
+            incidents = self._known_at(at_ms, from_ms, to_ms, only_open=only_open)
+            summary = parts.incidents.summary(at_ms)
+        return self._answer_slices(summary, incidents)
 
-        # The archive has only ended incidents, and no earlier versions of them. It is searched only with ``from``.
-        wants_archived = from_ms is not None and at_ms is None and not only_open
-        if wants_archived and parts.archive is not None:
-            archived = parts.archive.catalog.between(from_ms, to_ms)
-            items = chain(items, (_archived_fields(incident, entry) for incident, entry in archived))
+    def _known_now(self, from_ms: int | None, to_ms: int | None, *, only_open: bool) -> Iterator[dict[str, Any]]:
+        """Return the fields of each incident in a range: those of the log, then those that only the archive has."""
+        parts = self.parts
+        incidents = parts.incidents.between(from_ms, to_ms, only_open=only_open)
+        items = (incident.fields(parts.position_text) for incident in incidents)
+        # The archive has only ended incidents. It is searched only with ``from``.
+        if parts.archive is None or only_open or from_ms is None:
+            return items
+        archived = parts.archive.catalog.between(from_ms, to_ms)
+        return chain(items, (_archived_fields(incident, entry) for incident, entry in archived))
 
-        summary = parts.incidents.summary(at_ms)
-        # Only the summary of the present says whether the daemon is stale, and which silences hold.
-        if at_ms is None:
-            summary = parts.present.summary(summary)
-        return self._answer_slices(summary, items)
+    def _known_at(
+        self, at_ms: int, from_ms: int | None, to_ms: int | None, *, only_open: bool
+    ) -> Iterator[dict[str, Any]]:
+        """Return the fields that each incident in a range had at ``at_ms``. The archive has no earlier versions."""
+        incidents = [incident for incident in self.parts.incidents.at(at_ms) if incident.overlaps(from_ms, to_ms)]
+        if only_open:
+            incidents = [incident for incident in incidents if incident.open]
+        return (incident.fields(self.parts.position_text) for incident in incidents)
 
     def _answer_slices(self, summary: Summary, incidents: Iterator[dict[str, Any]]) -> Iterator[bytes]:
         yield b'{"summary":' + JSON.message(summary.fields()) + b',"incidents":['
@@ -177,11 +185,11 @@ class IncidentEndpoint(ApiEndpoint):
             fields = _archived_fields(incident, entry)
         else:
             fields = incident.fields(self.parts.position_text)
-        archived_parts = [] if entry is None else _describe_parts(entry)
+        archived_parts = [] if entry is None else _describe_archived_parts(entry)
         return send_json(request, 200, self.parts.stale_field() | {"incident": fields, "parts": archived_parts})
 
 
-def _describe_parts(entry: Entry) -> list[dict[str, Any]]:
+def _describe_archived_parts(entry: Entry) -> list[dict[str, Any]]:
     descriptions = []
     for part in entry.parts_in_order:
         span = entry.parts[part]
