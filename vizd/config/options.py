@@ -235,6 +235,7 @@ OPTIONS = (
         "notify-file",
         parsers.receivers_file,
         help="file with one Apprise URL per line; each gets a message when an incident changes or ends",
+        # A user may give the URL of a receiver instead of a file.
         is_secret=True,
     ),
     Option(
@@ -261,6 +262,7 @@ OPTIONS = (
         "public-url",
         parsers.public_url,
         help="URL at which people open the page of this daemon, for links in notifications",
+        # One reason to refuse the URL is that it has a password.
         is_secret=True,
     ),
 )
@@ -450,6 +452,7 @@ def _check_own_publishers(config: Config) -> None:
         option = "--watch"
     else:
         return
+    # This includes the watcher, whose port without TLS would accept publishers without a certificate.
     if config.tls_client_ca:
         raise ConfigError(f"{option} has no certificate for --tls-client-ca: use only one of these options")
 
