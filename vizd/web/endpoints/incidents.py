@@ -121,6 +121,7 @@ class IncidentsEndpoint(SlicedEndpoint):
         from_ms, to_ms = query.range_ms()
         only_open = query[_OPEN]
         at_ms = _past_ms(parts.log, query[AT])
+        summary: Summary
         if at_ms is None:
             incidents = self._known_now(from_ms, to_ms, only_open=only_open)
             # Only the summary of the present says whether the daemon is stale, and which silences hold.
