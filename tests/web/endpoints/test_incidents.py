@@ -52,9 +52,10 @@ class IncidentsCase(SynchronousTestCase):
                 )
             ),
         )
+        statuses = cluster.folds.cluster.statuses
         self.root.add_endpoint(
             "/api/copies",
-            with_gzip(CopiesEndpoint(some_parts(admission, incidents=incidents, read_scheduler=scheduler))),
+            with_gzip(CopiesEndpoint(some_parts(admission, statuses=statuses, read_scheduler=scheduler))),
         )
 
     def get(self, target: str, status: int = 200) -> Any:
