@@ -216,6 +216,12 @@ class QueueTests(Case):
         self.at(self.there)
         self.assertLess(self.log.reads, 3 * once)
 
+    def test_hundreds_of_requests_can_wait_for_the_same_state(self) -> None:
+        asked = [self.ask(self.there) for _ in range(300)]
+        self.clock.advance(0)
+        self.assertEqual({self.successResultOf(each).position for each in asked}, {self.there})
+        self.check(self.here)
+
     def test_a_kept_state_is_returned_immediately(self) -> None:
         view = self.at(self.here)
         self.ask(self.there)

@@ -10,7 +10,7 @@ from functools import partial
 from typing import Any, BinaryIO, Protocol
 
 from twisted.application.service import Service
-from twisted.internet.defer import Deferred, DeferredLock, gatherResults
+from twisted.internet.defer import Deferred, gatherResults
 from twisted.internet.task import LoopingCall
 from twisted.web.server import Request
 
@@ -19,6 +19,7 @@ from vizd.archive.directory import describe_error
 from vizd.archive.service import Archive
 from vizd.incident_file.chunks import MAX_FILE_BYTES
 from vizd.web.admission import Refused
+from vizd.web.lock import IterativeLock
 from vizd.web.responses import BUSY_RETRY_S
 
 __all__ = ["OpenedFiles", "ServedFile", "report_unreadable"]
@@ -79,7 +80,7 @@ class OpenedFiles(Service):
         self._open_file = open_file
         # The least recently used file is first.
         self._opened: OrderedDict[_Key, _Opened] = OrderedDict()
-        self._lock = DeferredLock()
+        self._lock = IterativeLock()
         self._checks = LoopingCall(self._close_idle)
         self._checks.clock = reactor
 

@@ -9,13 +9,12 @@ last ones that were computed are kept for further requests.
 from collections import OrderedDict
 from collections.abc import Callable
 
-from twisted.internet.defer import DeferredLock
-
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import PageLimits, Position
 from vizd.state.newest.keyframe import restore_projection
 from vizd.state.newest.projection import Projection
 from vizd.state.newest.view import View
+from vizd.web.lock import IterativeLock
 from vizd.web.scheduling import ReadScheduler
 
 __all__ = ["PastStates"]
@@ -47,7 +46,7 @@ class PastStates:
         self._current_projection = current_projection
         self._create_empty_projection = create_empty_projection
         self._read_scheduler = read_scheduler
-        self._lock = DeferredLock()
+        self._lock = IterativeLock()
         # By the seq of their position, the oldest result first.
         self._kept_views: OrderedDict[int, View] = OrderedDict()
         self.pending_count = 0
