@@ -108,11 +108,17 @@ class OpenedFiles(Service):
         :raises Refused: 410: the file can't be read; 503: the daemon is stopping.
         """
         key = entry.name, entry.parts[part]
-        if key not in self._opened:
-            async with self._lock:
-                # Another request may have opened it meanwhile.
-                if key not in self._opened:
-                    self._opened[key] = _Opened(await self._load(entry, part))
+        if key in self._opened:
+            return self._use(key)
+        async with self._lock:
+            # Another request may have opened it meanwhile.
+            if key not in self._opened:
+                self._opened[key] = _Opened(await self._load(entry, part))
+            # Before the release runs the next request, which would otherwise close this file to keep the limits.
+            return self._use(key)
+
+    def _use(self, key: _Key) -> ServedFile:
+        """Return an opened file and mark it as used. Close others if there are too many."""
         opened = self._opened[key]
         opened.is_used = True
         self._opened.move_to_end(key)
