@@ -43,3 +43,11 @@ class IterationLimitTests(SynchronousTestCase):
         self.enter(0, 1)
         step(self.clock)
         self.assertEqual(self.done, [0])
+
+    def test_an_error_in_a_waiting_call_is_logged_and_the_next_ones_run(self) -> None:
+        self.enter(0, 3)
+        self.gate.call_when_allowed(lambda: 1 / 0)
+        self.enter(3, 5)
+        step(self.clock)
+        self.assertEqual(self.done, [0, 1, 2, 3, 4])
+        self.assertEqual(len(self.flushLoggedErrors(ZeroDivisionError)), 1)

@@ -14,8 +14,11 @@ from enum import IntEnum
 
 from twisted.internet.defer import Deferred
 from twisted.internet.interfaces import IDelayedCall, IReactorTime
+from twisted.logger import Logger
 
 __all__ = ["IterationLimit", "ReadScheduler", "Urgency"]
+
+_logger = Logger("vizd.site")
 
 MAX_OVERTAKES = 7
 """After this many turns of others, an urgency with waiting readers is overdue and goes first. So none starves."""
@@ -159,4 +162,8 @@ class IterationLimit:
     def _start_iteration(self) -> None:
         self._call_count = 0
         while self._waiting and self._call_count < self._max_calls:
-            self._call(self._waiting.popleft())
+            try:
+                self._call(self._waiting.popleft())
+            except Exception:
+                # The loop must go on, because no timer is pending for the remaining calls.
+                _logger.failure("a queued request or TLS handshake failed")
