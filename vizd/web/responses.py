@@ -14,7 +14,7 @@ from typing import Any, ClassVar, cast
 
 import msgspec
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
-from twisted.internet.interfaces import IPushProducer
+from twisted.internet.interfaces import IPushProducer, IReactorTime
 from twisted.internet.task import LoopingCall
 from twisted.python.failure import Failure
 from twisted.web.server import NOT_DONE_YET, Request
@@ -49,6 +49,50 @@ BUSY_RETRY_S = 1
 _Answering = Coroutine[Deferred[None], Any, None]
 
 
+class _StallTimeout:
+    """Closes the connection of a request if its client acknowledges nothing for ``INACTIVITY_TIMEOUT_S``.
+
+    A full socket alone proves nothing: on a slow connection, it stays full for long although the client reads.
+    """
+
+    def __init__(self, request: Request, reactor: IReactorTime) -> None:
+        self._request = request
+        # The result of the last check, and for how long it has not changed.
+        self._acknowledged_bytes: int | None = None
+        self._stalled_s = 0.0
+        self._check_loop = LoopingCall(self._check_progress)
+        self._check_loop.clock = reactor
+
+    def start(self) -> None:
+        """Start the timeout from zero. It must not be running."""
+        self._acknowledged_bytes = self._read_acknowledged_bytes()
+        self._stalled_s = 0.0
+        self._check_loop.start(CHECK_EVERY_S, now=False)
+
+    def stop(self) -> None:
+        """Stop the timeout if it is running."""
+        if self._check_loop.running:
+            self._check_loop.stop()
+
+    def _read_acknowledged_bytes(self) -> int | None:
+        connection = socket_of(self._request.channel.transport)
+        if connection is None:
+            return None
+        return acknowledged_bytes(connection)
+
+    def _check_progress(self) -> None:
+        acknowledged = self._read_acknowledged_bytes()
+        if acknowledged != self._acknowledged_bytes:
+            self._acknowledged_bytes = acknowledged
+            self._stalled_s = 0.0
+            return
+        self._stalled_s += CHECK_EVERY_S
+        if self._stalled_s >= INACTIVITY_TIMEOUT_S:
+            self.stop()
+            # ``make_site`` makes every channel an ``HttpConnection``.
+            cast(HttpConnection, self._request.channel).close_immediately()
+
+
 @implementer(IPushProducer)
 class PacedResponse:
     """The body of one answer. Nothing is created while the socket is full, so memory does not grow with the answer."""
@@ -60,25 +104,19 @@ class PacedResponse:
         self._read_scheduler = read_scheduler
         # While the socket is full: fires when it accepts data again.
         self._resumed: Deferred[None] | None = None
-        # While the socket is full: the result of the last check, and for how long it has not changed.
-        self._acknowledged_bytes: int | None = None
-        self._stalled_s = 0.0
-        self._check_loop = LoopingCall(self._check_progress)
-        self._check_loop.clock = read_scheduler.reactor
+        self._stall_timeout = _StallTimeout(request, read_scheduler.reactor)
         request.registerProducer(self, True)
-        request.notifyFinish().addBoth(lambda _: self._stop_checks())
+        request.notifyFinish().addBoth(lambda _: self._stall_timeout.stop())
 
     def pauseProducing(self) -> None:
         """The socket is full."""
         if self._resumed is None:
             self._resumed = Deferred()
-            self._acknowledged_bytes = self._read_acknowledged_bytes()
-            self._stalled_s = 0.0
-            self._check_loop.start(CHECK_EVERY_S, now=False)
+            self._stall_timeout.start()
 
     def resumeProducing(self) -> None:
         """The socket accepts data again."""
-        self._stop_checks()
+        self._stall_timeout.stop()
         resumed = self._resumed
         self._resumed = None
         if resumed is not None:
@@ -86,32 +124,6 @@ class PacedResponse:
 
     def stopProducing(self) -> None:
         """Do nothing: ``notifyFinish`` reports the end of the connection."""
-
-    def _stop_checks(self) -> None:
-        if self._check_loop.running:
-            self._check_loop.stop()
-
-    def _read_acknowledged_bytes(self) -> int | None:
-        connection = socket_of(self._request.channel.transport)
-        if connection is None:
-            return None
-        return acknowledged_bytes(connection)
-
-    def _check_progress(self) -> None:
-        """Close the connection if the client has acknowledged nothing for ``INACTIVITY_TIMEOUT_S``.
-
-        A full socket alone proves nothing: on a slow connection, it stays full for long although the client reads.
-        """
-        acknowledged = self._read_acknowledged_bytes()
-        if acknowledged != self._acknowledged_bytes:
-            self._acknowledged_bytes = acknowledged
-            self._stalled_s = 0.0
-            return
-        self._stalled_s += CHECK_EVERY_S
-        if self._stalled_s >= INACTIVITY_TIMEOUT_S:
-            self._stop_checks()
-            # ``make_site`` makes every channel an ``HttpConnection``.
-            cast(HttpConnection, self._request.channel).close_immediately()
 
     async def wait_until_ready(self) -> None:
         """Wait until the socket accepts data and the scheduler allows the next part."""
