@@ -149,7 +149,7 @@ class ReconnectTests(SynchronousTestCase):
             self.assertEqual(sum(each.get("of", 0) for each in peer.heard()), 401)
 
     def test_they_are_not_woken_while_they_wait_for_a_read(self) -> None:
-        self.assertEqual(len(self.server.clients._woken_individually), 0)
+        self.assertEqual(len(self.server.clients.waker._woken_individually), 0)
 
 
 class FullSocketTests(SynchronousTestCase):

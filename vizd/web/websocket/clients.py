@@ -1,4 +1,4 @@
-"""The connected WebSocket clients: waking, pings, statistics and shutdown.
+"""The connected WebSocket clients. ``Clients`` limits, pings and closes them, and its ``ClientWaker`` wakes them.
 
 Each new window wakes all clients. They are served in slices of time, so that a thousand of them do not delay the tick.
 """
@@ -21,7 +21,7 @@ from vizd.stream.groups import ClientGroups
 from vizd.stream.traffic import Traffic
 from vizd.web.admission import Refused
 
-__all__ = ["Clients", "ConnectedClient"]
+__all__ = ["ClientWaker", "Clients", "ConnectedClient"]
 
 _logger = Logger("vizd.clients")
 
@@ -67,48 +67,32 @@ class ConnectedClient(Protocol):
         """Close the connection immediately."""
 
 
-class Clients(Service):
-    """All connected clients.
+class ClientWaker:
+    """Lets the clients send when the log has grown.
 
-    Clients that receive the same frames are served together by ``client_groups``. The others are woken one by one. If
-    that takes longer than a window, each is served less often, with the events of several windows.
+    Clients that receive the same frames are served together by ``groups``. The others are woken one by one. If that
+    takes longer than a window, each is served less often, with the events of several windows.
 
-    :ivar cpu_s: the CPU time that serving them after appends has taken so far.
-    :ivar is_accepting: new clients may connect; false from the start of the drain.
-    :ivar closes: the number of closed connections, by close code.
-    :ivar client_groups: the groups of clients that receive the same frames.
+    :ivar cpu_s: the CPU time of all slices so far.
+    :ivar groups: the groups of clients that receive the same frames.
     """
 
-    name = "sessions"
-
     def __init__(
-        self,
-        log: ILog,
-        max_clients: int,
-        reactor: IReactorTime,
-        monotonic: Callable[[], float],
-        count_updates: Callable[[], int] = lambda: 0,
-        reactor_limit: Callable[[], float] = lambda: math.inf,
+        self, log: ILog, reactor: IReactorTime, monotonic: Callable[[], float], count_updates: Callable[[], int]
     ) -> None:
         """
         :param monotonic: a monotonic clock, in seconds.
         :param count_updates: returns a number that grows with each new finding, incident or summary.
-        :param reactor_limit: returns how many clients the reactor can serve at present.
         """
         self.cpu_s = 0.0
-        self.is_accepting = True
-        self.closes: Counter[int] = Counter()
-        self.client_groups = ClientGroups()
-        self._max_clients = max_clients
-        self._reactor_limit = reactor_limit
+        self.groups = ClientGroups()
         self._reactor = reactor
         self._monotonic = monotonic
         self._count_updates = count_updates
         self._update_count = 0
-        self._disconnected_traffic = Traffic()
+        self._clients: set[ConnectedClient] = set()
 
-        # These four are ordered sets.
-        self._clients: dict[ConnectedClient, None] = {}
+        # These three are ordered sets.
         # Each window wakes these: they are in no group, and wait for no read.
         self._woken_individually: dict[ConnectedClient, None] = {}
         # Only a new finding, incident or summary wakes these.
@@ -119,70 +103,21 @@ class Clients(Service):
         self._scheduled_wake: IDelayedCall | None = None
         self._scheduled_group_wake: IDelayedCall | None = None
         self._next_slice: IDelayedCall | None = None
-        self._liveness_loop = LoopingCall(self._check_liveness)
-        self._liveness_loop.clock = reactor
         log.listen(self._on_append)
         # A log that stalls appends nothing, but clients may receive its windows as provisional batches.
         as_stalling(log).listen_stalled(self.schedule_wake)
 
-    def __len__(self) -> int:
-        return len(self._clients)
-
-    def startService(self) -> None:
-        super().startService()
-        self._start_liveness_loop()
-
-    # Statistics.
-
-    def total_traffic(self) -> Traffic:
-        """Return the traffic of all clients since the start, including disconnected ones."""
-        traffic = self._disconnected_traffic.copy()
-        for client in self._clients:
-            client.add_traffic_to(traffic)
-        return traffic
-
-    def encodings_and_lags(self) -> Iterator[tuple[str, int]]:
-        """Return the encoding and the lag in milliseconds of each client."""
-        return ((client.encoding, client.lag_ms()) for client in self._clients)
-
-    def stats_fields(self) -> list[dict[str, Any]]:
-        """Return the values of each client for ``/api/stats``."""
-        return [client.stats_fields() for client in self._clients]
-
-    # Connecting and disconnecting.
-
-    def check_capacity(self) -> None:
-        """Check whether another client can connect.
-
-        :raises Refused: 503: there are too many clients, or the daemon is shutting down.
-        """
-        if not self.is_accepting:
-            raise Refused(503, "draining", "the daemon is shutting down", RETRY_AFTER_S)
-        if len(self._clients) >= self._max_clients:
-            text = f"{self._max_clients} clients are connected (--max-clients)"
-            raise Refused(503, "max_clients", text, RETRY_AFTER_S)
-        if len(self._clients) >= self._reactor_limit():
-            text = f"{len(self._clients)} clients are connected, the limit of the daemon's reactor (twistd --reactor)"
-            raise Refused(503, "max_clients", text, RETRY_AFTER_S)
-
     def add_client(self, client: ConnectedClient) -> None:
-        """Add a client that has connected."""
-        self._clients[client] = None
+        """Wake ``client`` individually from now on."""
+        self._clients.add(client)
         self._woken_individually[client] = None
-        self._start_liveness_loop()
 
-    def remove_client(self, client: ConnectedClient, code: int) -> None:
-        """Remove a client whose connection has ended with this close code."""
-        if client not in self._clients:
-            return
-        del self._clients[client]
+    def remove_client(self, client: ConnectedClient) -> None:
+        """Never wake ``client`` again."""
+        self._clients.remove(client)
         self._woken_individually.pop(client, None)
         self._woken_by_updates.pop(client, None)
         self._due.pop(client, None)
-        self.closes[code] += 1
-        client.add_traffic_to(self._disconnected_traffic)
-
-    # Waking.
 
     def stop_waking(self, client: ConnectedClient, *, until_update: bool = False) -> None:
         """Stop waking ``client`` individually, because a group serves it, or it waits for a read.
@@ -216,14 +151,14 @@ class Clients(Service):
             update_count = self._count_updates()
             if update_count != self._update_count:
                 self._update_count = update_count
-                self._call_each(self._woken_by_updates, lambda client: client.leave_group())
+                _call_each(self._woken_by_updates, lambda client: client.leave_group())
         # A client that is still due keeps its place.
         self._due.update(self._woken_individually)
         self._wake_groups()
 
     def _wake_groups(self) -> None:
         self._cancel_group_wake()
-        self.client_groups.wake()
+        self.groups.wake()
         if self._next_slice is None:
             self._serve_slice()
 
@@ -234,11 +169,11 @@ class Clients(Service):
         self._serve_groups()
         self._serve_single_clients()
         self.cpu_s += time.thread_time() - start_s
-        if self.client_groups.has_due_group or self._due:
+        if self.groups.has_due_group or self._due:
             self._next_slice = self._reactor.callLater(0, self._serve_slice)
 
     def _serve_groups(self) -> None:
-        groups = self.client_groups
+        groups = self.groups
         if not groups.has_due_group:
             return
         now_s = self._monotonic()
@@ -274,6 +209,119 @@ class Clients(Service):
             self._scheduled_group_wake.cancel()
         self._scheduled_group_wake = None
 
+    def cancel_timers(self) -> None:
+        """Cancel the wakes and the slice that are scheduled."""
+        self._cancel_group_wake()
+        if self._scheduled_wake is not None:
+            self._scheduled_wake.cancel()
+            self._scheduled_wake = None
+        if self._next_slice is not None:
+            self._next_slice.cancel()
+            self._next_slice = None
+
+
+class Clients(Service):
+    """All connected clients: their limit, statistics, pings and shutdown.
+
+    :ivar is_accepting: new clients may connect; false from the start of the drain.
+    :ivar closes: the number of closed connections, by close code.
+    :ivar waker: lets the clients send when the log grows.
+    """
+
+    name = "sessions"
+
+    def __init__(
+        self,
+        log: ILog,
+        max_clients: int,
+        reactor: IReactorTime,
+        monotonic: Callable[[], float],
+        count_updates: Callable[[], int] = lambda: 0,
+        reactor_limit: Callable[[], float] = lambda: math.inf,
+    ) -> None:
+        """
+        :param monotonic: a monotonic clock, in seconds.
+        :param count_updates: returns a number that grows with each new finding, incident or summary. By
+            default, there are none.
+        :param reactor_limit: returns how many clients the reactor can serve at present. By default, any number.
+        """
+        self.is_accepting = True
+        self.closes: Counter[int] = Counter()
+        self.waker = ClientWaker(log, reactor, monotonic, count_updates)
+        self._max_clients = max_clients
+        self._reactor_limit = reactor_limit
+        self._reactor = reactor
+        self._monotonic = monotonic
+        self._disconnected_traffic = Traffic()
+        # An ordered set.
+        self._clients: dict[ConnectedClient, None] = {}
+        self._liveness_loop = LoopingCall(self._check_liveness)
+        self._liveness_loop.clock = reactor
+
+    def __len__(self) -> int:
+        return len(self._clients)
+
+    def startService(self) -> None:
+        super().startService()
+        self._start_liveness_loop()
+
+    def schedule_wake(self) -> None:
+        """Let each client send what it can, in the next reactor iteration."""
+        self.waker.schedule_wake()
+
+    # Statistics.
+
+    @property
+    def cpu_s(self) -> float:
+        """The CPU time that serving the clients after appends has taken so far."""
+        return self.waker.cpu_s
+
+    def total_traffic(self) -> Traffic:
+        """Return the traffic of all clients since the start, including disconnected ones."""
+        traffic = self._disconnected_traffic.copy()
+        for client in self._clients:
+            client.add_traffic_to(traffic)
+        return traffic
+
+    def encodings_and_lags(self) -> Iterator[tuple[str, int]]:
+        """Return the encoding and the lag in milliseconds of each client."""
+        return ((client.encoding, client.lag_ms()) for client in self._clients)
+
+    def stats_fields(self) -> list[dict[str, Any]]:
+        """Return the values of each client for ``/api/stats``."""
+        return [client.stats_fields() for client in self._clients]
+
+    # Connecting and disconnecting.
+
+    def check_capacity(self) -> None:
+        """Check whether another client can connect.
+
+        :raises Refused: 503: there are too many clients, or the daemon is shutting down.
+        """
+        if not self.is_accepting:
+            raise Refused(503, "draining", "the daemon is shutting down", RETRY_AFTER_S)
+        if len(self._clients) >= self._max_clients:
+            text = f"{self._max_clients} clients are connected (--max-clients)"
+            raise Refused(503, "max_clients", text, RETRY_AFTER_S)
+        if len(self._clients) >= self._reactor_limit():
+            text = f"{len(self._clients)} clients are connected, the limit of the daemon's reactor (twistd --reactor)"
+            raise Refused(503, "max_clients", text, RETRY_AFTER_S)
+
+    def add_client(self, client: ConnectedClient) -> None:
+        """Add a client that has connected."""
+        self._clients[client] = None
+        self.waker.add_client(client)
+        self._start_liveness_loop()
+
+    def remove_client(self, client: ConnectedClient, code: int) -> None:
+        """Remove a client whose connection has ended with this close code."""
+        if client not in self._clients:
+            return
+        del self._clients[client]
+        self.waker.remove_client(client)
+        self.closes[code] += 1
+        client.add_traffic_to(self._disconnected_traffic)
+
     # Liveness.
 
     def _start_liveness_loop(self) -> None:
@@ -285,16 +333,7 @@ class Clients(Service):
             self._liveness_loop.stop()
             return
         now_s = self._monotonic()
-        self._call_each(self._clients, lambda client: client.check_liveness(now_s))
-
-    def _call_each(self, clients: Iterable[ConnectedClient], function: Callable[[ConnectedClient], None]) -> None:
-        """Call ``function`` for each client. An error closes the connection of that client only."""
-        # A copy, because the call can add the client to one of the sets, or remove it.
-        for client in list(clients):
-            try:
-                function(client)
-            except Exception:
-                _abort_after_error(client)
+        _call_each(self._clients, lambda client: client.check_liveness(now_s))
 
     # Shutdown.
 
@@ -313,15 +352,19 @@ class Clients(Service):
 
     def stopService(self) -> None:
         super().stopService()
-        self._cancel_group_wake()
-        if self._scheduled_wake is not None:
-            self._scheduled_wake.cancel()
-            self._scheduled_wake = None
-        if self._next_slice is not None:
-            self._next_slice.cancel()
-            self._next_slice = None
+        self.waker.cancel_timers()
         if self._liveness_loop.running:
             self._liveness_loop.stop()
+
+
+def _call_each(clients: Iterable[ConnectedClient], function: Callable[[ConnectedClient], None]) -> None:
+    """Call ``function`` for each client. An error closes the connection of that client only."""
+    # A copy, because the call can add the client to one of the sets, or remove it.
+    for client in list(clients):
+        try:
+            function(client)
+        except Exception:
+            _abort_after_error(client)
 
 
 def _abort_after_error(client: ConnectedClient) -> None:

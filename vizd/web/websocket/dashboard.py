@@ -7,7 +7,7 @@ there are no more or the socket is full. Then it waits for one of these:
 - A timer, if the session knows when its next frame is due.
 - A read, if the session needs a page of the log or a state.
 - The next window. If other clients receive the same frames, it joins their group, which sends to its socket directly.
-  Otherwise ``Clients`` wakes it.
+  Otherwise ``ClientWaker`` wakes it.
 """
 
 from typing import Any, NamedTuple, Protocol
@@ -175,7 +175,7 @@ class Dashboard:
         greeting = self._session.pull(self._services.monotonic() * 1000)
         assert greeting is not None  # noqa: S101 -- ``start_stream`` has just queued it
         self._socket.send(greeting)
-        self._services.clients.stop_waking(self)
+        self._services.clients.waker.stop_waking(self)
         self._start_turn = self._services.read_scheduler.schedule_read(Urgency.START)
         self._start_turn.addCallbacks(self._on_start_turn, lambda failure: failure.trap(CancelledError))
 
@@ -266,26 +266,26 @@ class Dashboard:
             self._wait_for_frames(session.due_in_ms(monotonic_ms))
 
     def _wait_for_frames(self, due_in_ms: float | None) -> None:
-        """Arrange what continues the stream: a timer, a read, a group, or else the next wake by ``Clients``.
+        """Arrange what continues the stream: a timer, a read, a group, or else the next wake by ``ClientWaker``.
 
         :param due_in_ms: the time until the session has its next frame; ``None``: time alone brings none.
         """
         self._cancel_timer()
-        clients = self._services.clients
+        waker = self._services.clients.waker
         has_pending_read = self._reads.start()
         if due_in_ms is not None:
             self._timer = self._services.reactor.callLater(due_in_ms / 1000, self._on_timer)
         elif has_pending_read:
             # Waking a thousand blocked clients would leave no time for their reads.
             if self._session.is_blocked:
-                clients.stop_waking(self, until_update=self._session.has_updates)
+                waker.stop_waking(self, until_update=self._session.has_updates)
         elif self._is_finishing:
             # The rest of the stream has been sent.
             self._close(GOING_AWAY, "the daemon is shutting down")
         else:
-            has_joined = self._session.join_group(clients.client_groups, self._socket.send, self)
+            has_joined = self._session.join_group(waker.groups, self._socket.send, self)
             if has_joined:
-                clients.stop_waking(self, until_update=self._session.has_updates)
+                waker.stop_waking(self, until_update=self._session.has_updates)
 
     def _on_timer(self) -> None:
         self._timer = None
@@ -315,7 +315,7 @@ class Dashboard:
         _logger.failure("cannot send to {peer}, closing the connection", Failure(error), peer=self._peer)
         self.abort()
 
-    # Called by ``Clients``. ``ConnectedClient`` describes these methods.
+    # Called by ``Clients`` and its waker. ``ConnectedClient`` describes these methods.
 
     @property
     def encoding(self) -> str:
@@ -335,7 +335,7 @@ class Dashboard:
 
     def leave_group(self) -> None:
         self._session.leave_group()
-        self._services.clients.resume_waking(self)
+        self._services.clients.waker.resume_waking(self)
 
     def check_liveness(self, now_s: float) -> None:
         liveness = self._liveness
