@@ -10,6 +10,7 @@ there are no more or the socket is full. Then it waits for one of these:
   Otherwise ``ClientWaker`` wakes it.
 """
 
+from collections.abc import Callable
 from typing import Any, NamedTuple, Protocol
 
 from twisted.internet.defer import CancelledError, Deferred
@@ -71,6 +72,34 @@ class _Message(NamedTuple):
     is_binary: bool
 
 
+class _LogWait:
+    """Waits until the log has reached the position of a new client, for at most the log's ``peer_lag_s``.
+
+    :ivar messages: what the client has sent meanwhile. These are few, because reading stops during the wait.
+    """
+
+    def __init__(self, services: DaemonServices, position: str, on_end: Callable[[list[_Message]], None]) -> None:
+        """:param on_end: is called with ``messages`` when the wait is over."""
+        self.messages: list[_Message] = []
+        self._services = services
+        self._position = position
+        self._on_end = on_end
+        self._deadline_s = services.monotonic() + services.log.peer_lag_s
+        self._timer = services.reactor.callLater(START_RETRY_S, self._check)
+
+    def cancel(self) -> None:
+        """End the wait without calling ``on_end``."""
+        if self._timer.active():
+            self._timer.cancel()
+
+    def _check(self) -> None:
+        services = self._services
+        if is_after_head(services.log, self._position) and services.monotonic() < self._deadline_s:
+            self._timer = services.reactor.callLater(START_RETRY_S, self._check)
+        else:
+            self._on_end(self.messages)
+
+
 class Dashboard:
     """One connected client. It is the ``ConnectedClient`` of ``Clients``, and the ``GroupClient`` of its group."""
 
@@ -103,15 +132,12 @@ class Dashboard:
         )
         self._liveness = Liveness(services.monotonic())
         self._is_full = False
-        # Before the start, the next check of the log; after it, the next call of ``_send_frames``.
+        # The next call of ``_send_frames``.
         self._timer: IDelayedCall | None = None
 
         # The start: the client may have to wait for the log, and then for its turn.
-        self._has_started = False
-        self._start_deadline_s = 0.0
+        self._log_wait: _LogWait | None = None
         self._start_turn: Deferred[None] | None = None
-        # These are few, because reading stops while the client waits for the log.
-        self._early_messages: list[_Message] = []
 
         # The end: the rest of the stream is sent, then a close frame, and then the connection ends.
         self._is_finishing = False
@@ -127,34 +153,24 @@ class Dashboard:
         for the log, for at most the log's ``peer_lag_s``.
         """
         self._services.clients.add_client(self)
-        self._start_deadline_s = self._services.monotonic() + self._services.log.peer_lag_s
-        if self._must_wait_for_log():
+        log = self._services.log
+        position = self._requested_position
+        if position is not None and log.peer_lag_s > 0 and is_after_head(log, position):
             self._socket.set_reading(is_reading=False)
-            self._timer = self._services.reactor.callLater(START_RETRY_S, self._retry_start)
+            self._log_wait = _LogWait(self._services, position, self._start_after_log_wait)
         else:
             self._start_session()
 
-    def _must_wait_for_log(self) -> bool:
-        position = self._requested_position
-        is_ahead = position is not None and is_after_head(self._services.log, position)
-        return is_ahead and self._services.monotonic() < self._start_deadline_s
-
-    def _retry_start(self) -> None:
-        if self._must_wait_for_log():
-            self._timer = self._services.reactor.callLater(START_RETRY_S, self._retry_start)
-            return
-        self._timer = None
+    def _start_after_log_wait(self, early_messages: list[_Message]) -> None:
+        self._log_wait = None
         self._start_session()
         if not self._is_full:
             self._socket.set_reading(is_reading=True)
-        early_messages = self._early_messages
-        self._early_messages = []
         for message in early_messages:
             self.on_message(message.payload, message.is_binary)
 
     def _start_session(self) -> None:
         services = self._services
-        self._has_started = True
         greeting = Connected(
             version=__version__,
             oldest_timestamp_ms=services.log.oldest_event_ms,
@@ -194,8 +210,8 @@ class Dashboard:
     def on_message(self, payload: bytes, is_binary: bool) -> None:
         """Process a message of the client."""
         self.record_activity()
-        if not self._has_started:
-            self._early_messages.append(_Message(payload, is_binary))
+        if self._log_wait is not None:
+            self._log_wait.messages.append(_Message(payload, is_binary))
         elif not self._is_closing:
             self.leave_group()
             self._session.receive(payload, is_binary, self._services.wall_ms())
@@ -244,7 +260,7 @@ class Dashboard:
 
     def _send_frames(self) -> None:
         """Send the available frames until the socket is full, or this client has had its share of the iteration."""
-        if self._is_closing or not self._has_started:
+        if self._is_closing or self._log_wait is not None:
             return
         # A client that still waits for its turn gets here if it has sent a message, or the daemon is shutting down.
         self._cancel_start_turn()
@@ -352,7 +368,7 @@ class Dashboard:
 
     def drain_and_close(self) -> Deferred[None]:
         # A client that still waits for the log has received nothing, so it can resume elsewhere with its position.
-        if not self._has_started:
+        if self._log_wait is not None:
             self._close(GOING_AWAY, "the daemon is shutting down")
             return self._disconnected
         self._is_finishing = True
@@ -370,6 +386,8 @@ class Dashboard:
     def _stop_sending(self) -> None:
         """Cancel all that could send a frame."""
         self._is_closing = True
+        if self._log_wait is not None:
+            self._log_wait.cancel()
         self._cancel_timer()
         self._cancel_start_turn()
         self._reads.cancel()
