@@ -94,6 +94,16 @@ class AddressTests(SharedCase):
         self.assertEqual(sorted(bool(each.asked["/metrics"]) for each in (first, twin)), [False, True])
         self.assertEqual((verdicts(daemon), incidents(daemon)), ({"db-1": "up"}, []))
 
+    def test_a_node_falls_silent_if_a_node_that_is_watched_elsewhere_answers_at_its_address(self) -> None:
+        first = self.node("db-1")
+        second = self.node("db-2", address=replace(first.address, host="127.0.0.2"))
+        daemon = self.alone()
+        self.watch(daemon, replace(first.address, host="kv.test"), {"kv.test": ["127.0.0.1", "127.0.0.2"]})
+        wait_for_stream(daemon, "talking", "db-1")
+        wait_for_stream(daemon, "talking", "db-2")
+        second.view = first.view
+        wait_for_stream(daemon, "silent", "db-2")
+
     def test_a_load_balancer_and_a_node_of_another_cluster_are_problems_of_their_addresses(self) -> None:
         nodes = [self.node(name) for name in NAMES]
         balancer = self.node("db-4", (*NAMES, "db-4"))

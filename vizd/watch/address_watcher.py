@@ -215,7 +215,7 @@ class AddressWatcher:
         """Ask for the node's view, and publish what has changed. ``PortLoop`` explains the result and the errors."""
         try:
             view = await self._identify_node()
-        except WrongAnswer:
+        except (WrongAnswer, WatchedElsewhere):
             self._answering.clear()
             raise
         except NoAnswer as error:
