@@ -97,6 +97,17 @@ class ShardsTests(SynchronousTestCase):
         self.log.wait.callback(None)
         self.get(query)
 
+    def test_hundreds_of_requests_can_wait_for_the_same_measurements(self) -> None:
+        self.add([elected(1, 5)])
+        self.log.wait = Deferred()
+        browsers = [Browser(self.root, self.clock) for _ in range(300)]
+        for browser in browsers:
+            browser.ask("/api/shards")
+            self.clock.advance(0)
+        self.log.wait.callback(None)
+        self.clock.advance(0)
+        self.assertEqual({browser.heard().status for browser in browsers}, {200})
+
     def test_of_too_many_events_the_newest_are_read(self) -> None:
         self.patch(shards, "MAX_EVENTS", 3)
         self.add([elected(1, 5), fsync(1, 900)])

@@ -8,7 +8,6 @@ from bisect import bisect_left
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 
-from twisted.internet.defer import DeferredLock
 from twisted.web.server import NOT_DONE_YET, Request
 
 from vizd.eventlog.interfaces import ILog
@@ -19,6 +18,7 @@ from vizd.schema.schema import COUNT, NUMBER, U32, Schema, array, nullable, obje
 from vizd.verdicts.shard_table import ShardStorage, ShardTable
 from vizd.verdicts.status import ShardStatus
 from vizd.web.admission import Refused
+from vizd.web.lock import IterativeLock
 from vizd.web.parts import STALE, DaemonParts
 from vizd.web.query import AT, SHARDS
 from vizd.web.responses import BUSY_RETRY_S, PacedEndpoint, PacedResponse, json_items, with_fields, write_slices
@@ -132,7 +132,7 @@ class _Measurements:
     def __init__(self, log: ILog, read_scheduler: ReadScheduler) -> None:
         self._log = log
         self._read_scheduler = read_scheduler
-        self._lock = DeferredLock()
+        self._lock = IterativeLock()
         # The last measurements that were read for the present, and for an earlier time.
         self._present_storage: ShardStorage | None = None
         self._past_storage: ShardStorage | None = None
