@@ -33,7 +33,7 @@ export class PageState {
   selection = {};
   /** @type {Sizes} the sizes of the plots, from the first frame on */
   sizes;
-  /** @type {Model["nodes"]} the nodes at the time that is pointed at; empty if there is none */
+  /** @type {Omit<Model["nodes"][number], "leads" | "fault">[]} the nodes at the time that is pointed at; empty if there is none */
   readouts;
   /** @type {number} the start of the buffer; undefined: it is empty, or not known yet */
   oldestAt;

@@ -85,7 +85,7 @@ export class Events {
 
   /** Set the filter that the URL has. */
   restore({ types, text }) {
-    if (types) this.types = new Set(types.filter(isKnownType));
+    this.types = new Set(types?.filter(isKnownType) ?? DEFAULT_TYPES);
     this.text = text ?? "";
     this.input.value = this.text;
   }
