@@ -15,6 +15,7 @@ from operator import attrgetter
 from typing import Literal
 
 from vizd.eventlog.block import BlockHeader
+from vizd.eventlog.interfaces import Trimmed
 from vizd.eventlog.keyframe import BEGINNING, Keyframe
 from vizd.eventlog.segment import Segment, SegmentBoundaries
 from vizd.eventlog.window import START, Gap, Position, Window, WindowDraft
@@ -428,7 +429,7 @@ class BaseLog:
 
     def position_ended_by(self, at_ms: int) -> Position:
         if at_ms < self._trimmed_latest_ms:
-            raise LookupError(f"windows that ended after {at_ms} have been trimmed")
+            raise Trimmed(f"windows that ended after {at_ms} have been trimmed")
         # After a step of the clock, a window can end before the previous one. ``latest_ms`` never decreases.
         ended_blocks = bisect_right(self._headers, at_ms, key=attrgetter("latest_ms"))
         if ended_blocks < len(self._headers):
@@ -486,8 +487,8 @@ class BaseLog:
     def _first_keyframe(self, position: Position) -> Keyframe:
         """Return the empty keyframe of the start of the log, for a ``position`` with no other keyframe before it.
 
-        :raises LookupError: the start of the log has been trimmed.
+        :raises Trimmed: the start of the log has been trimmed.
         """
         if self.oldest.seq:
-            raise LookupError(f"the state after window {position.seq} is unknown: earlier windows have been trimmed")
+            raise Trimmed(f"the state after window {position.seq} is unknown: earlier windows have been trimmed")
         return BEGINNING

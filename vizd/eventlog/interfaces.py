@@ -14,7 +14,7 @@ from zope.interface import Attribute, Interface, implementer
 from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.window import Page, PageLimits, Position, Window, WindowContents, WindowDraft
 
-__all__ = ["EPOCH_BYTES", "ILog", "IStalling", "Stall", "UnusableDirectory", "as_stalling"]
+__all__ = ["EPOCH_BYTES", "ILog", "IStalling", "Stall", "Trimmed", "UnusableDirectory", "as_stalling"]
 
 EPOCH_BYTES = 8
 """The length of ``ILog.epoch``."""
@@ -22,6 +22,10 @@ EPOCH_BYTES = 8
 
 class UnusableDirectory(Exception):
     """A log on disk can't be opened. The message is for users: it names the path, the problem and the solution."""
+
+
+class Trimmed(LookupError):
+    """The log has deleted the windows that an answer needs."""
 
 
 class ILog(Interface):
@@ -87,7 +91,7 @@ class ILog(Interface):
     def position_ended_by(at_ms: int) -> Position:
         """Return the position before the first window that ends after ``at_ms``; the head if none does.
 
-        :raises LookupError: that window has been trimmed.
+        :raises Trimmed: that window has been trimmed.
         """
 
     def next_keyframe_position(position: Position) -> Position | None:
@@ -96,7 +100,7 @@ class ILog(Interface):
     async def read_keyframe(position: Position) -> Keyframe:
         """Return the newest keyframe, a saved state, at or before ``position``.
 
-        :raises LookupError: there is none.
+        :raises Trimmed: there is none.
         """
 
     async def read_page(

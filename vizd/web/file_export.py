@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from operator import attrgetter
 from typing import Any, NamedTuple
 
+from vizd.eventlog.interfaces import Trimmed
 from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.window import Gap, PageLimits, Position, Window
 from vizd.incident_file.chunks import Writable
@@ -96,7 +97,7 @@ async def _find_start(parts: DaemonParts, from_ms: int | None, to_ms: int | None
             break
         try:
             state = await parts.past_states.view_at(position)
-        except LookupError:
+        except Trimmed:
             earliest = log.next_keyframe_position(position) or earliest
             continue
         page = await log.read_page(position, end, lambda _: True, PageLimits(windows=1))
@@ -268,7 +269,7 @@ class _Export:
         """Write the log's last keyframe of the state up to the current position, unless the file has it already."""
         try:
             keyframe = await self._parts.log.read_keyframe(self._position)
-        except LookupError:
+        except Trimmed:
             # The log has deleted it. The reader then starts from an earlier state.
             return
         if keyframe.position.seq > self._state_position.seq:

@@ -9,7 +9,7 @@ last ones that were computed are kept for further requests.
 from collections import OrderedDict
 from collections.abc import Callable
 
-from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.interfaces import ILog, Trimmed
 from vizd.eventlog.window import PageLimits, Position
 from vizd.state.newest.keyframe import restore_projection
 from vizd.state.newest.projection import Projection
@@ -58,7 +58,7 @@ class PastStates:
     async def view_at(self, position: Position) -> View:
         """Return the state after ``position``.
 
-        :raises LookupError: the log has deleted this position, or has no keyframe before it.
+        :raises Trimmed: the log has deleted this position, or has no keyframe before it.
         """
         # A state that is available does not wait for the lock.
         view = self._find_view(position)
@@ -99,7 +99,7 @@ class PastStates:
             await self._read_scheduler.schedule_read()
             page = await self._log.read_page(projection.position, position, lambda _: True, PAGE_LIMITS)
             if page.gap and page.gap.reason == "trimmed":
-                raise LookupError(f"window {position.seq} has been trimmed")
+                raise Trimmed(f"window {position.seq} has been trimmed")
             # Any other gap is damage, so the state goes on without those windows. Such a page has no others.
             if page.gap:
                 projection.skip_unreadable(page.position)

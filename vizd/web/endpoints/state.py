@@ -9,6 +9,7 @@ from itertools import compress, islice
 
 from twisted.web.server import NOT_DONE_YET, Request
 
+from vizd.eventlog.interfaces import Trimmed
 from vizd.eventlog.window import Position
 from vizd.schema.messages import schema_of
 from vizd.schema.openapi import Operation
@@ -162,7 +163,7 @@ class StateEndpoint(PacedEndpoint):
             raise self._expired_error()
         try:
             return log.position_ended_by(at_ms)
-        except LookupError:
+        except Trimmed:
             raise self._expired_error() from None
 
     def _expired_error(self) -> Refused:
@@ -174,7 +175,7 @@ class StateEndpoint(PacedEndpoint):
     async def _write_answer(self, request: Request, at_ms: int, position: Position, event_filter: Filter) -> None:
         try:
             view = await self.parts.past_states.view_at(position)
-        except LookupError:
+        except Trimmed:
             # The log has deleted the position meanwhile.
             self.finish_with_refusal(request, self._expired_error())
             return

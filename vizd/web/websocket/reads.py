@@ -12,7 +12,7 @@ from collections.abc import Callable
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.python.failure import Failure
 
-from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.interfaces import ILog, Trimmed
 from vizd.eventlog.window import Page
 from vizd.state.newest.view import View
 from vizd.stream.history import HistoryCursor, PageRequest, ReadRequest
@@ -93,7 +93,7 @@ class ClientReads:
             case ViewRequest():
                 try:
                     return await self._past_states.view_at(request.position)
-                except LookupError:
+                except Trimmed:
                     # The log no longer has this state. The session goes on without it.
                     return None
             case ScanStep():
