@@ -2,44 +2,55 @@
  * The colours of the raster, as an image with one pixel for each step and band of nodes. The plots move many times a
  * second, but their data changes about once. So the image is kept, and each frame only scales it.
  */
+import { Memo } from "../data/lists.js";
 import { fill } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
+import { limitSpans } from "./limit-spans.js";
 
 export class HeatImage {
   canvas = document.createElement("canvas");
-  /** The inputs of the image on the canvas. */
-  #painted;
+  #imageMemo = new Memo();
 
   /**
    * Paint the image again if its inputs have changed.
    * @param {any[][]} bands the nodes of each band
-   * @param {Store} store
+   * @param {Page} page
    * @param {Measure} measure
    */
-  update(bands, { series, fsyncLimitMs }, measure) {
-    const bandSizes = bands.map((nodes) => nodes.length);
-    const key = [series.version, theme.version, bandSizes, fsyncLimitMs, measure.field, measure.ticks].join("/");
-    const steps = series.end - series.first;
-    if (key === this.#painted || steps <= 0) return;
-    this.#painted = key;
-    this.canvas.width = steps;
+  update(bands, page, measure) {
+    const { series, fsyncLimitMs } = page.store;
+    const ids = bands.map((nodes) => nodes.map((node) => node.id));
+    const key = [series.version, theme.version, ...ids, fsyncLimitMs, measure.field, measure.ticks].join("/");
+    // The stalls that the stream adds to `writePressure` are painted with the next version of the series.
+    this.#imageMemo.get([key, page.writePressure], () => this.#paint(bands, page, measure));
+  }
+
+  #paint(bands, page, measure) {
+    const { first, end } = page.store.series;
+    if (end <= first) return;
+    this.canvas.width = end - first;
     this.canvas.height = bands.length;
     const context = this.canvas.getContext("2d");
-    bands.forEach((nodes, row) => paintPixels(context, row, bandColours(nodes, series, measure, fsyncLimitMs)));
+    bands.forEach((nodes, row) => paintPixels(context, row, bandColours(nodes, page, measure)));
   }
 }
 
 /** For each step, the colour of the highest value of these nodes; amber if one is over its limit. */
-function bandColours(nodes, series, { field, shareOf }, fsyncLimitMs) {
+export function bandColours(nodes, /** @type {Page} */ page, { field, shareOf }) {
+  const { series } = page.store;
+  const [from, to] = series.range;
   const steps = series.end - series.first;
   const highest = new Float32Array(steps);
   const isOver = new Uint8Array(steps);
   for (const node of nodes) {
-    const limit = { p99: fsyncLimitMs, pressure: node.limit }[field];
     for (let index = 0; index < steps; index++) {
       const value = series.value(node.id, field, series.first + index);
       if (value > highest[index]) highest[index] = value;
-      if (value > limit) isOver[index] = 1;
+    }
+    for (const { start, end, limit } of limitSpans(page, node, field, from, to)) {
+      for (let step = Math.floor(start / series.stepMs); step < end / series.stepMs; step++) {
+        if (series.value(node.id, field, step) > limit) isOver[step - series.first] = 1;
+      }
     }
   }
   const colours = [];

@@ -80,7 +80,7 @@ export class Raster {
     const { y, height } = plot;
     this.#model = model;
     this.#bands = bands;
-    this.#heat.update(bands.groups, this.page.store, measure);
+    this.#heat.update(bands.groups, this.page, measure);
     this.#paintHeat(context, plot);
     bands.groups.forEach((nodes, index) => {
       for (const node of nodes) this.#paintStatus(context, plot, node, y + index * bands.bandPx);

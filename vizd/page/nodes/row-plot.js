@@ -7,6 +7,7 @@ import { MEASURES } from "../data/measures.js";
 import { lookOf } from "../data/model.js";
 import { DENSE_HATCH, LEAST_SPAN, NO_DATA_HATCH, clipped, dotted, faintly, fill, hatch, stroke } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
+import { limitSpans } from "./limit-spans.js";
 
 /** The space above and below the curve. */
 const TOP = 12;
@@ -23,8 +24,6 @@ const LOSS_HEIGHT = 5;
 const LEFT_LINE_Y = 3;
 const HOLE_ALPHA = 0.55;
 const HOLE_LINE_WIDTH = 1.2;
-/** Pressure is reported only every few seconds. So readings this near to a stall belong to it. */
-const STALL_NEAR_MS = 10_000;
 /** With these verdicts, a node has no curve. */
 const SILENT_VERDICTS = ["dead", "unreachable", "left"];
 
@@ -65,14 +64,15 @@ function paintCurves(context, plot, node, /** @type {Page} */ page, { field, toY
     const colour = other.isFailure ? theme.red : theme.line2;
     for (const points of runsOf(other.field)) paintArea(context, points, stepPx, toY(0), colour);
   }
+  const limited = limitSpans(page, node, field, plot.from, plot.to);
   for (const points of runsOf(field)) {
     trace(context, points, stepPx);
     stroke(context, theme.mark, CURVE_WIDTH);
     // The curve is painted again in amber, but only in the area above the limit.
-    for (const { x, width, limit } of limitedParts(field, plot, node, page)) {
-      clipped(context, x, plot.y, width, Math.round(toY(limit)) - plot.y, () =>
-        paintOverLimit(context, points, stepPx),
-      );
+    for (const { start, end, limit } of limited) {
+      const x = plot.scale(start);
+      const height = Math.round(toY(limit)) - plot.y;
+      clipped(context, x, plot.y, plot.scale(end) - x, height, () => paintOverLimit(context, points, stepPx));
     }
   }
 }
@@ -107,25 +107,6 @@ function paintAxis(context, { x, width }, ticks, toY) {
   }
   const [upperValue] = ticks.at(-1);
   dotted(context, x, x + width, Math.round(toY(upperValue)), theme.line2);
-}
-
-/**
- * `{x, width, limit}` of the parts of the plot in which the measure has a limit. Pressure has one only while writes
- * stall, because real nodes report high pressure all the time.
- */
-function limitedParts(field, { x, width, from, to, scale }, node, { store, writePressure }) {
-  if (field === "p99") return store.fsyncLimitMs < Infinity ? [{ x, width, limit: store.fsyncLimitMs }] : [];
-  if (field !== "pressure" || node.limit === undefined) return [];
-  const spans = [];
-  for (const stall of writePressure.runs) {
-    const start = stall.from - STALL_NEAR_MS;
-    const end = stall.to + STALL_NEAR_MS;
-    if (stall.node !== node.id || end < from || start > to) continue;
-    const last = spans.at(-1);
-    if (last?.end >= start) last.end = end;
-    else spans.push({ start, end });
-  }
-  return spans.map(({ start, end }) => ({ x: scale(start), width: scale(end) - scale(start), limit: node.limit }));
 }
 
 /** The parts of [from, to) outside of `spans`, which are in the order of time. */

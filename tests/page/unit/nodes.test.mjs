@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { Series } from "../../../vizd/page/data/series.js";
+import { WritePressure } from "../../../vizd/page/data/write-pressure.js";
+import { bandColours } from "../../../vizd/page/nodes/heat-image.js";
+import { theme } from "../../../vizd/page/ui/theme.js";
+import { stall, timeline } from "./daemon-data.mjs";
+
+const BASE = 1_765_000_000_000;
+const STEP_MS = 10_000;
+
+Object.assign(theme, { amber: "amber", heat: ["cold", "hot"] });
+
+/** The colours in the raster of node 1, which has these `values` of a measure. */
+function coloursOf(field, values, writePressure = new WritePressure()) {
+  const series = new Series();
+  const counts = values.map(() => 1);
+  series.take(timeline(BASE, STEP_MS, counts, { 1: { [field]: values } }));
+  const page = { store: { series, fsyncLimitMs: 100 }, writePressure };
+  return bandColours([{ id: 1, limit: 0.8 }], page, { field, shareOf: () => 1 });
+}
+
+test("the raster shows fsyncs over the limit in amber", () => {
+  assert.deepEqual(coloursOf("p99", [101, 100, 101]), ["amber", "hot", "amber"]);
+});
+
+test("the raster shows pressure over the limit in amber only around a stall of that node", () => {
+  const writePressure = new WritePressure();
+  writePressure.fold(stall(2), BASE);
+  writePressure.fold(stall(1), BASE + 2.5 * STEP_MS);
+  const colours = coloursOf("pressure", [0.9, 0.9, 0.5, 0.9, 0.9], writePressure);
+  assert.deepEqual(colours, ["hot", "amber", "hot", "amber", "hot"]);
+});
