@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { lookOf } from "../../../vizd/page/data/model.js";
 import { Series } from "../../../vizd/page/data/series.js";
 import { WritePressure } from "../../../vizd/page/data/write-pressure.js";
 import { bandColours } from "../../../vizd/page/nodes/heat-image.js";
+import { rowState } from "../../../vizd/page/nodes/rows.js";
 import { theme } from "../../../vizd/page/ui/theme.js";
 import { stall, timeline } from "./daemon-data.mjs";
 
@@ -31,4 +33,11 @@ test("the raster shows pressure over the limit in amber only around a stall of t
   writePressure.fold(stall(1), BASE + 2.5 * STEP_MS);
   const colours = coloursOf("pressure", [0.9, 0.9, 0.5, 0.9, 0.9], writePressure);
   assert.deepEqual(colours, ["hot", "amber", "hot", "amber", "hot"]);
+});
+
+test("under the pointer, a row has the status of that time and its age at that time", () => {
+  const nodeWith = (verdict, since) => ({ id: 1, verdict, since, look: lookOf(verdict) });
+  const page = { readouts: [nodeWith("dead", BASE)], time: { hover: BASE + 5_000 } };
+  const { word, age } = rowState(page, nodeWith("up", BASE + 20_000), BASE + 240_000);
+  assert.deepEqual([word, age], ["dead", "5 s"]);
 });

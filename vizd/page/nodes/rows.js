@@ -72,16 +72,11 @@ export class Rows {
   #fill(row, node, at, side, field) {
     const { page } = this;
     const [symbol, name, status, value, detail] = row.children;
-    // While the pointer is on a plot, the rows have the values of its time.
-    const shown = page.readouts.find(({ id }) => id === node.id) ?? node;
-    const isLoading = page.isLoading || (node.verdict === undefined && !page.hasHistory);
-    const look = isLoading ? LOADING : lookWithFault(shown);
-    const isOld = page.isStale && page.time.isLive;
-    const word = isWell(shown) && isOld ? "was up" : look.word;
-    const state = { style: look.colour || "word", word, age: problemAge(shown, look, at), isLoading };
+    const state = rowState(page, node, at);
+    const { shown } = state;
     const { sizes } = page;
 
-    setPieces(symbol, ["glyph", look.glyph]);
+    setPieces(symbol, ["glyph", state.glyph]);
     setText(name, fittedNames(page).get(node.id));
     setAttribute(name, "title", node.name);
     setPieces(status, ...statusPieces(shown, field, state, sizes), side && ["side", `, side ${side}`]);
@@ -91,6 +86,21 @@ export class Rows {
     setPieces(detail, unsuccessfulPiece(shown, field) ?? agePiece("for ", state));
     setHidden(detail, !sizes.hasReadouts);
   }
+}
+
+/**
+ * The status of a node in its row: `glyph`, `word` and its `style`, and the `age` of a problem. It is that of the time
+ * that is pointed at, or else of `at`. `shown` is the node at this time.
+ */
+export function rowState(/** @type {Page} */ page, node, at) {
+  const { readouts, time } = page;
+  const shown = readouts.find(({ id }) => id === node.id) ?? node;
+  const isLoading = page.isLoading || (node.verdict === undefined && !page.hasHistory);
+  const look = isLoading ? LOADING : lookWithFault(shown);
+  const isOld = page.isStale && time.isLive;
+  const word = isWell(shown) && isOld ? "was up" : look.word;
+  const age = problemAge(shown, look, time.hover ?? at);
+  return { shown, glyph: look.glyph, word, style: look.colour || "word", age, isLoading };
 }
 
 const isWell = (node) => node.verdict === "up" && !node.fault;
