@@ -84,6 +84,8 @@ class EventTests(DeadNodeCase):
         self.assertNotIn("fsync", page.part("events"))
         page.find("[data-part=events] [role=group] button")[1].click()
         page.wait_for("storage events are listed", lambda: "Node 2: fsync" in page.part("events"))
+        # The pointer holds the list, but not against a new filter.
+        ActionChains(page.driver).move_to_element(page.shown("[data-part=events] li")).perform()
         page.press("/", "shard 5 db-9")
         page.wait_for("the unknown word is named", lambda: "“db-9” is no node and no shard" in page.part("events"))
 

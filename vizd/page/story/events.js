@@ -37,7 +37,7 @@ export class Events {
   text = "";
   #typingTimer;
   #drawnAt = -Infinity;
-  /** Whether the pointer is on the list, which then stands still. */
+  /** Whether the list stands still. It does from when the pointer enters it until that leaves, or the filter changes. */
   #isHeld = false;
 
   constructor(/** @type {Page} */ page) {
@@ -157,6 +157,7 @@ export class Events {
 
   /** Start the list anew, with the current filter. */
   #applyFilter() {
+    this.#isHeld = false;
     this.#drawnAt = -Infinity;
     this.feed.list.clear();
     if (this.feed.isStarted) this.feed.start();
