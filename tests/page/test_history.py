@@ -138,14 +138,16 @@ class RecordedTests(PageTestCase):
             page.wait_for(f"fsync p99 is {fsync}", lambda is_=fsync: page.text("[data-node='1'] .value") == is_)
 
     def test_p_and_n_go_to_the_previous_and_the_next_incident(self) -> None:
-        page = self.open()
+        page, left_out = self.open(height=400), "[data-part=calm] [data-left-out]"
         page.wait_for("the incident is listed", lambda: page.find(".incident"))
+        page.wait_for("the story is fitted", lambda: page.find(left_out))
         page.press("p")
         page.wait_for("it is the headline", lambda: "Node 2 does not answer" in page.part("headline"))
         self.assertEqual(page.mode, "past")
         self.assertEqual(page.text("#windows [aria-pressed=true]"), "1 min")
         page.press("n")
         page.wait_for("the page is live", lambda: page.mode == "live")
+        page.wait_for("the story is fitted again", lambda: page.find(left_out))
 
 
 class LostWritesTests(PageTestCase):

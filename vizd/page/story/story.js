@@ -25,7 +25,7 @@ const VIEWS = {
 };
 
 export class Story {
-  /** The size and the text for which the story was last fitted. */
+  /** The view, the size and the text for which the story was last fitted. */
   #fitted = "";
 
   constructor(/** @type {Page} */ page) {
@@ -55,9 +55,7 @@ export class Story {
     }
     setAttribute(byId("all-incidents"), "aria-pressed", Boolean(page.selection.hasIncidents));
     setAttribute(byId("all-events"), "aria-pressed", Boolean(page.selection.hasEvents));
-    const { optional } = this.views[main];
-    const isLimited = optional !== undefined && !page.sizes.isLarge && !page.isPhone;
-    this.#fit(byId("story-body"), optional ?? [], isLimited);
+    this.#fit(main);
   }
 
   #create(name) {
@@ -71,12 +69,15 @@ export class Story {
   }
 
   /**
-   * If the height `isLimited`, hide the rows of the optional `parts` that do not fit into `body`. Other parts always
-   * stay, so the user has to scroll only if those alone are too long.
+   * Hide the rows of a view's `optional` parts that do not fit into the height. Other parts always stay, so the user
+   * has to scroll only if those alone are too long. Large pages and phones hide nothing.
    */
-  #fit(body, parts, isLimited) {
-    // All digits have the same width, so a number that changes needs no new fitting.
-    const key = isLimited ? `${body.clientHeight}/${body.clientWidth}/${body.textContent.replace(/\d/g, "0")}` : "";
+  #fit(name) {
+    const { sizes, isPhone } = this.page;
+    const { optional } = this.views[name];
+    const body = byId("story-body");
+    const isLimited = optional !== undefined && !sizes.isLarge && !isPhone;
+    const key = isLimited ? fitKey(name, body) : "";
     if (key === this.#fitted) return;
     this.#fitted = key;
     for (const hidden of body.querySelectorAll(`[${LEFT_OUT}]`)) hidden.removeAttribute(LEFT_OUT);
@@ -84,7 +85,7 @@ export class Story {
     const padding = Number.parseFloat(getComputedStyle(body).paddingBottom);
     const end = body.getBoundingClientRect().bottom - padding + body.scrollTop;
     // Read all positions first: each change would make the browser compute the layout again.
-    const leftOut = parts.flatMap((part) => elementsBelow(part, end));
+    const leftOut = optional.flatMap((part) => elementsBelow(part, end));
     for (const row of leftOut) setAttribute(row, LEFT_OUT, true);
   }
 }
@@ -98,6 +99,14 @@ function mainView(/** @type {Page} */ page) {
   if (shard !== undefined) return "shard";
   if (span) return "comparison";
   return page.incident ? "incident" : "calm";
+}
+
+/** A text that changes when the view `name` has to be fitted into `body` again. */
+function fitKey(name, body) {
+  // All digits have the same width, so a number that changes needs no new fitting.
+  const text = body.textContent.replace(/\d/g, "0");
+  // The text includes that of the hidden views, so it does not tell which one is shown.
+  return `${name}/${body.clientHeight}/${body.clientWidth}/${text}`;
 }
 
 /** The rows of `part` that reach below `end`, and the part itself if nothing of it would be left. */
