@@ -4,9 +4,8 @@
  */
 import { lacksSpare } from "../data/faults.js";
 import { Memo, clamp } from "../data/lists.js";
-import { COLUMNS, barName, barStyles, barsOf, measuredOf, tableRows } from "../data/shard-table.js";
-import { Latest, Refresh } from "../net/requests.js";
-import { UNKNOWN, formatCount, formatDuration, formatMs, formatPercent, formatShortDuration } from "../text/numbers.js";
+import { COLUMNS, barName, barStyles, barsOf, tableRows } from "../data/shard-table.js";
+import { UNKNOWN, formatCount, formatMs, formatPercent } from "../text/numbers.js";
 import {
   add,
   element,
@@ -21,29 +20,22 @@ import {
 import { fittedNames } from "../ui/fitted-names.js";
 import { TABLE_ROW } from "../ui/layout.js";
 import { shardLabel, shardState, shardsOf } from "./label.js";
+import { Measurements } from "./measurements.js";
 
 const MAX_BARS = 6;
 /** The user finds further shards by sorting, with a bar, or by their number. */
 const MAX_ROWS = 40;
 /** The least number of rows. A phone has no more. */
 const MIN_ROWS = 10;
-/** The measurements cover a minute, so they change slowly. */
-const REFRESH_MS = 5_000;
 /** The headings that differ from the name of their column. */
 const TITLES = { fsync: "fsync p99" };
 /** The first click on these columns puts the lowest value first, and on the others the highest or worst. */
 const RISING_COLUMNS = ["shard", "leader", "replicas"];
 
 export class ShardTable {
-  #latest = new Latest();
-  #refresh = new Refresh(REFRESH_MS, this.#latest);
   /** The bars and the rows are drawn only when their inputs have changed. */
   #barsMemo = new Memo();
   #rowsMemo = new Memo();
-  /** The times that the measurements refer to, as a sentence. */
-  #spansText = "";
-  /** By shard, its measurements from `/api/shards`. */
-  #measured = new Map();
   /** The order and the filter that the user has chosen. */
   #view = { column: "writes", isReversed: false, bar: undefined, text: "" };
   /** Rows are costly, so only those in view are drawn until the user scrolls. */
@@ -53,6 +45,7 @@ export class ShardTable {
 
   constructor(/** @type {Page} */ page, box) {
     this.page = page;
+    this.measurements = new Measurements(page);
     this.root = add(box, "div.shard-table");
     this.bars = add(this.root, "div.bars", undefined, { role: "group", "aria-label": "Shards by leader" });
     this.scroller = add(this.root, "div.scroller");
@@ -85,7 +78,7 @@ export class ShardTable {
 
   draw(/** @type {Model} */ model, /** @type {LeaderChanges} */ changes) {
     const { page } = this;
-    this.#refresh.runIfDue(() => this.#request(), "shards", page.time);
+    this.measurements.requestIfDue();
     const { selection, pointedStep, nodeLabels, sizes, store } = page;
     // `changes` is a new object whenever the shards have changed.
     const inputs = [changes, nodeLabels.nodes, this.#view, sizes.isPhone];
@@ -99,7 +92,7 @@ export class ShardTable {
     const count = this.#rowCount();
     // The nodes of the model are new objects in each frame, so a text of their states is compared.
     const nodeStates = model.nodes.map((node) => `${node.verdict}/${node.fault?.word}`).join();
-    const rowInputs = [count, nodeStates, this.#measured, selection.shard, pointedStep, store.fsyncLimitMs];
+    const rowInputs = [count, nodeStates, this.measurements.byShard, selection.shard, pointedStep, store.fsyncLimitMs];
     this.#rowsMemo.get([...inputs, ...rowInputs], () => this.#drawRows(model, changes, count));
   }
 
@@ -119,7 +112,8 @@ export class ShardTable {
       const order = name === column ? orderOf(column, isReversed) : undefined;
       setAttribute(this.headings.children[index], "aria-sort", order);
     });
-    const rows = tableRows(model, this.#measured, this.#view);
+    const { byShard, spansText } = this.measurements;
+    const rows = tableRows(model, byShard, this.#view);
     const shown = rows.slice(0, count);
     const pointed = new Set(shardsOf(page.pointedStep));
     const create = (currentRow) => onClick(createRow(), () => page.toggleShard(currentRow().id));
@@ -129,8 +123,8 @@ export class ShardTable {
     });
     const hidden = rows.length - shown.length;
     if (!rows.length) setText(this.note, "No shard matches.");
-    else if (hidden) setText(this.note, `${formatCount(hidden)} more. ${this.#spansText}`);
-    else setText(this.note, this.#spansText);
+    else if (hidden) setText(this.note, `${formatCount(hidden)} more. ${spansText}`);
+    else setText(this.note, spansText);
   }
 
   #drawBars(model, { ledBefore }) {
@@ -179,21 +173,6 @@ export class ShardTable {
     setPieces(fsync, [fsyncStyle, formatMs(row.fsync)]);
     setPieces(stalls, ...stallPieces(row, model));
     setText(heat, heatText);
-  }
-
-  async #request() {
-    const { time } = this.page;
-    const answer = await this.#latest.ask("api/shards", { at: time.atParameter }, () => this.#setMeasured([], ""));
-    if (!answer) return;
-    const electionsSpan = formatShortDuration(answer.to_ms - answer.elections_from_ms);
-    const storageSpan = formatDuration(answer.to_ms - answer.from_ms);
-    this.#setMeasured(answer.shards, `Elections of ${electionsSpan}, storage of ${storageSpan}.`);
-  }
-
-  #setMeasured(shards, spans) {
-    this.#measured = measuredOf(shards);
-    this.#spansText = spans;
-    this.page.changed();
   }
 }
 
