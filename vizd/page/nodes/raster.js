@@ -29,7 +29,7 @@ const MAX_HEIGHT = 320;
 const MIN_BAND = 2;
 const MAX_BAND = 8;
 /** The height of a name, and how far its upper edge is above its band. */
-const LABEL_EVERY = 14;
+const LABEL_HEIGHT = 14;
 const LABEL_RISE = 6;
 /** The space between the raster and the names at its left, and at its right. */
 const LABEL_GAP = 10;
@@ -126,7 +126,7 @@ export class Raster {
   /** Names at the left: of the first band, at regular distances, and of the last one if it has room. */
   #drawLabels({ x, isPhone }, names) {
     const { groups, perBand, bandPx } = this.#bands;
-    const bandsPerLabel = Math.ceil(LABEL_EVERY / bandPx);
+    const bandsPerLabel = Math.ceil(LABEL_HEIGHT / bandPx);
     let every = bandsPerLabel;
     if (this.#model.nodes.length > FEW_NODES) every = Math.max(every, Math.ceil(NODES_PER_LABEL / perBand));
     const bandsAfterLastRegular = groups.length % every;
@@ -148,10 +148,10 @@ export class Raster {
     const { groups, bandPx } = this.#bands;
     const candidates = groups.map((nodes, index) => ({ node: worstFirst(nodes)[0], y: index * bandPx - LABEL_RISE }));
     const withProblem = candidates.filter(({ node }) => severityOf(node));
-    const room = isPhone ? 0 : Math.floor(height / LABEL_EVERY);
+    const room = isPhone ? 0 : Math.floor(height / LABEL_HEIGHT);
     const worst = sortedBy(withProblem, ({ node }) => -severityOf(node)).slice(0, room);
     const shown = sortedBy(worst, ({ y }) => y);
-    moveApart(shown, "y", -LABEL_RISE, height + LABEL_RISE - LABEL_EVERY, LABEL_EVERY);
+    moveApart(shown, "y", -LABEL_RISE, height + LABEL_RISE - LABEL_HEIGHT, LABEL_HEIGHT);
     const createCallout = (current) => {
       const button = element("button.callout", undefined, { tabindex: -1 });
       return onClick(button, () => this.page.toggleNode(current().node.id));

@@ -39,7 +39,7 @@ export class NodeStorage {
     this.page = page;
     this.levels = part(parent, "Storage levels");
     this.levelRows = add(this.levels.body, "ul.levels");
-    const shades = [0, 1, 2, 3, 4, 5].map((level) => element(`i.heat${level}`));
+    const shades = [0, 1, 2, 3, 4, 5].map((shade) => element(`i.heat${shade}`));
     const ramp = element("span.ramp", shades);
     this.heatNote = add(this.levels.body, "p.heat-legend", ["Keys are used: rarely ", ramp, " often"]);
     this.caches = part(parent, "Caches");
@@ -156,7 +156,7 @@ function paintHeat(canvas, heats) {
   const context = prepare(canvas, HEAT_WIDTH, HEAT_HEIGHT);
   heats.forEach((heat, slot) => {
     // A slot that was not reported has NaN, and is drawn as cold.
-    const level = clamp(Math.round(heat * hottest) || 0, 0, hottest);
-    fill(context, theme.heat[level], slot * pitch, 0, Math.max(1, pitch - gap), HEAT_HEIGHT);
+    const shade = clamp(Math.round(heat * hottest) || 0, 0, hottest);
+    fill(context, theme.heat[shade], slot * pitch, 0, Math.max(1, pitch - gap), HEAT_HEIGHT);
   });
 }

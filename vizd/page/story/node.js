@@ -63,8 +63,8 @@ class OneNode {
     const node = model.byNode.get(id);
     setText(this.heading.title, node?.title ?? `Node ${id}`);
     this.storage.draw(model, id);
-    for (const section of [this.requests, this.disk, this.incidents]) setHidden(section.root, !node);
     if (!node) {
+      for (const section of [this.requests, this.disk, this.incidents]) setHidden(section.root, true);
       setText(this.heading.second, "The log has nothing about this node.");
       return;
     }
@@ -87,6 +87,7 @@ class OneNode {
     setText(this.requests.note, span);
     setText(this.disk.note, span);
     setHidden(this.requests.root, !valuesOf("requests").length);
+    setHidden(this.disk.root, false);
     setHidden(this.diskRows, node.isWatched);
     setHidden(this.disk.note, node.isWatched);
     setHidden(this.watchedNote, !node.isWatched);

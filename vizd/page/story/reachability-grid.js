@@ -31,7 +31,7 @@ export function drawReachability(box, { nodes, reports, sides }, /** @type {Mode
     if (side >= 0) cells.push(element("th.side-name", `Side ${SIDE_NAMES[side]}`, { rowspan: sides[side].length }));
     return element(`tr${lineClass(from)}`, cells);
   };
-  rebuild(box, [order, [...failed].sort(), [...connected], order.map(name)], () => {
+  rebuild(box, [sides, [...failed].sort(), [...connected], order.map(name)], () => {
     const head = element("tr", [element("td"), ...order.map(column), element("td")]);
     return [element("table.reachability", [element("thead", [head]), element("tbody", order.map(row))])];
   });

@@ -27,7 +27,7 @@ import { theme } from "../ui/theme.js";
 import { Replicas } from "./replicas.js";
 
 /** In pixels: the height and the least width of the bar of leaders, and the space around a name in it. */
-const BAR = 20;
+const BAR_HEIGHT = 20;
 const LEAST_BAR_WIDTH = 50;
 const NAME_LEFT = 6;
 const NAME_RIGHT = 4;
@@ -85,22 +85,22 @@ export class ShardStory {
     const width = Math.max(LEAST_BAR_WIDTH, this.bar.clientWidth);
     const [from, to] = page.bufferRange();
     const scale = scaleOf(from, to, width);
-    const context = prepare(canvas, width, BAR);
+    const context = prepare(canvas, width, BAR_HEIGHT);
     setText(this.leaders.note, `last ${Math.round((to - from) / MINUTE_MS)} min`);
-    hatch(context, 0, 0, width, BAR, theme.line2, NO_DATA_HATCH);
+    hatch(context, 0, 0, width, BAR_HEIGHT, theme.line2, NO_DATA_HATCH);
     const labels = [];
     const history = page.store.clusterHistory.shards.get(id);
     history?.leaders.between(from, page.knownUntil(), (start, end, { leader }) => {
       if (typeof leader !== "number") return;
       const x = scale(start);
       const right = Math.max(scale(end), x + LEAST_SPAN);
-      fill(context, theme.fill, x, 0, right - x - 1, BAR);
+      fill(context, theme.fill, x, 0, right - x - 1, BAR_HEIGHT);
       const node = model.byNode.get(leader);
       if (node && right - x > NAMED_PX) labels.push({ x, text: node.label, room: right - x - NAME_LEFT - NAME_RIGHT });
     });
-    paintWrites(context, history?.writes, { from, until: page.knownUntil(), scale, y: 0, height: BAR });
+    paintWrites(context, history?.writes, { from, until: page.knownUntil(), scale, y: 0, height: BAR_HEIGHT });
     // A line of two pixels marks the shown time.
-    if (!page.time.isLive) fill(context, theme.text, Math.round(scale(model.at)) - 1, 0, 2, BAR);
+    if (!page.time.isLive) fill(context, theme.text, Math.round(scale(model.at)) - 1, 0, 2, BAR_HEIGHT);
     showEach(names, labels, createSpan, (span, { x, text, room }) => {
       setText(span, text);
       setStyles(span, { left: x + NAME_LEFT, maxWidth: room });
@@ -140,7 +140,8 @@ export class ShardStory {
 const wasSeenOnly = (clusterHistory, leader, hasChanged) => !hasChanged && clusterHistory.names.get(leader)?.watched;
 
 function statusText(shard, /** @type {Model} */ model, clusterHistory) {
-  return `${writesText(shard)} ${shard.problem ?? ""} ${leaderText(shard, model, clusterHistory)}`.trim();
+  const sentences = [writesText(shard), shard.problem, leaderText(shard, model, clusterHistory)];
+  return sentences.filter(Boolean).join(" ");
 }
 
 function leaderText({ leader, term, since, candidates, changedAt }, { at, name }, clusterHistory) {
@@ -160,7 +161,9 @@ function leaderText({ leader, term, since, candidates, changedAt }, { at, name }
 function otherEvents(events, name) {
   const list = new EventList(name);
   for (const { event, at } of events) {
-    const kind = event.event.data.kind?.kind ?? event.event.data.kind;
+    const { data } = event.event;
+    // A kind with fields is an object, and one without is only its name.
+    const kind = data.kind?.kind ?? data.kind;
     if (!LEADERSHIP.has(kind)) list.add(event, at);
   }
   return list.rows;

@@ -72,12 +72,13 @@ export class Steps {
   }
 
   /** Only the time of a step is a button, so that the user can select its text. */
-  #createRow(current) {
+  #createRow(currentItem) {
     const { page } = this;
     const button = element("button", [element("time")]);
     const row = element("li.step", [element("span.number"), button, element("span.text")]);
-    for (const name of ["pointerenter", "focusin"]) row.addEventListener(name, () => page.pointAtStep(current()?.step));
+    for (const name of ["pointerenter", "focusin"])
+      row.addEventListener(name, () => page.pointAtStep(currentItem()?.step));
     for (const name of ["pointerleave", "focusout"]) row.addEventListener(name, () => page.pointAtStep(undefined));
-    return onClick(row, () => page.goToStep(current().step));
+    return onClick(row, () => page.goToStep(currentItem().step));
   }
 }
