@@ -37,7 +37,7 @@ export class Events {
   text = "";
   #typingTimer;
   #drawnAt = -Infinity;
-  /** Whether the list stands still. It does from when the pointer enters it until that leaves, or the filter changes. */
+  /** Whether the list stands still because the pointer is on it. A new filter releases it. */
   #isHeld = false;
 
   constructor(/** @type {Page} */ page) {
