@@ -1,10 +1,8 @@
 """A simulated NoriKV cluster: it generates the events that the nodes publish.
 
 The cluster creates the parts in ``model``, connects them, and lets a scenario schedule what happens to them. Each time
-step makes the scheduled calls that are due, and collects the events that the parts report.
-
-These events are far fewer than the requested rate. *Readings*, such as fsyncs, make up the rest: the cluster earns
-*credit* as time passes, each event costs some, and a reading is added whenever the credit suffices for one.
+step makes the scheduled calls that are due, and returns the events that the parts report. ``model.collector`` fills
+them up to the requested rate with readings, such as fsyncs.
 
 The same seed and start time give the same events, however the time is divided into steps of up to ``MAX_STEP_MS``.
 There is no clock and no I/O here; ``runner`` adds both.
@@ -15,20 +13,16 @@ from itertools import chain
 from random import Random
 from typing import cast
 
+from vizd.sim.model.collector import EventCollector
 from vizd.sim.model.context import Pace, Scheduler, SimulationContext
-from vizd.sim.model.encoded import EncodedEvent, decode_event, encode_event, shift_timestamp
+from vizd.sim.model.encoded import EncodedEvent, decode_event
 from vizd.sim.model.engine import StorageEngine
 from vizd.sim.model.membership import Membership
 from vizd.sim.model.raft import ElectionSchedule, RaftGroup
 from vizd.sim.model.readings import Readings, ReadingSource
 from vizd.sim.model.real_nodes.engine import RealNodeEngine
 from vizd.sim.model.real_nodes.raft import RealNodeRaftGroup
-from vizd.sim.model.real_nodes.reporting import (
-    is_reported_by_real_nodes,
-    node_number,
-    pace_of_real_nodes,
-    raft_server_number,
-)
+from vizd.sim.model.real_nodes.reporting import node_number, pace_of_real_nodes
 from vizd.sim.model.real_nodes.shard_opener import ShardOpener
 from vizd.sim.model.replica import Disk
 from vizd.sim.model.shard_moves import ShardMoves
@@ -49,8 +43,6 @@ MAX_STEP_MS = 1_000
 REPLICAS = 3
 _SHARD_WEIGHTS = (1, 1, 1, 2, 2, 4)
 """Each shard draws one of these. A few shards receive most of the writes, because a few keys do."""
-_EVENT_COST = 1_000
-"""The credit that one event costs. With this unit, events per second times milliseconds is a whole credit."""
 _DAMAGED_LOG_CHANCE = 0.25
 """The probability that a crash damages the end of a write-ahead log."""
 _QUORUM_TIMEOUT_MS = 300
@@ -95,31 +87,37 @@ class SimulatedCluster:
 
         self.names: Mapping[int, str] = _name_nodes(nodes, as_of_today)
         self.uplinks: Mapping[int, Uplink] = {node: Uplink() for node in self.names}
-        self.clock_errors_ms: dict[int, int] = {}
         self._nodes = tuple(self.names)
         self._as_of_today = as_of_today
-        self._rate = rate
         self._are_clients_writing = True
-        self._reported: list[tuple[int, EncodedEvent]] = []
-        """The events of the current step, each with its node."""
-        self._deferred: dict[int, list[VizEvent]] = {}
-        """By frozen node, the events of the work that it does when it continues."""
-        self._event_credit = 0
-        """How far the events so far are below the rate, in units of ``_EVENT_COST``. Readings use it up."""
-        self._readings_until_ms = start_ms
         # The first crash always damages a log, so that this event occurs at all.
         self._damaged_log_chance = 1.0
 
+        self._scheduler = Scheduler(start_ms)
+        # ``Membership`` changes these two sets, and the collector reads them.
+        down_nodes: set[int] = set()
+        frozen_nodes: set[int] = set()
+        self._collector = EventCollector(
+            self._scheduler,
+            self.names,
+            rate=rate,
+            as_of_today=as_of_today,
+            down_nodes=down_nodes,
+            frozen_nodes=frozen_nodes,
+        )
+        self.clock_errors_ms = self._collector.clock_errors_ms
+
         # The parts draw random numbers when they are created, so their order decides the events of a seed.
         self._rng = Random(seed)  # noqa: S311
-        self._scheduler = Scheduler(start_ms)
         replicas = min(REPLICAS, nodes)
         pace_for = pace_of_real_nodes if as_of_today else Pace.for_cluster
         pace = pace_for(engines=replicas * shards, shards=shards, rate=rate)
-        self._context = SimulationContext(self._scheduler, self._rng, pace, self._report)
+        self._context = SimulationContext(self._scheduler, self._rng, pace, self._collector.report)
         self._membership = Membership(
             self._context,
             self._nodes,
+            down_nodes=down_nodes,
+            frozen_nodes=frozen_nodes,
             on_ended=self._on_process_ended,
             on_started=self._on_process_started,
             on_changed=self._on_nodes_changed,
@@ -136,7 +134,7 @@ class SimulatedCluster:
         self._shard_weights = [self._rng.choice(_SHARD_WEIGHTS) for _ in range(shards)]
         self._readings = Readings(self._rng, nodes, shards, rate, as_of_today)
         self._shard_opener = self._create_shard_opener() if as_of_today else None
-        self.parts = self._collect_parts()
+        self.parts = self._collect_parts(rate)
 
         self._report_initial_state()
         chosen_scenario.start(self.parts)
@@ -168,15 +166,13 @@ class SimulatedCluster:
         idle_ms = to_ms - scheduler.now_ms - MAX_STEP_MS
         if idle_ms > 0:
             scheduler.postpone(idle_ms)
-            self._readings_until_ms += idle_ms
+            self._collector.skip(idle_ms)
         while (due_ms := scheduler.next_due_ms()) is not None and due_ms <= to_ms:
-            self._add_readings_until(due_ms)
+            self._collector.add_readings_until(due_ms, self._readings)
             scheduler.run_next_call()
-        self._add_readings_until(to_ms)
+        self._collector.add_readings_until(to_ms, self._readings)
         scheduler.now_ms = max(scheduler.now_ms, to_ms)
-        reported = self._reported
-        self._reported = []
-        return reported
+        return self._collector.take_events()
 
     # Setting up.
 
@@ -217,7 +213,7 @@ class SimulatedCluster:
         opener.start_nodes()
         return opener
 
-    def _collect_parts(self) -> ScenarioCluster:
+    def _collect_parts(self, rate: int) -> ScenarioCluster:
         # Real nodes do not move shards yet.
         movable_groups = () if self._as_of_today else self._groups
         shard_moves = ShardMoves(
@@ -239,7 +235,7 @@ class SimulatedCluster:
             disks=self._disks,
             uplinks=self.uplinks,
             clock_errors_ms=self.clock_errors_ms,
-            rate=self._rate,
+            rate=rate,
             pause_clients=self._pause_clients,
         )
 
@@ -248,56 +244,9 @@ class SimulatedCluster:
         for group in self._groups:
             group.report_leader()
         # These events do not count against the rate.
-        self._event_credit = 0
+        self._collector.reset_credit()
 
-    # Collecting events.
-
-    def _report(self, node: int, event: VizEvent) -> None:
-        """Give ``event`` its time, and add it to the current step if ``node`` would publish it now."""
-        if node in self._membership.down_nodes:
-            # The event is from a call that was scheduled before the process ended.
-            return
-        if node in self._membership.frozen_nodes:
-            self._deferred.setdefault(node, []).append(event)
-            return
-        if self._as_of_today:
-            if not is_reported_by_real_nodes(event):
-                return
-            # The only Raft event that is left is ``LeaderElected``, which the leader reports itself.
-            if event.HasField("raft"):
-                event.raft.leader_elected.node = raft_server_number(self.names[node], event.raft.shard)
-        event.ts_ms = self._scheduler.now_ms + self.clock_errors_ms.get(node, 0)
-        self._reported.append((node, encode_event(event)))
-        self._event_credit -= _EVENT_COST
-
-    def _add_readings_until(self, to_ms: int) -> None:
-        """Generate readings for the rest of the rate.
-
-        A reading is due in the millisecond in which the credit suffices for it. So its time does not depend on the
-        size of the steps.
-        """
-        from_ms = self._readings_until_ms
-        if to_ms <= from_ms:
-            return
-        rate = self._rate
-        earned = rate * (to_ms - from_ms)
-        # For each reading, how much credit has to be earned from ``from_ms`` on.
-        thresholds = range(_EVENT_COST - self._event_credit, earned + 1, _EVENT_COST)
-        # The division rounds up.
-        times_ms = [from_ms + (threshold + rate - 1) // rate for threshold in thresholds]
-        first_index = len(self._reported)
-        self._readings.append_readings(times_ms, self._reported)
-        if self.clock_errors_ms:
-            self._apply_clock_errors(first_index)
-        self._event_credit += earned - _EVENT_COST * len(times_ms)
-        self._readings_until_ms = to_ms
-
-    def _apply_clock_errors(self, first_index: int) -> None:
-        """Add the error of each node's clock to the reported events from ``first_index`` on."""
-        self._reported[first_index:] = [
-            (node, shift_timestamp(event, self.clock_errors_ms.get(node, 0)))
-            for node, event in self._reported[first_index:]
-        ]
+    # Reacting to changes of the parts.
 
     def _update_reading_sources(self) -> None:
         """Tell ``Readings`` which engines run, and which of them store writes. Call it after each change of these."""
@@ -310,8 +259,6 @@ class SimulatedCluster:
                 sources.append(ReadingSource(engine, self._shard_weights[shard], stores_writes))
         running_nodes = [node for node in self._nodes if node not in stopped_nodes]
         self._readings.set_sources(sources, running_nodes)
-
-    # Callbacks of the parts.
 
     def _pause_clients(self, for_ms: float) -> None:
         self._are_clients_writing = False
@@ -326,9 +273,7 @@ class SimulatedCluster:
         """Apply a fault or its end to the streams, the readings and, after their timeout, the Raft groups."""
         for node, uplink in self.uplinks.items():
             uplink.is_frozen = node in self._membership.frozen_nodes
-            if not uplink.is_frozen:
-                for event in self._deferred.pop(node, ()):
-                    self._report(node, event)
+        self._collector.report_deferred()
         self._update_reading_sources()
         self._scheduler.after(_QUORUM_TIMEOUT_MS, self._check_quorums)
 

@@ -19,6 +19,8 @@ class MembershipTests(TestCase):
         return Membership(
             self.context,
             range(1, nodes + 1),
+            down_nodes=set(),
+            frozen_nodes=set(),
             on_ended=lambda node: self.calls.append(("ended", node)),
             on_started=lambda node, crashed: self.calls.append(("started", node, crashed)),
             on_changed=lambda: None,

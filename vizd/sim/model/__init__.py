@@ -5,6 +5,7 @@
 - ``raft`` elects the leaders of the shards, and ``shard_moves`` moves their replicas.
 - ``engine`` and ``compaction`` simulate the storage of a ``replica``.
 - ``readings`` makes the frequent events, such as fsyncs, in the form that ``encoded`` defines.
+- ``collector`` receives all events, and adds readings up to the requested rate.
 - ``uplink`` says how the process of a node publishes.
 - ``real_nodes`` has the variants of these parts for ``--as-of-today``.
 """

@@ -35,18 +35,23 @@ class Membership:
         self,
         context: SimulationContext,
         nodes: Sequence[int],
+        *,
+        down_nodes: set[int],
+        frozen_nodes: set[int],
         on_ended: Callable[[int], object],
         on_started: Callable[[int, bool], object],
         on_changed: Callable[[], object],
     ) -> None:
         """
         :param nodes: the numbers of all nodes, which are alive at first.
+        :param down_nodes: an empty set, which becomes the attribute of this name and is changed in place.
+        :param frozen_nodes: another such set.
         :param on_ended: called with a node whose process has ended.
         :param on_started: called with a node that has a new process, and whether the previous one had crashed.
         :param on_changed: called after each change of a node, including those two.
         """
-        self.down_nodes: set[int] = set()
-        self.frozen_nodes: set[int] = set()
+        self.down_nodes = down_nodes
+        self.frozen_nodes = frozen_nodes
         self.unreachable_nodes: set[int] = set()
         self.isolated_nodes: set[int] = set()
         self._cut_off_nodes: set[int] = set()
