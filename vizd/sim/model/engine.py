@@ -64,7 +64,7 @@ _CATCH_UP_QUARTER_MS = (150, 300)
 """The same for the compactions that work off a backlog."""
 
 _BUSY_RETRY_MS = 500
-"""A fault that waits for a busy engine tries again after this time."""
+"""A fault that waits for a busy or closed engine tries again after this time."""
 _QUICK_QUARTER_MS = 500
 """The duration of each quarter of the compaction that ends a fault."""
 FAILED_RETRY_MS = 10_000
@@ -187,22 +187,22 @@ class StorageEngine:
         self._replica.report_wal(WalEvt(seg=self._segment, corruption_truncated=WalEvt.CorruptionTruncated()))
 
     def flush(self) -> None:
-        """Start a flush, followed by a compaction. Do nothing if the engine is busy."""
-        if not self.is_busy:
+        """Start a flush, followed by a compaction. Do nothing if the engine is busy or closed."""
+        if self._can_start_work:
             self.is_busy = True
             self._flush_memtable(then=self._admit_and_compact)
 
     def raise_write_pressure(self, max_pressure: float, stalled_ms: float) -> None:
-        """Raise the write pressure in steps, stall, and relieve the pressure with a flush. Do nothing if busy.
+        """Raise the write pressure in steps, stall, and relieve it with a flush. Do nothing if busy or closed.
 
         :param max_pressure: the highest pressure, 0 to 1.
         :param stalled_ms: the duration of the L0 stall.
         """
-        if not self.is_busy:
+        if self._can_start_work:
             self.is_busy = True
             self._raise_pressure_step(max_pressure, stalled_ms)
 
-    # Faults of compactions. Each starts as soon as the engine is not busy.
+    # Faults of compactions. Each starts as soon as the engine is open and not busy.
 
     def compact_slowly(self, for_ms: float) -> None:
         """Run a compaction that takes ``for_ms``. Meanwhile files accumulate in L0, and writes stall in bursts."""
@@ -245,13 +245,17 @@ class StorageEngine:
         self._fall_behind(lambda: compact(attempt=1))
 
     def _fall_behind(self, start_fault: Callable[[], object]) -> None:
-        """Wait until the engine is idle. Then mark it as busy and behind, and call ``start_fault``."""
-        if self.is_busy:
-            self._replica.after(_BUSY_RETRY_MS, lambda: self._fall_behind(start_fault))
-        else:
+        """Wait until the engine can start work. Then mark it as busy and behind, and call ``start_fault``."""
+        if self._can_start_work:
             self.is_busy = True
             self.is_behind = True
             start_fault()
+        else:
+            self._replica.after(_BUSY_RETRY_MS, lambda: self._fall_behind(start_fault))
+
+    @property
+    def _can_start_work(self) -> bool:
+        return self.is_open and not self.is_busy
 
     def _become_idle(self) -> None:
         self.is_busy = False

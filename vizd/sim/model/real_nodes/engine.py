@@ -47,8 +47,6 @@ class RealNodeEngine(StorageEngine):
         """Create a closed engine. The parameters are those of ``StorageEngine``."""
         super().__init__(context, node, shard, disk)
         self.is_open = False
-        # Until it is open, scenarios wait for it or leave it out.
-        self.is_busy = True
         self._segment = 0
         self._file = 0
         self._seqno = 1
@@ -68,7 +66,6 @@ class RealNodeEngine(StorageEngine):
         :param after_kill: whether the previous process was killed and therefore did not close its logs.
         """
         self.is_open = True
-        self.is_busy = False
         if after_kill and self._has_logs:
             self.report_truncated_log()
         self._has_logs = True
@@ -77,7 +74,6 @@ class RealNodeEngine(StorageEngine):
         """Close the engine, because the node's process has ended."""
         super().reset()
         self.is_open = False
-        self.is_busy = True
 
     def report_truncated_log(self) -> None:
         """Report that the zeros after the last record of both logs were cut off; once per segment."""
