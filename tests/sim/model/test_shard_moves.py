@@ -13,12 +13,18 @@ class ShardMovesTests(TestCase):
     def setUp(self) -> None:
         self.context = RecordingContext()
         self.unreachable: set[int] = set()
-        self.group = RaftGroup(self.context, ElectionSchedule(self.context), 4, [1, 2, 3], self.unreachable)
+        self.group = RaftGroup(self.context, ElectionSchedule(self.context), 4, [1, 2, 3], self.unreachable, set())
         self.moved: list[tuple[RaftGroup, int, int]] = []
 
     def moves(self, nodes: int) -> ShardMoves:
         return ShardMoves(
-            self.context, range(1, nodes + 1), [self.group], self.unreachable, lambda *moved: self.moved.append(moved)
+            self.context,
+            range(1, nodes + 1),
+            [self.group],
+            unreachable_nodes=self.unreachable,
+            isolated_nodes=set(),
+            is_behind=lambda group: False,
+            on_moved=lambda *moved: self.moved.append(moved),
         )
 
     def test_a_follower_moves_step_by_step_to_a_node_that_had_no_replica(self) -> None:

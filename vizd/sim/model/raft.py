@@ -62,7 +62,7 @@ class RaftGroup:
         shard: int,
         replicas: list[int],
         unreachable_nodes: Set[int],
-        isolated_nodes: Set[int] = frozenset(),
+        isolated_nodes: Set[int],
     ) -> None:
         """
         :param replicas: the nodes that have a replica. The first one leads at first.

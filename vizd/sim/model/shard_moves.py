@@ -38,26 +38,27 @@ class ShardMoves:
         context: SimulationContext,
         nodes: Sequence[int],
         groups: Sequence[RaftGroup],
+        *,
         unreachable_nodes: Set[int],
+        isolated_nodes: Set[int],
+        is_behind: Callable[[RaftGroup], bool],
         on_moved: Callable[[RaftGroup, int, int], object],
-        isolated_nodes: Set[int] = frozenset(),
-        is_behind: Callable[[RaftGroup], bool] = lambda group: False,
     ) -> None:
         """
         :param nodes: all nodes of the cluster.
         :param groups: the shards that may move.
         :param unreachable_nodes: nodes that cannot be reached. The caller updates this set.
-        :param on_moved: called with the group, the node that lost its replica and the node that received it.
         :param isolated_nodes: nodes that reach each other, but not the rest. The caller updates this set.
         :param is_behind: whether a group has too much other work to be copied.
+        :param on_moved: called with the group, the node that lost its replica and the node that received it.
         """
         self._context = context
         self._nodes = nodes
         self._groups = groups
         self._unreachable_nodes = unreachable_nodes
-        self._on_moved = on_moved
         self._isolated_nodes = isolated_nodes
         self._is_behind = is_behind
+        self._on_moved = on_moved
         self._moving: set[int] = set()
         """The shards whose move is planned, and not cut over yet."""
 
@@ -107,8 +108,7 @@ class ShardMoves:
             self._context.scheduler.after(_RETRY_MS, lambda: self._repeat_move(group))
 
     def _cut_over(self, group: RaftGroup, target: int, with_leadership: bool) -> None:
-        is_possible = group.majority and not self._isolated_nodes and target not in self._unreachable_nodes
-        if not is_possible:
+        if not group.majority or self._isolated_nodes or target in self._unreachable_nodes:
             self._context.scheduler.after(_RETRY_MS, lambda: self._cut_over(group, target, with_leadership))
             return
         self._report(group, target, SHARD_KIND_CUTOVER)

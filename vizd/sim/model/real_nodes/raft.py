@@ -27,7 +27,7 @@ class RealNodeRaftGroup(RaftGroup):
         shard: int,
         replicas: list[int],
         unreachable_nodes: Set[int],
-        isolated_nodes: Set[int] = frozenset(),
+        isolated_nodes: Set[int],
     ) -> None:
         """Create a group without a leader. The parameters are those of ``RaftGroup``."""
         super().__init__(context, elections, shard, replicas, unreachable_nodes, isolated_nodes)
