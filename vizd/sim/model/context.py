@@ -11,12 +11,7 @@ from random import Random
 
 from vizd.wire.vizd_pb2 import VizEvent
 
-__all__ = ["DISTURBANCE_MS", "PRESSURE_MS", "Pace", "Report", "Scheduler", "SimulationContext"]
-
-DISTURBANCE_MS = 40_000
-"""``Pace.disturbance_ms``, which is the same in each cluster."""
-PRESSURE_MS = 25_000
-"""``Pace.pressure_ms``, which is the same in each cluster."""
+__all__ = ["Pace", "Report", "Scheduler", "SimulationContext"]
 
 _CYCLE_EVENTS = 18
 """The approximate number of events of a memtable flush and the compaction that follows."""
@@ -38,8 +33,6 @@ class Pace:
     :ivar election_ms: elections; the shortest time between two.
     :ivar transfer_ms: leadership transfers that only balance the load.
     :ivar move_ms: shard moves.
-    :ivar disturbance_ms: nodes that are suspected, die or leave.
-    :ivar pressure_ms: increases of the write pressure of an engine.
     :ivar heat_ms: changes of a hot slot.
     :ivar stall_ms: L0 stall events of an engine that is stalled.
     """
@@ -48,8 +41,6 @@ class Pace:
     election_ms: float
     transfer_ms: float
     move_ms: float
-    disturbance_ms: float
-    pressure_ms: float
     heat_ms: float
     stall_ms: float
 
@@ -72,8 +63,6 @@ class Pace:
             election_ms=max(20, interval_ms(_ELECTION_EVENTS, share=0.15)),
             transfer_ms=max(20_000, interval_ms(_ELECTION_EVENTS, share=0.05)),
             move_ms=max(20_000, interval_ms(_MOVE_EVENTS, share=0.05)),
-            disturbance_ms=DISTURBANCE_MS,
-            pressure_ms=PRESSURE_MS,
             heat_ms=max(2_000 / shards, 10),
             stall_ms=max(1, interval_ms(1, share=0.1)),
         )

@@ -5,12 +5,15 @@ Nearly all other scenarios add their fault to this activity, most of them with `
 
 from collections.abc import Callable, Mapping
 
-from vizd.sim.model.context import DISTURBANCE_MS, PRESSURE_MS
 from vizd.sim.model.engine import StorageEngine
 from vizd.sim.scenarios.scenario import MINUTE_MS, Scenario, ScenarioCluster, time_text
 
 __all__ = ["SCENARIOS", "start_healthy_activity"]
 
+_DISTURBANCE_MS = 40_000
+"""The average time between two faults in which a node is suspected, crashes or leaves."""
+_PRESSURE_MS = 25_000
+"""The average time between two rises of the write pressure, each of one engine."""
 _JOB_MS = 3 * MINUTE_MS
 _JOB_PAUSE_MS = 2 * MINUTE_MS
 
@@ -23,7 +26,7 @@ def start_healthy_activity(cluster: ScenarioCluster) -> None:
         engine.raise_write_pressure(max_pressure, stalled_ms=0)
 
     _start_routine_work(cluster)
-    _on_random_engines(cluster, cluster.context.pace.pressure_ms, raise_pressure)
+    _on_random_engines(cluster, _PRESSURE_MS, raise_pressure)
 
 
 def _start_lively_activity(cluster: ScenarioCluster) -> None:
@@ -35,8 +38,8 @@ def _start_lively_activity(cluster: ScenarioCluster) -> None:
         engine.raise_write_pressure(max_pressure, stalled_ms)
 
     _start_routine_work(cluster)
-    _on_random_engines(cluster, context.pace.pressure_ms, stall)
-    context.every(context.pace.disturbance_ms, cluster.membership.disturb_random_node)
+    _on_random_engines(cluster, _PRESSURE_MS, stall)
+    context.every(_DISTURBANCE_MS, cluster.membership.disturb_random_node)
 
 
 def _start_batch_jobs(cluster: ScenarioCluster) -> None:
@@ -69,8 +72,8 @@ def _on_random_engines(cluster: ScenarioCluster, interval_ms: float, act: Callab
 
 SCENARIOS: Mapping[str, Scenario] = {
     "lively": Scenario(
-        f"normal activity with small faults: about every {time_text(DISTURBANCE_MS)} a node is suspected, crashes or "
-        f"leaves, and returns; about every {time_text(PRESSURE_MS)} an engine stalls for some seconds",
+        f"normal activity with small faults: about every {time_text(_DISTURBANCE_MS)} a node is suspected, crashes "
+        f"or leaves, and returns; about every {time_text(_PRESSURE_MS)} an engine stalls for some seconds",
         _start_lively_activity,
     ),
     "healthy": Scenario("normal activity without faults", start_healthy_activity),
