@@ -68,6 +68,10 @@ class _Deadline:
                 break
             time.sleep(min(left_s, _SIGNAL_POLL_S))
 
+    def extend(self, by_s: float) -> None:
+        """Move the end of ``--seconds`` to a time that is ``by_s`` later."""
+        self.end_s += by_s
+
     def _interrupt(self, *_: object) -> None:
         self.is_interrupted = True
 
@@ -162,7 +166,7 @@ def _wait_for_daemon(options: argparse.Namespace, ask_elsewhere: ListNodes, dead
                 logged_error = str(error)
                 _log.warning("waiting for a daemon at %s (%s)", options.grpc, logged_error)
         else:
-            deadline.end_s += time.monotonic() - attempt_s
+            deadline.extend(by_s=time.monotonic() - attempt_s)
             return connected
 
 

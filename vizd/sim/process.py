@@ -113,7 +113,7 @@ class NodeProcess:
             self._publisher = None
 
     async def wait_closed(self, timeout_s: float) -> None:
-        """Reset the uplink, deliver what is left for at most ``timeout_s``, and end the current incarnation."""
+        """Reset the uplink, deliver what is left for at most ``timeout_s``, and close all publishers."""
         self.apply_uplink(Uplink())
         await asyncio.gather(*self._tasks)
         if self._publisher is not None:

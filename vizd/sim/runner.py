@@ -160,7 +160,10 @@ class SimulationRunner:
                     await self._stopping.wait()
 
     def _emit_until(self, now_ms: int) -> None:
-        """Advance the cluster and publish its events. Start and end the processes of nodes that it has changed."""
+        """Advance the cluster and publish its events. Start and end the processes of nodes that it has changed.
+
+        A node that crashes and restarts within one step keeps its incarnation.
+        """
         events_by_node: dict[int, list[EncodedEvent]] = {node: [] for node in self._processes}
         for node, event in self._cluster.advance_encoded(now_ms):
             events_by_node[node].append(event)

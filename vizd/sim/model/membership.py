@@ -108,7 +108,10 @@ class Membership:
         self._end_process(node, for_ms, then, crashed=True)
 
     def leave(self, node: int) -> None:
-        """Restart ``node`` in an orderly way: it gives up its shards, reports that it leaves, and returns later."""
+        """Restart ``node`` in an orderly way: it gives up its shards, reports that it leaves, and returns later.
+
+        It does not leave if it is down, frozen or cut off at the end of the handover.
+        """
 
         def depart() -> None:
             # The cut-off of the handover has just ended. So a node that is still silent has another fault.
@@ -129,11 +132,11 @@ class Membership:
 
         def recover() -> None:
             faulty_nodes.difference_update(added_nodes)
-            self._process_change()
+            self._propagate_change()
 
         faulty_nodes.update(added_nodes)
         self._context.scheduler.after(for_ms, recover)
-        self._process_change()
+        self._propagate_change()
 
     def _end_process(self, node: int, for_ms: float, then: Callable[[], object], *, crashed: bool) -> None:
         def restart() -> None:
@@ -142,7 +145,7 @@ class Membership:
             self._update_derived_sets()
             self._swim.join(node)
             self._on_started(node, crashed)
-            self._process_change()
+            self._propagate_change()
             then()
 
         if node not in self.down_nodes:
@@ -150,7 +153,7 @@ class Membership:
             self.frozen_nodes.discard(node)
             self._context.scheduler.after(for_ms, restart)
             self._on_ended(node)
-            self._process_change()
+            self._propagate_change()
 
     def _update_derived_sets(self) -> None:
         self._silent_nodes = self.down_nodes | self.frozen_nodes | self._cut_off_nodes
@@ -158,7 +161,7 @@ class Membership:
         self.unreachable_nodes.clear()
         self.unreachable_nodes.update(self._silent_nodes, self._hung_nodes)
 
-    def _process_change(self) -> None:
+    def _propagate_change(self) -> None:
         """Let the other nodes and the cluster notice that a fault has started or ended."""
         self._update_derived_sets()
         if self.isolated_nodes:

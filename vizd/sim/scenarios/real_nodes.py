@@ -39,6 +39,7 @@ def _restart_one_by_one(cluster: ScenarioCluster) -> None:
 
 
 def _fill_memtable(cluster: ScenarioCluster) -> None:
+    """Stall the writes to a random engine. If it is busy, this round has no stall."""
     cluster.random_engine().raise_write_pressure(max_pressure=1.0, stalled_ms=_STALL_MS)
 
 
