@@ -125,6 +125,16 @@ class ChangeTests(Case):
         self.write(b"third")
         self.assert_valid(tokens, "third", but_not=("first",))
 
+    def test_a_directory_in_place_of_the_file_is_not_left_open(self) -> None:
+        tokens = self.file(b"first")
+        self.path.unlink()
+        self.path.mkdir()
+        open_count = len(list(Path("/dev/fd").iterdir()))
+        for _ in range(20):
+            self.assert_valid(tokens, "first")
+        # Earlier tests may have left threads that still open a file.
+        self.assertLess(len(list(Path("/dev/fd").iterdir())), open_count + 10)
+
     def test_the_same_error_is_logged_once_a_minute(self) -> None:
         tokens = self.file()
         self.path.unlink()

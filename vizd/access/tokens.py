@@ -125,11 +125,9 @@ def _read_file(path: Path) -> tuple[_Stamp, tuple[bytes, ...]]:
     """
     content = None
     try:
-        # Without O_NONBLOCK, opening a pipe could block.
-        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
-        with os.fdopen(descriptor, "rb") as file:
+        with open(path, "rb", opener=_open_without_blocking) as file:
             # The status is read first, so that a change during the read is found by the next check.
-            status = os.fstat(descriptor)
+            status = os.fstat(file.fileno())
             if stat.S_ISREG(status.st_mode):
                 content = file.read(MAX_FILE_BYTES + 1)
     except (OSError, ValueError) as error:
@@ -137,6 +135,11 @@ def _read_file(path: Path) -> tuple[_Stamp, tuple[bytes, ...]]:
     if content is None:
         raise ValueError(f"it is not a regular file; {_FILE_ADVICE}")
     return _stamp(status), _parse_tokens(content)
+
+
+def _open_without_blocking(path: str, flags: int) -> int:
+    """Open a file. If it is a pipe, do not wait for a writer."""
+    return os.open(path, flags | os.O_NONBLOCK)
 
 
 def _parse_tokens(content: bytes) -> tuple[bytes, ...]:
