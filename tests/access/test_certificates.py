@@ -1,13 +1,14 @@
 """Tests of ``vizd.access.certificates``."""
 
 import os
+import ssl
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
 from pathlib import Path
 
 from cryptography import x509
-from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 from twisted.trial.unittest import SynchronousTestCase
@@ -16,6 +17,7 @@ from tests.support.certificates import Authority, key_pem
 from vizd.access.certificates import (
     MAX_PEM_BYTES,
     check_key_matches,
+    grpc_key_problem,
     host_name_of,
     read_certificates,
     read_key,
@@ -77,6 +79,15 @@ class ReadTests(Case):
                 check_key_matches(certificates, wrong)
             self.assertIn(str(certificates), str(raised.exception))
             self.assertIn(" use ", str(raised.exception))
+
+    def test_a_certificate_with_an_unsupported_curve_is_refused(self) -> None:
+        chain, key = self.authority.signed("localhost")
+        der = read_certificates(chain)[0].public_bytes(serialization.Encoding.DER)
+        p_256_oid = bytes.fromhex("2a8648ce3d030107")
+        prime239v1_oid = bytes.fromhex("2a8648ce3d030104")
+        path = self.file(ssl.DER_cert_to_PEM_cert(der.replace(p_256_oid, prime239v1_oid)).encode())
+        self.assertRaises(ValueError, grpc_key_problem, path)
+        self.assertRaises(ValueError, check_key_matches, path, key)
 
     def test_an_unusable_file_is_refused_in_one_line_without_its_content(self) -> None:
         chain, key = self.authority.signed("localhost")

@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from cryptography import x509
+from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes, PublicKeyTypes
@@ -27,6 +28,7 @@ __all__ = [
 MAX_PEM_BYTES = 1 << 20
 """A bundle of all public CAs has a quarter of that."""
 _CERTIFICATE_ADVICE = "use a file with certificates in PEM format"
+_KIND_ADVICE = "use RSA, or ECDSA on P-256 or P-384"
 _KEY_ADVICE = "use a file with a private key in PEM format, without a passphrase"
 _GRPC_CURVES = (ec.SECP256R1, ec.SECP384R1)
 """The elliptic curves with which nodes can connect over gRPC: P-256 and P-384."""
@@ -90,7 +92,7 @@ def grpc_key_problem(path: Path) -> str | None:
     :raises ValueError: the file cannot be used.
     """
     certificate = read_certificates(path)[0]
-    key = certificate.public_key()
+    key = _public_key_of(certificate)
     if isinstance(key, ec.EllipticCurvePublicKey):
         if isinstance(key.curve, _GRPC_CURVES):
             return None
@@ -102,10 +104,7 @@ def grpc_key_problem(path: Path) -> str | None:
     else:
         # Such as "Ed25519".
         kind = type(key).__name__.removesuffix("PublicKey")
-    return (
-        f"{path}: the key of the certificate is {kind}, with which nodes cannot connect over gRPC:"
-        " use RSA, or ECDSA on P-256 or P-384"
-    )
+    return f"{path}: the key of the certificate is {kind}, with which nodes cannot connect over gRPC: {_KIND_ADVICE}"
 
 
 def check_key_matches(certificates: Path, key: Path) -> None:
@@ -113,7 +112,7 @@ def check_key_matches(certificates: Path, key: Path) -> None:
 
     :raises ValueError: it does not, or one of the files cannot be used.
     """
-    certified_key = read_certificates(certificates)[0].public_key()
+    certified_key = _public_key_of(read_certificates(certificates)[0])
     given_key = read_key(key).public_key()
     if _public_key_bytes(certified_key) != _public_key_bytes(given_key):
         raise ValueError(
@@ -150,6 +149,14 @@ def validity_warning(path: Path, now: datetime | None = None) -> str | None:
     if now < certificate.not_valid_before_utc:
         return f"{path}: the certificate is not valid before {certificate.not_valid_before_utc:%Y-%m-%dT%H:%M:%SZ}"
     return None
+
+
+def _public_key_of(certificate: x509.Certificate) -> PublicKeyTypes:
+    """:raises ValueError: the key is damaged, or of a kind that ``cryptography`` does not support."""
+    try:
+        return certificate.public_key()
+    except UnsupportedAlgorithm:
+        raise ValueError(f"the certificate has an unsupported kind of key; {_KIND_ADVICE}") from None
 
 
 def _public_key_bytes(key: PublicKeyTypes) -> bytes:
