@@ -90,6 +90,10 @@ class ForwardedTests(SynchronousTestCase):
     def test_any_text_has_a_result(self, one: str, other: str) -> None:
         self.assertTrue(client(x_forwarded_for=one, forwarded=other, x_forwarded_proto=one).address)
 
+    def test_a_proxy_can_be_written_as_a_mapped_address(self) -> None:
+        self.assertEqual(parse_network("::ffff:10.1.2.3"), parse_network("10.1.2.3"))
+        self.assertEqual(parse_network("::ffff:10.0.0.0/104"), parse_network("10.0.0.0/8"))
+
     def test_the_error_for_something_else_than_an_address_names_it(self) -> None:
         for text in ("proxy.example", "10.0.0.0/33", "10.0.0.*"):
             with self.assertRaisesRegex(ValueError, r"10\.0\.0\.0/8") as raised:

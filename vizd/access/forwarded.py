@@ -1,4 +1,4 @@
-"""Finds the client of a request that has passed through trusted proxies, and parses and writes IP addresses.
+"""Finds the client of a request that has passed through trusted proxies.
 
 A proxy appends the address of its own client to ``X-Forwarded-For`` or ``Forwarded``. What a client has sent in these
 headers comes before it. So they are read from the end, for as long as the address is that of a trusted proxy.
@@ -52,14 +52,20 @@ class Client:
 def parse_network(text: str) -> Network:
     """Parse a network such as ``10.0.0.0/8``. A single address becomes a network that contains only itself.
 
+    Mapped addresses such as ``::ffff:10.1.2.3`` become IPv4 addresses, as those of requests do.
+
     :raises ValueError: the text is something else.
     """
     try:
-        return ipaddress.ip_network(text.strip("[]"), strict=False)
+        network = ipaddress.ip_network(text.strip("[]"), strict=False)
     except ValueError:
         raise ValueError(
             f"{text[:80]!r} is not an IP address or network: use addresses such as 10.1.2.3 or 10.0.0.0/8"
         ) from None
+    if isinstance(network, ipaddress.IPv6Network) and network.network_address.ipv4_mapped is not None:
+        host_bits = ipaddress.IPV6LENGTH - network.prefixlen
+        return ipaddress.IPv4Network((network.network_address.ipv4_mapped, ipaddress.IPV4LENGTH - host_bits))
+    return network
 
 
 def is_trusted_proxy(trusted: Collection[Network], peer: str) -> bool:
