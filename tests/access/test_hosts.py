@@ -12,6 +12,10 @@ class ParseTests(SynchronousTestCase):
         for text, right in (("A.example", "a.example"), ("a:80", "a"), ("[FD00::7]:80", "fd00::7"), ("a.", "a")):
             self.assertEqual(parse_host(text), right)
 
+    def test_all_spellings_of_an_ipv6_address_are_the_same_host(self) -> None:
+        for text in ("[fd00:0:0:0:0:0:0:7]", "[fd00::0007]", "[fd00:0::7]:80"):
+            self.assertEqual(parse_host(text), "fd00::7")
+
     def test_an_origin_has_the_default_port_of_its_scheme(self) -> None:
         for text, right in (
             ("http://a", ("http", "a", 80)),

@@ -3,6 +3,7 @@
 Headers and options pass through the same functions, so that the results can be compared for equality.
 """
 
+import ipaddress
 import re
 from typing import NamedTuple
 
@@ -47,7 +48,7 @@ def parse_origin(text: str) -> Origin:
 
 
 def parse_host(text: str) -> str:
-    """Return the name or address in ``host[:port]``, in lower case and without brackets.
+    """Return the name or address in ``host[:port]``, in lower case. An IPv6 address is short and has no brackets.
 
     :raises ValueError: the text is not a valid host.
     """
@@ -68,7 +69,7 @@ def parse_host_and_port(text: str) -> tuple[str, int | None]:
     if match is None:
         raise _invalid_host(text)
 
-    host = match["ipv6"] or match["name"]
+    host = _shortest_form(match["ipv6"]) if match["ipv6"] else match["name"]
     # "example.org." is the absolute form of "example.org".
     host = host.lower().rstrip(".")
     if not match["port"]:
@@ -77,6 +78,14 @@ def parse_host_and_port(text: str) -> tuple[str, int | None]:
     if port > _MAX_PORT:
         raise _invalid_host(text)
     return host, port
+
+
+def _shortest_form(ipv6: str) -> str:
+    """Return one spelling for all those of an IPv6 address. A text that is no address is returned unchanged."""
+    try:
+        return str(ipaddress.IPv6Address(ipv6))
+    except ValueError:
+        return ipv6
 
 
 def _invalid_host(text: str) -> ValueError:
