@@ -5,7 +5,7 @@ from pathlib import Path
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.log_lines import logged
-from tests.support.notifications import ThreadsClock
+from tests.support.notifications import ThreadsClock, without_new_threads
 from tests.support.web.webhook import SECRET, Webhook
 from vizd.config.options import Config
 from vizd.notify.heartbeat import Heartbeat
@@ -48,6 +48,12 @@ class HeartbeatTests(SynchronousTestCase):
         self.problem = None
         self.clock.run(1)
         self.assertEqual(self.heartbeat.counts["sent"], 1)
+
+    def test_it_continues_after_a_thread_could_not_be_started(self) -> None:
+        with without_new_threads():
+            self.heartbeat.startService()
+        self.clock.run(60)
+        self.assertEqual(self.heartbeat.counts, {"sent": 1, "failed": 1, "withheld": 0})
 
     def test_a_failure_is_counted_and_logged_without_the_url(self) -> None:
         self.monitor.status = 302

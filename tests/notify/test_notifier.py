@@ -5,7 +5,7 @@ from pathlib import Path
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import START_MS, ScriptedCluster
-from tests.support.notifications import ThreadsClock
+from tests.support.notifications import ThreadsClock, without_new_threads
 from tests.support.web.webhook import Webhook
 from vizd.eventlog.window import SilenceRequest
 from vizd.notify.inputs import Settings
@@ -154,6 +154,14 @@ class NotifierTests(SynchronousTestCase):
         self.webhook.status = 200
         self.kinds(10)
         self.assertIsNone(notifier.problem())
+
+    def test_a_message_is_tried_again_if_its_thread_could_not_be_started(self) -> None:
+        notifier = self.start()
+        self.kill(2)
+        with without_new_threads():
+            self.assertEqual(self.kinds(5), [])
+        self.assertEqual(notifier.problem(), "no receiver accepts notifications")
+        self.assertEqual(self.kinds(10), ["failure"])
 
     def test_there_is_a_problem_without_the_store_or_if_the_sending_daemon_fails(self) -> None:
         problems = [self.start(each).problem() for each in (Unreachable(), HeldByFailingDaemon())]

@@ -3,9 +3,11 @@
 import queue
 import threading
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
+from unittest import mock
 
 from twisted.internet.task import Clock
 
@@ -38,6 +40,11 @@ class ThreadsClock(Clock):
             if self._calls.empty():
                 return
             self._calls.get()()
+
+
+def without_new_threads() -> AbstractContextManager[object]:
+    """Return a context in which the process has reached its limit of threads."""
+    return mock.patch.object(threading.Thread, "start", side_effect=RuntimeError("can't start new thread"))
 
 
 @dataclass(frozen=True)

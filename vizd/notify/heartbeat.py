@@ -17,7 +17,7 @@ from twisted.logger import Logger
 
 from vizd import __version__
 from vizd.notify.connection_errors import describe_connection_error
-from vizd.notify.thread import in_thread
+from vizd.notify.thread import NoThread, in_thread
 
 __all__ = ["INTERVAL_S", "Heartbeat"]
 
@@ -95,8 +95,12 @@ class Heartbeat(Service):
         if self._request_done is not None and not self._request_done.called:
             self._record_answer("it has not finished its answer to an earlier request")
             return
-        self._request_done = in_thread(self._reactor, self._request).result
-        self._request_done.addCallback(self._record_answer)
+        try:
+            job = in_thread(self._reactor, self._request)
+        except NoThread as error:
+            self._record_answer(str(error))
+            return
+        self._request_done = job.result.addCallback(self._record_answer)
 
     def _request(self) -> str | None:
         """Request the URL, and return why that has failed; or ``None``. The body of the answer is not read."""
@@ -109,6 +113,7 @@ class Heartbeat(Service):
                     return None
                 return f"it answered with HTTP status {answer.status_code}"
         except Exception as error:
+            # No error may reach the log, because its text can contain the URL.
             return describe_connection_error(error)
 
     def _record_answer(self, error: str | None) -> None:

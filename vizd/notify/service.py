@@ -25,7 +25,7 @@ from vizd.notify.receivers import Receiver
 from vizd.notify.stake import level_of
 from vizd.notify.stale_alarm import StaleAlarm
 from vizd.notify.stores import Store
-from vizd.notify.thread import in_thread
+from vizd.notify.thread import NoThread, in_thread
 from vizd.staleness import Staleness
 
 __all__ = ["Notifier"]
@@ -219,7 +219,10 @@ class Notifier(Service):
         # A receiver has at most one thread, even if that never ends.
         if receiver in self._threads and self._threads[receiver].is_alive():
             return Attempt("it has not finished its answer to an earlier message")
-        job = in_thread(self._reactor, lambda: receiver.attempt(message))
+        try:
+            job = in_thread(self._reactor, lambda: receiver.attempt(message))
+        except NoThread as error:
+            return Attempt(str(error))
         self._threads[receiver] = job.thread
         try:
             attempt = await job.result.addTimeout(SEND_TIMEOUT_S, self._reactor)

@@ -11,9 +11,13 @@ from typing import Any, Generic, NamedTuple, TypeVar
 from twisted.internet.defer import Deferred
 from twisted.python.failure import Failure
 
-__all__ = ["Job", "in_thread"]
+__all__ = ["Job", "NoThread", "in_thread"]
 
 T = TypeVar("T")
+
+
+class NoThread(Exception):
+    """The system has refused a new thread, for example at a limit of tasks. The message is a clause for users."""
 
 
 class Job(NamedTuple, Generic[T]):
@@ -27,7 +31,10 @@ class Job(NamedTuple, Generic[T]):
 
 
 def in_thread(reactor: Any, call: Callable[[], T]) -> Job[T]:
-    """Start a call in a new thread. The result fails if the call raises an exception."""
+    """Start a call in a new thread. The result fails if the call raises an exception.
+
+    :raises NoThread: the call was not started.
+    """
     result: Deferred[T] = Deferred()
 
     def run() -> None:
@@ -37,5 +44,8 @@ def in_thread(reactor: Any, call: Callable[[], T]) -> Job[T]:
             reactor.callFromThread(result.errback, Failure())
 
     thread = Thread(target=run, name="notify", daemon=True)
-    thread.start()
+    try:
+        thread.start()
+    except RuntimeError:
+        raise NoThread("the daemon can't start another thread") from None
     return Job(thread, result)
