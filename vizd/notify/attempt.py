@@ -11,8 +11,7 @@ import smtplib
 import sys
 import threading
 import warnings
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Any
@@ -23,7 +22,7 @@ from urllib3.util import Retry
 
 from vizd.notify.connection_errors import causes_of, describe_connection_error
 
-__all__ = ["Attempt", "observed_attempt", "watch_libraries"]
+__all__ = ["Attempt", "observe_attempt", "watch_libraries"]
 
 _LIBRARIES = ("apprise", "urllib3", "requests", "requests_oauthlib", "oauthlib", "paho", "pika", "slixmpp")
 """Apprise, and the libraries that it sends with. Their log lines and warnings can contain a URL."""
@@ -33,7 +32,7 @@ _NO_CONNECTION = re.compile(r"connection error|socket exception", re.IGNORECASE)
 _REFUSED_ADDRESS = re.compile(r"SMTP recipient \S+ was refused: (?P<code>\d{3})")
 
 _current = threading.local()
-"""Its ``attempt`` is the one that this thread is making."""
+"""Has the ``attempt`` that this thread is making, and the ``trusts_redirects`` of ``observe_attempt``."""
 _send_request = requests.Session.send
 """The original method, which ``watch_libraries`` replaces."""
 
@@ -43,15 +42,13 @@ class Attempt:
     """What has happened to one message.
 
     :ivar error: why it has failed; ``None`` if it has not.
-    :ivar is_partly_sent: the URL has several recipients, and one has accepted the message.
+    :ivar is_partly_sent: it has failed, but one of several recipients has accepted it.
     :ivar retry_after_s: the pause that the server has asked for.
-    :ivar trusts_redirects: the URL says that a redirect is no sign of a lost message.
     """
 
     error: str | None = None
     is_partly_sent: bool = False
     retry_after_s: float = 0
-    trusts_redirects: bool = False
 
     @property
     def has_arrived(self) -> bool:
@@ -63,17 +60,31 @@ class _LostInRedirect(requests.RequestException):
     """A server has redirected a request to a page that has not got the message."""
 
 
-@contextmanager
-def observed_attempt(*, trusts_redirects: bool) -> Iterator[Attempt]:
-    """Yield an attempt that records what the libraries do in this thread.
+def observe_attempt(send: Callable[[Callable[[], None]], bool], *, trusts_redirects: bool) -> Attempt:
+    """Call ``send`` in this thread, and return what has happened. Of several errors, the last one counts.
 
-    Its ``error`` is the last one that occurred. The caller has to clear it if Apprise reports a success after all.
+    :param send: hands a message to Apprise, and returns whether all recipients have accepted it. It calls its argument
+        when one of them has.
+    :param trusts_redirects: the URL says that a redirect is no sign of a lost message.
     """
-    _current.attempt = Attempt(trusts_redirects=trusts_redirects)
+    attempt = Attempt()
+
+    def note_accepted() -> None:
+        attempt.is_partly_sent = True
+
+    _current.attempt = attempt
+    _current.trusts_redirects = trusts_redirects
     try:
-        yield _current.attempt
+        if send(note_accepted):
+            # Apprise has recovered from any error that was noted.
+            return Attempt()
+    except Exception as error:
+        # A plugin can raise anything, and the text may contain the URL.
+        attempt.error = f"Apprise failed with {type(error).__name__}"
     finally:
         _current.attempt = None
+    attempt.error = attempt.error or "it did not accept the message"
+    return attempt
 
 
 def watch_libraries() -> None:
@@ -141,7 +152,7 @@ def _send_observed(self: requests.Session, request: requests.PreparedRequest, **
     if response.status_code >= HTTPStatus.MULTIPLE_CHOICES:
         attempt.error = f"it answered with HTTP status {response.status_code}"
         attempt.retry_after_s = _retry_after_s(response)
-    elif response.history and not attempt.trusts_redirects and _is_lost_in_redirect(request, response):
+    elif response.history and not _current.trusts_redirects and _is_lost_in_redirect(request, response):
         raise _LostInRedirect
     return response
 

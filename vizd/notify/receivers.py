@@ -8,6 +8,8 @@ import encodings.idna  # noqa: F401 -- imported at the first request otherwise, 
 import hashlib
 import netrc  # noqa: F401 -- the same
 import re
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qsl
@@ -15,7 +17,7 @@ from urllib.parse import parse_qsl
 import apprise
 
 from vizd.legacy.notifications_v1 import old_alert_key
-from vizd.notify.attempt import Attempt, observed_attempt, watch_libraries
+from vizd.notify.attempt import Attempt, observe_attempt, watch_libraries
 from vizd.notify.connection_errors import NO_ANSWER
 from vizd.notify.notice import Message
 from vizd.notify.pagers import PAGERS
@@ -97,28 +99,19 @@ class Receiver:
     def attempt(self, message: Message) -> Attempt:
         """Send a message, wait for the answer, and return what has happened. One thread may call this at a time."""
         trusts_redirects = self._parameters.get("redirect", "").lower() in ("yes", "true")
-        with observed_attempt(trusts_redirects=trusts_redirects) as attempt:
-            try:
-                is_sent = self._notify(message, attempt)
-            except Exception as error:
-                is_sent = False
-                attempt.error = f"Apprise failed with {type(error).__name__}"
-        if is_sent:
-            attempt.error = None
-        elif not attempt.error:
-            attempt.error = "it did not accept the message"
-        elif attempt.error == NO_ANSWER:
+        attempt = observe_attempt(partial(self._notify, message), trusts_redirects=trusts_redirects)
+        if attempt.error == NO_ANSWER:
             self._is_slow = True
         return attempt
 
-    def _notify(self, message: Message, attempt: Attempt) -> bool:
+    def _notify(self, message: Message, note_accepted: Callable[[], None]) -> bool:
         """Hand a message to Apprise, and return whether all recipients have accepted it."""
         plugin = self._plugin_for(message)
 
         def mark_delivered(recipient: object, per_message: bool = False) -> None:
             # With ``per_message``, only an image has arrived.
             if not per_message:
-                attempt.is_partly_sent = True
+                note_accepted()
 
         # A plugin calls this method for each recipient that has got the message.
         plugin.mark_delivered = mark_delivered
