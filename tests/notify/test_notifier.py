@@ -12,7 +12,7 @@ from vizd.notify.inputs import Settings
 from vizd.notify.receivers import read_receivers
 from vizd.notify.schedule import GIVE_UP_S
 from vizd.notify.service import Notifier
-from vizd.notify.stores import MemoryStore, Sender, Store
+from vizd.notify.stores import MemoryStore, Sender, Store, StoreUnavailable
 from vizd.staleness import Staleness
 
 
@@ -20,7 +20,7 @@ class Unreachable(MemoryStore):
     """A Redis that is away."""
 
     async def acquire(self, *, is_failing: bool) -> Sender:
-        raise ConnectionError("no connection")
+        raise StoreUnavailable("no connection")
 
 
 class HeldByFailingDaemon(MemoryStore):

@@ -5,7 +5,7 @@ the sender, advances the schedule, and starts a delivery to each receiver for wh
 independently, so a slow receiver delays no other.
 """
 
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
 from contextlib import suppress
 from typing import Any, Generic, TypeVar
 
@@ -20,7 +20,7 @@ from vizd.notify.inputs import Settings, Situation
 from vizd.notify.notice import Message
 from vizd.notify.schedule import Schedule
 from vizd.notify.state import Addressee
-from vizd.notify.stores import Store
+from vizd.notify.stores import Store, StoreUnavailable
 
 __all__ = ["Dispatcher"]
 
@@ -105,8 +105,7 @@ class Dispatcher(Generic[R]):
         """Start to send what is due."""
         try:
             await self._acquire()
-        except Exception as error:
-            # The errors of Redis can't be named here, because only a daemon that uses Redis imports its library.
+        except StoreUnavailable as error:
             self._warn_once(f"no notifications about incidents are sent at the moment: {error}")
             return
         self.ticked_s = self._monotonic()
@@ -127,9 +126,7 @@ class Dispatcher(Generic[R]):
             self._on_drop(receiver, dropped_count)
         message = schedule.take(receiver.key)
         if message is not None:
-            delivery = ensureDeferred(self._deliver(schedule, receiver, message))
-            self._deliveries[receiver.key] = delivery
-            delivery.addErrback(lambda failure: _logger.failure("a notification has failed", failure))
+            self._deliveries[receiver.key] = _start(self._deliver(schedule, receiver, message))
 
     async def _acquire(self) -> None:
         """Become or remain the sender if possible. Load the schedule if another daemon may have changed it."""
@@ -169,28 +166,28 @@ class Dispatcher(Generic[R]):
             self._end_lost_at_s = None
 
     async def _deliver(self, schedule: Schedule, receiver: R, message: Message) -> None:
-        await self._wait_for(ensureDeferred(self._save()), _SAVE_FIRST_S)
+        await self._wait_for(_start(self._save()), _SAVE_FIRST_S)
         attempt = await self._send(receiver, message)
         # One recipient is enough. Another attempt would also go to those that have the message, and so flood them.
         schedule.finish(receiver.key, is_sent=attempt.has_arrived, retry_after_s=attempt.retry_after_s)
         self._start_saving()
 
     async def _wait_for(self, job: Deferred[Any], timeout_s: float) -> None:
-        """Wait until a job is done or a time has passed. The job is not cancelled then, and its errors are dropped."""
+        """Wait until a job is done or a time has passed. The job is not cancelled then."""
         waiting: Deferred[None] = Deferred()
 
         def end_waiting(_: object) -> None:
             if not waiting.called:
                 waiting.callback(None)
 
-        job.addBoth(end_waiting)
+        job.addCallback(end_waiting)
         with suppress(TimedOut):
             await waiting.addTimeout(timeout_s, self._reactor)
 
     def _start_saving(self) -> None:
         """Start a save, unless one is running. The caller does not wait for it."""
         if not self._is_stopped and not self._save_lock.locked:
-            ensureDeferred(self._save())
+            _start(self._save())
 
     async def _save(self) -> None:
         async with self._save_lock:
@@ -200,7 +197,7 @@ class Dispatcher(Generic[R]):
             try:
                 await self._store.save(schedule.encode())
                 self._last_warning = ""
-            except Exception as error:
+            except (OSError, StoreUnavailable) as error:
                 # ``encode`` has cleared the flag. Set it again, so that the next save is not skipped.
                 schedule.has_changed = True
                 self._warn_once(f"the sent notifications can't be recorded, so some may be repeated: {error}")
@@ -215,9 +212,15 @@ class Dispatcher(Generic[R]):
         """Store what has been sent, and let another daemon send. Answers are awaited only for ``_STOP_S``."""
         self._is_stopped = True
         await self._wait_for(DeferredList(list(self._deliveries.values())), _STOP_S)
-        await self._wait_for(ensureDeferred(self._hand_over()), _HAND_OVER_S)
+        await self._wait_for(_start(self._hand_over()), _HAND_OVER_S)
 
     async def _hand_over(self) -> None:
         await self._save()
         # If this fails, the lease expires by itself.
-        await self._store.release()
+        with suppress(StoreUnavailable):
+            await self._store.release()
+
+
+def _start(job: Coroutine[Any, Any, None]) -> Deferred[None]:
+    """Start a job. Its errors are logged, so the result never fails."""
+    return ensureDeferred(job).addErrback(lambda failure: _logger.failure("a notification has failed", failure))

@@ -7,14 +7,15 @@ them sends at a time. With the other stores, this daemon is always the sender.
 import os
 import secrets
 from abc import ABC, abstractmethod
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol, TypeVar
 
-from vizd.notify.thread import in_thread
+from vizd.notify.thread import NoThread, in_thread
 
-__all__ = ["LEASE_MS", "FileStore", "Memory", "MemoryStore", "RedisStore", "Sender", "Store"]
+__all__ = ["LEASE_MS", "FileStore", "Memory", "MemoryStore", "RedisStore", "Sender", "Store", "StoreUnavailable"]
 
 LEASE_MS = 5_000
 """Another daemon takes over if the sender has not reached Redis for this time."""
@@ -55,6 +56,12 @@ if redis.call('HGET', KEYS[1], 'sender') == ARGV[1] then redis.call('HSET', KEYS
 return 'ok'
 """
 
+T = TypeVar("T")
+
+
+class StoreUnavailable(Exception):
+    """A store can't be used at the moment, which says nothing about its content. The message is for users."""
+
 
 class Sender(NamedTuple):
     """The daemon that sends the notifications.
@@ -68,7 +75,7 @@ class Sender(NamedTuple):
 
 
 class Store(ABC):
-    """Keeps the state of one schedule. Its methods can raise the errors of a disk or of Redis.
+    """Keeps the state of one schedule. Its methods can raise ``StoreUnavailable``, and the ``OSError`` of a file.
 
     Only a store that several daemons share overrides ``acquire`` and ``release``.
     """
@@ -128,12 +135,18 @@ class FileStore(Store):
 
     async def load(self) -> bytes:
         try:
-            return await in_thread(self._reactor, self._path.read_bytes).result
+            return await self._in_thread(self._path.read_bytes)
         except FileNotFoundError:
             return b""
 
     async def save(self, state: bytes) -> None:
-        await in_thread(self._reactor, lambda: self._write(state)).result
+        await self._in_thread(lambda: self._write(state))
+
+    async def _in_thread(self, call: Callable[[], T]) -> T:
+        try:
+            return await in_thread(self._reactor, call).result
+        except NoThread as error:
+            raise StoreUnavailable(str(error)) from error
 
     def _write(self, state: bytes) -> None:
         """Replace the file completely or not at all."""
@@ -149,12 +162,20 @@ def _open_private(path: str, flags: int) -> int:
     return os.open(path, flags, 0o600)
 
 
+class _Connection(Protocol):
+    """The part of ``RedisConnection`` that is used here. Only a daemon with Redis imports that class."""
+
+    async def call(self, *command: str | bytes | int) -> Any: ...
+
+    async def run_script(self, script: str, keys: list[str], arguments: list[str | bytes | int]) -> Any: ...
+
+
 class RedisStore(Store):
     """A hash beside the shared log. The daemon that has its lease sends."""
 
-    def __init__(self, connection: Callable[[], Any], memory: Memory) -> None:
+    def __init__(self, connection: Callable[[], _Connection], memory: Memory) -> None:
         """
-        :param connection: returns the ``RedisConnection`` of the log.
+        :param connection: returns the connection of the log, and raises an error while there is none.
         :param memory: has a copy of the state while this daemon sends, for the case that Redis restarts empty.
         """
         self._copy = memory.incidents
@@ -162,8 +183,8 @@ class RedisStore(Store):
         self._origin = memory.origin
 
     async def acquire(self, *, is_failing: bool) -> Sender:
-        arguments = [self._origin, LEASE_MS, int(is_failing)]
-        result = int(await self._connection().run_script(_ACQUIRE, [_KEY], arguments))
+        with self._redis() as redis:
+            result = int(await redis.run_script(_ACQUIRE, [_KEY], [self._origin, LEASE_MS, int(is_failing)]))
         if result > 0:
             return Sender(term=result, is_failing=is_failing)
         # Another daemon sends, so the copy is out of date from now on.
@@ -171,7 +192,8 @@ class RedisStore(Store):
         return Sender(term=None, is_failing=result == _FAILING_ELSEWHERE)
 
     async def load(self) -> bytes:
-        state: bytes | None = await self._connection().call("HGET", _KEY, "state")
+        with self._redis() as redis:
+            state: bytes | None = await redis.call("HGET", _KEY, "state")
         if not state:
             state = await self._copy.load()
         await self._copy.save(state)
@@ -179,7 +201,18 @@ class RedisStore(Store):
 
     async def save(self, state: bytes) -> None:
         await self._copy.save(state)
-        await self._connection().run_script(_SET, [_KEY], [self._origin, "state", state])
+        with self._redis() as redis:
+            await redis.run_script(_SET, [_KEY], [self._origin, "state", state])
 
     async def release(self) -> None:
-        await self._connection().run_script(_SET, [_KEY], [self._origin, "until", 0])
+        with self._redis() as redis:
+            await redis.run_script(_SET, [_KEY], [self._origin, "until", 0])
+
+    @contextmanager
+    def _redis(self) -> Iterator[_Connection]:
+        """Yield the connection for one command, and convert its errors to ``StoreUnavailable``."""
+        try:
+            yield self._connection()
+        except Exception as error:
+            # ``RedisError`` can't be named here, because its module loads the library for Redis.
+            raise StoreUnavailable(str(error)) from error
