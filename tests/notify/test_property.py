@@ -132,6 +132,7 @@ class Night:
             incidents=self.incidents.values,
             situation=lambda: self.situation,
             send=send,
+            on_start=lambda schedule: None,
             on_drop=lambda receiver, count: None,
             reactor=self.clock,
             monotonic=self.clock.seconds,

@@ -7,6 +7,7 @@ independently, so a slow receiver delays no other.
 
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
 from twisted.internet.defer import Deferred, DeferredList, DeferredLock, ensureDeferred
@@ -39,10 +40,24 @@ _CATCH_UP_S = 10
 R = TypeVar("R", bound=Addressee)
 
 
+@dataclass(slots=True)
+class _Term:
+    """A time in which this daemon is the sender without a break.
+
+    :ivar number: the store has given it.
+    :ivar offset_s: the schedule's time is the monotonic clock plus this. So it does not jump with the wall clock.
+    :ivar end_lost_at_s: when the incidents that the log does not have are ended as lost; ``None`` after that.
+    """
+
+    number: int
+    schedule: Schedule
+    offset_s: float
+    end_lost_at_s: float | None
+
+
 class Dispatcher(Generic[R]):
     """Sends the messages about some incidents, if this daemon is the one that does.
 
-    :ivar schedule: ``None`` while another daemon sends.
     :ivar is_failing: none of the receivers works, here or at the daemon that sends.
     :ivar ticked_s: when ``tick`` has last reached the store, on the monotonic clock; ``None``: never.
     """
@@ -56,7 +71,7 @@ class Dispatcher(Generic[R]):
         incidents: Callable[[], Iterable[Incident]],
         situation: Callable[[], Situation],
         send: Callable[[R, Message], Awaitable[Attempt]],
-        on_start: Callable[[], object] = lambda: None,
+        on_start: Callable[[Schedule], object],
         on_drop: Callable[[R, int], object],
         reactor: IReactorTime,
         monotonic: Callable[[], float],
@@ -66,10 +81,9 @@ class Dispatcher(Generic[R]):
         :param incidents: returns the newest version of each incident. Later versions are passed to ``observe``.
         :param situation: returns what else the schedule needs at each tick.
         :param send: sends a message. It reports a failure in its result, and does not raise it.
-        :param on_start: called when this daemon becomes the sender.
+        :param on_start: called with the loaded schedule when this daemon becomes the sender.
         :param on_drop: called with a receiver and the number of incidents that it will never be told about.
         """
-        self.schedule: Schedule | None = None
         self.is_failing = False
         self.ticked_s: float | None = None
         self._settings = settings
@@ -83,12 +97,7 @@ class Dispatcher(Generic[R]):
         self._reactor = reactor
         self._monotonic = monotonic
         self._wall_ms = wall_ms
-        self._term: int | None = None
-        """The term in which ``schedule`` was loaded; ``None`` while another daemon sends."""
-        self._offset_s = 0.0
-        """The time of the schedule is the monotonic clock plus this. So it does not jump with the wall clock."""
-        self._end_lost_at_s: float | None = None
-        """When the incidents that the log does not have are ended as lost; ``None`` after that."""
+        self._term: _Term | None = None
         self._last_warning = ""
         """The text that ``_warn_once`` has logged last. A successful save clears it."""
         self._is_stopped = False
@@ -96,10 +105,15 @@ class Dispatcher(Generic[R]):
         """The newest delivery to each receiver, by its key."""
         self._save_lock = DeferredLock()
 
+    @property
+    def is_sender(self) -> bool:
+        """Whether this daemon sends, and has loaded its schedule."""
+        return self._term is not None
+
     def observe(self, incident: Incident) -> None:
         """Process a new version of an incident."""
-        if self.schedule is not None:
-            self.schedule.observe(incident)
+        if self._term is not None:
+            self._term.schedule.observe(incident)
 
     async def tick(self) -> None:
         """Start to send what is due."""
@@ -109,14 +123,14 @@ class Dispatcher(Generic[R]):
             self._warn_once(f"no notifications about incidents are sent at the moment: {error}")
             return
         self.ticked_s = self._monotonic()
-        schedule = self.schedule
-        if schedule is None or self._is_stopped:
+        term = self._term
+        if term is None or self._is_stopped:
             return
         situation = self._situation()
-        self._end_lost(schedule, situation)
-        schedule.advance(self._monotonic() + self._offset_s, situation)
+        self._end_lost(term, situation)
+        term.schedule.advance(self._monotonic() + term.offset_s, situation)
         for receiver in self._receivers:
-            self._serve(schedule, receiver)
+            self._serve(term.schedule, receiver)
         self._start_saving()
 
     def _serve(self, schedule: Schedule, receiver: R) -> None:
@@ -130,19 +144,21 @@ class Dispatcher(Generic[R]):
 
     async def _acquire(self) -> None:
         """Become or remain the sender if possible. Load the schedule if another daemon may have changed it."""
-        is_failing = self.schedule is not None and self.schedule.is_failing
+        is_failing = self._term is not None and self._term.schedule.is_failing
         sender = await self._store.acquire(is_failing=is_failing)
         self.is_failing = sender.is_failing
-        if sender.term == self._term:
-            return
-        self.schedule = None
-        if sender.term is not None:
-            self.schedule = await self._load()
-            self._offset_s = self.schedule.now_s - self._monotonic()
-            self._end_lost_at_s = self._monotonic() + _CATCH_UP_S
-            self._on_start()
-        # The term is set last, so that the next tick loads the schedule again if this one fails.
-        self._term = sender.term
+        if self._term is not None and self._term.number != sender.term:
+            self._term = None
+        if self._term is None and sender.term is not None:
+            schedule = await self._load()
+            now_s = self._monotonic()
+            self._term = _Term(
+                number=sender.term,
+                schedule=schedule,
+                offset_s=schedule.now_s - now_s,
+                end_lost_at_s=now_s + _CATCH_UP_S,
+            )
+            self._on_start(schedule)
 
     async def _load(self) -> Schedule:
         def create(stored: bytes) -> Schedule:
@@ -154,16 +170,16 @@ class Dispatcher(Generic[R]):
             self._warn_once(f"the record of sent notifications can't be read, so some may be repeated: {error}")
             return create(b"")
 
-    def _end_lost(self, schedule: Schedule, situation: Situation) -> None:
-        """Once after the schedule was loaded, end its notices about incidents that the log does not have."""
-        if self._end_lost_at_s is None:
+    def _end_lost(self, term: _Term, situation: Situation) -> None:
+        """Once in each term, end the notices about incidents that the log does not have."""
+        if term.end_lost_at_s is None:
             return
         if situation.caveat:
             # While the log stores nothing, this daemon may be unable to read it, too. So the wait starts again.
-            self._end_lost_at_s = self._monotonic() + _CATCH_UP_S
-        elif self._monotonic() >= self._end_lost_at_s:
-            schedule.end_lost({incident.id for incident in self._incidents()})
-            self._end_lost_at_s = None
+            term.end_lost_at_s = self._monotonic() + _CATCH_UP_S
+        elif self._monotonic() >= term.end_lost_at_s:
+            term.schedule.end_lost({incident.id for incident in self._incidents()})
+            term.end_lost_at_s = None
 
     async def _deliver(self, schedule: Schedule, receiver: R, message: Message) -> None:
         await self._wait_for(_start(self._save()), _SAVE_FIRST_S)
@@ -191,9 +207,9 @@ class Dispatcher(Generic[R]):
 
     async def _save(self) -> None:
         async with self._save_lock:
-            schedule = self.schedule
-            if schedule is None or not schedule.has_changed:
+            if self._term is None or not self._term.schedule.has_changed:
                 return
+            schedule = self._term.schedule
             try:
                 await self._store.save(schedule.encode())
                 self._last_warning = ""

@@ -22,6 +22,7 @@ from vizd.notify.dispatcher import Dispatcher
 from vizd.notify.inputs import Settings, Situation
 from vizd.notify.notice import Message
 from vizd.notify.receivers import Receiver
+from vizd.notify.schedule import Schedule
 from vizd.notify.stake import level_of
 from vizd.notify.stale_alarm import StaleAlarm
 from vizd.notify.stores import Store
@@ -97,7 +98,7 @@ class Notifier(Service):
             store=store,
             incidents=lambda: folds.incidents.changed_since(0),
             situation=self._situation_of_incidents,
-            on_start=self._report_start,
+            on_start=lambda _: self._report_start(),
         )
         self._stale_dispatcher = create_dispatcher(
             # These messages have no link, because the page has no such incident.
@@ -171,18 +172,16 @@ class Notifier(Service):
             open_elsewhere=len(notified),
         )
 
-    def _resume_stale_alarm(self) -> None:
+    def _resume_stale_alarm(self, schedule: Schedule) -> None:
         """Continue an alarm that was open when the last daemon stopped, so that its end is sent."""
-        schedule = self._stale_dispatcher.schedule
-        if schedule is not None:
-            # A daemon that was never stale needs no file.
-            schedule.has_changed = False
-            for incident_id in schedule.open_ids:
-                self._stale_alarm.resume(incident_id)
+        # A daemon that was never stale needs no file.
+        schedule.has_changed = False
+        for incident_id in schedule.open_ids:
+            self._stale_alarm.resume(incident_id)
 
     async def _tick_staleness(self) -> None:
         # The alarm waits until the first tick has loaded the schedule, which may have one to resume.
-        if self._stale_dispatcher.schedule is not None:
+        if self._stale_dispatcher.is_sender:
             version = self._stale_alarm.check(self._staleness(), self._wall_ms())
             if version is not None:
                 self._stale_dispatcher.observe(version)
