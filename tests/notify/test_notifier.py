@@ -23,6 +23,17 @@ class Unreachable(MemoryStore):
         raise StoreUnavailable("no connection")
 
 
+class Faulty(MemoryStore):
+    """A store with an error that nobody expects."""
+
+    is_faulty = True
+
+    async def load(self) -> bytes:
+        if self.is_faulty:
+            raise ZeroDivisionError
+        return await super().load()
+
+
 class HeldByFailingDaemon(MemoryStore):
     async def acquire(self, *, is_failing: bool) -> Sender:
         return Sender(term=None, is_failing=True)
@@ -77,6 +88,15 @@ class NotifierTests(SynchronousTestCase):
     def kill(self, node: int) -> None:
         self.cluster.kill(node)
         self.cluster.replace_leader(node, 1)
+
+    def test_an_unexpected_error_is_logged_once_and_does_not_end_the_notifications(self) -> None:
+        store = Faulty()
+        notifier = self.start(store)
+        self.kill(2)
+        self.assertEqual((self.kinds(20), notifier.problem()), ([], "notifications are not being sent"))
+        self.assertEqual(len(self.flushLoggedErrors(ZeroDivisionError)), 1)
+        store.is_faulty = False
+        self.assertEqual((self.kinds(20), notifier.problem()), (["failure"], None))
 
     def test_a_death_a_stop_of_writes_and_their_return_are_three_messages(self) -> None:
         self.start()

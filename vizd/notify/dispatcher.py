@@ -59,7 +59,7 @@ class Dispatcher(Generic[R]):
     """Sends the messages about some incidents, if this daemon is the one that does.
 
     :ivar is_failing: none of the receivers works, here or at the daemon that sends.
-    :ivar ticked_s: when ``tick`` has last reached the store, on the monotonic clock; ``None``: never.
+    :ivar ticked_s: when ``tick`` has last succeeded, on the monotonic clock; ``None``: never.
     """
 
     def __init__(
@@ -100,6 +100,7 @@ class Dispatcher(Generic[R]):
         self._term: _Term | None = None
         self._last_warning = ""
         """The text that ``_warn_once`` has logged last. A successful save clears it."""
+        self._has_tick_failed = False
         self._is_stopped = False
         self._deliveries: dict[str, Deferred[None]] = {}
         """The newest delivery to each receiver, by its key."""
@@ -116,13 +117,22 @@ class Dispatcher(Generic[R]):
             self._term.schedule.observe(incident)
 
     async def tick(self) -> None:
-        """Start to send what is due."""
+        """Start to send what is due. An error is logged, so that the next tick can try again."""
         try:
             await self._acquire()
+            self._send_due()
         except StoreUnavailable as error:
             self._warn_once(f"no notifications about incidents are sent at the moment: {error}")
-            return
-        self.ticked_s = self._monotonic()
+        except Exception:
+            # One traceback for a series of failed ticks. The heartbeat stays away while it lasts.
+            if not self._has_tick_failed:
+                _logger.failure("notifications are not sent because of an unexpected error")
+            self._has_tick_failed = True
+        else:
+            self._has_tick_failed = False
+            self.ticked_s = self._monotonic()
+
+    def _send_due(self) -> None:
         term = self._term
         if term is None or self._is_stopped:
             return
