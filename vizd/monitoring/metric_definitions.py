@@ -136,13 +136,13 @@ REQUESTS = _gauge(
 )
 OPERATIONS = _gauge(
     "node_operations_per_second",
-    "The same requests by `operation`: `write` or `read`. `status` can also be `unanswered`: they hang, were cancelled"
-    " or were invalid.",
+    "The requests of a watched node by `operation`: `write` or `read`. `status` can also be `unanswered`: they hang,"
+    " were cancelled or were invalid.",
     labels=("node", "number", "operation", "status"),
 )
 REQUEST_DURATION = _gauge(
     "node_request_mean_seconds",
-    "Mean duration of these requests. A node without requests has no series.",
+    "Mean duration of the requests of a watched node. A node without requests has no series.",
     labels=("node", "number"),
 )
 
