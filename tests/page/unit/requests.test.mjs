@@ -19,7 +19,7 @@ function livePage() {
 function holdRequests() {
   const requests = [];
   globalThis.document = { baseURI: "http://127.0.0.1/" };
-  globalThis.fetch = () => new Promise((resolve) => requests.push((body) => resolve(Response.json(body))));
+  globalThis.fetch = () => new Promise((resolve) => requests.push((body, init) => resolve(Response.json(body, init))));
   return requests;
 }
 
@@ -38,6 +38,22 @@ test("a late answer about the present storage is not shown for a time before the
   requests[0]({ events: [] });
   await fetched;
   assert.equal(page.store.storages.size, 0);
+});
+
+test("after a failed request for a past storage, that of another time is not shown", async () => {
+  const requests = holdRequests();
+  const page = livePage();
+  const storages = new StorageFetch(page);
+  page.selection = { node: 1 };
+  const present = storages.fetch();
+  requests[0]({ events: [] });
+  await present;
+  page.time.goTo(BASE - 30_000);
+  const past = storages.fetch();
+  requests[1]({ error: "parameter", message: "at: invalid" }, { status: 400 });
+  await past;
+  assert.equal(page.store.storages.size, 0);
+  assert.match(storages.whyMissing(1), /^Not loaded/);
 });
 
 test("playback does not replace a request for events that still waits", (context) => {

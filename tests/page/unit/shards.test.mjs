@@ -69,4 +69,6 @@ test("an hour earlier is the beginning of a shorter history, and does not overla
   const minutes = (...values) => values.map((each) => each * 60_000);
   assert.deepEqual(comparedSpans(...minutes(100, 105), true, 0), [minutes(40, 45), minutes(100, 105)]);
   assert.deepEqual(comparedSpans(...minutes(3, 8), true, 0), [minutes(0, 4), minutes(4, 8)]);
+  const [earlier, later] = comparedSpans(0, 100_000, true, 200_000);
+  assert.equal(earlier[1], later[0], "before the buffer, the earlier span is still the earlier one");
 });

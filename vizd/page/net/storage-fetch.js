@@ -28,9 +28,11 @@ export class StorageFetch {
     await Promise.all(open.map((id) => this.#fetchNode(id)));
   }
 
-  /** Whether the storage of a node will not arrive, because the log no longer has the shown time. */
-  isGone(node) {
-    return this.#isTooEarly || this.#requests.get(node)?.error?.status === GONE;
+  /** What the page says in place of the storage of a node, while it has none. */
+  whyMissing(node) {
+    const request = this.#requests.get(node);
+    if (this.#isTooEarly || request?.error?.status === GONE) return "not stored";
+    return request?.failureText ?? "loading";
   }
 
   get #isTooEarly() {
@@ -56,8 +58,12 @@ export class StorageFetch {
 
     if (!this.#requests.has(node)) this.#requests.set(node, new Latest());
     const query = { at: time.atParameter, nodes: node, types: "compaction,heat,cache" };
+    clearTimeout(this.#retryTimers.get(node));
     const answer = await this.#requests.get(node).ask("api/state", query, (error) => {
-      if (error.status !== GONE) this.#retry(node);
+      // The stored one is of another time.
+      if (!isLive) store.storages.delete(node);
+      if (error.isTemporary) this.#retry(node);
+      page.changed();
     });
     if (!answer) return;
     for (const event of answer.events) storage.fold(event, event.ts);
@@ -67,7 +73,6 @@ export class StorageFetch {
   }
 
   #retry(node) {
-    clearTimeout(this.#retryTimers.get(node));
     const timer = setTimeout(() => this.#fetchNode(node), RETRY_MS);
     this.#retryTimers.set(node, timer);
   }

@@ -89,14 +89,17 @@ export class Comparison {
 
 /**
  * `[from, to]` of the earlier and of the later span, which are of equal length. The earlier one is directly before the
- * later one, or an hour before it if `isHourly`; but then not before `oldest`, the start of the buffer.
+ * later one. If `isHourly`, it is an hour before it, or as far back as the buffer reaches, which starts at `oldest`.
  */
 export function comparedSpans(from, to, isHourly, oldest) {
   let length = to - from;
-  // The two must not overlap.
+  // Both have to fit into the buffer.
   if (isHourly) length = Math.min(length, HOUR_MS, (to - oldest) / 2);
   length = Math.max(LEAST_MS, length);
-  const start = isHourly ? Math.max(oldest, to - length - HOUR_MS) : to - 2 * length;
+  const directlyBefore = to - 2 * length;
+  const hourEarlier = Math.max(oldest, to - length - HOUR_MS);
+  // They must not overlap, even if the buffer is too short for two of the least length.
+  const start = isHourly ? Math.min(hourEarlier, directlyBefore) : directlyBefore;
   return [
     [start, start + length],
     [to - length, to],

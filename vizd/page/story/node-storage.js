@@ -66,8 +66,7 @@ export class NodeStorage {
 
   #drawLevels(node, storage, at) {
     const count = storage?.isComplete ? clamp(storage.deepest + 1, MIN_LEVELS, MAX_LEVELS) : 0;
-    const whyMissing = this.page.fetches.storages.isGone(node.id) ? "not stored" : "loading";
-    const note = storage?.isComplete ? "" : whyMissing;
+    const note = storage?.isComplete ? "" : this.page.fetches.storages.whyMissing(node.id);
     setText(this.levels.note, note);
     setHidden(this.heatNote, !storage?.levels.size);
     const levels = [...Array(count).keys()];
