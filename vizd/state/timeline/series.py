@@ -257,7 +257,6 @@ class Series:
                 from_s = through_s
 
     # Keyframes. Complete records never change, so each keyframe contains only those that are not in earlier ones.
-    # A parameter ``tier`` is an index of the tiers.
 
     def extent(self) -> SeriesExtent:
         """Return which times the tiers cover now."""
@@ -272,17 +271,18 @@ class Series:
             return None
         return self._finest.newest_record()
 
-    def unsaved_records(self, tier: int, to_s: int) -> Columns:
+    def unsaved_records(self, tier_index: int, to_s: int) -> Columns:
         """Return the records of a tier before ``to_s`` that are not in any keyframe yet."""
-        return self._tiers[tier].to_columns(self._tiers[tier].saved_through_s, to_s)
+        tier = self._tiers[tier_index]
+        return tier.to_columns(tier.saved_through_s, to_s)
 
-    def all_records(self, tier: int, to_s: int) -> Columns:
+    def all_records(self, tier_index: int, to_s: int) -> Columns:
         """Return all records of a tier before ``to_s``."""
-        return self._tiers[tier].to_columns(0, to_s)
+        return self._tiers[tier_index].to_columns(0, to_s)
 
-    def mark_saved(self, tier: int, to_s: int) -> None:
+    def mark_saved(self, tier_index: int, to_s: int) -> None:
         """Mark the records of a tier before ``to_s`` as contained in keyframes."""
-        self._tiers[tier].saved_through_s = to_s
+        self._tiers[tier_index].saved_through_s = to_s
 
     def restore_extent(self, extent: SeriesExtent, second: int) -> None:
         """Restore the extent; ``restore_records`` restores the records.
@@ -295,6 +295,6 @@ class Series:
             tier.restore_from_s = from_s
         self._finest.saved_through_s = second
 
-    def restore_records(self, tier: int, columns: Columns) -> None:
+    def restore_records(self, tier_index: int, columns: Columns) -> None:
         """Restore the records of a tier from one keyframe. Call this for the oldest keyframe first."""
-        self._tiers[tier].restore_records(columns)
+        self._tiers[tier_index].restore_records(columns)
