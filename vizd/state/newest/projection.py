@@ -10,7 +10,7 @@ many windows at once: when they are read, or when a limit is reached. Readers ca
 """
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from vizd.eventlog.window import FORGOTTEN, START, Position, PublisherMark, Window
 from vizd.events.catalogue import KINDS
@@ -169,7 +169,7 @@ class Projection:
 
         forgets_node = any(mark.end == FORGOTTEN for mark in window.marks)
         if is_restated or forgets_node:
-            self._write_entries(window)
+            self._write_with_window(unwritten, window)
         elif self._is_write_due(unwritten, previous_ms):
             self._write_entries()
 
@@ -227,33 +227,43 @@ class Projection:
 
     # Writing the entries.
 
-    def _write_entries(self, last_window: Window | None = None) -> None:
-        """Make entries of the unwritten events, and delete what does not belong to the state any more.
-
-        :param last_window: the window that ``fold`` has just added, if it restates events or forgets a node. Such a
-            window is never left unwritten, so no earlier one has to be checked.
-        """
+    def _write_entries(self) -> None:
+        """Make entries of the unwritten events, and delete what does not belong to the state any more."""
         unwritten = self._unwritten
         if unwritten is None:
             return
-        self._unwritten = None
-        seq = self.position.seq
-
         newest_by_rank = unwritten.finish()
-        if last_window is not None and has_restated_events(last_window):
+        self._move_to_entries(unwritten, newest_by_rank)
+        self._enforce_limits(added_gauges=len(newest_by_rank[GAUGES]))
+
+    def _write_with_window(self, unwritten: UnwrittenEvents, window: Window) -> None:
+        """Write like ``_write_entries``, when the last of the unwritten windows restates events or forgets a node.
+
+        Such a window is never left unwritten, so no earlier one has to be checked.
+        """
+        newest_by_rank = unwritten.finish()
+        if has_restated_events(window):
             # ``fold`` has written all earlier windows, so the indexes are those within this one.
             transitions = self._entries.chains[TRANSITIONS]
             newest = newest_by_rank[TRANSITIONS]
-            newest_by_rank[TRANSITIONS] = without_outdated(newest, last_window, self._keys, transitions)
+            newest_by_rank[TRANSITIONS] = without_outdated(newest, window, self._keys, transitions)
+        self._move_to_entries(unwritten, newest_by_rank)
+        self._delete_forgotten(window.marks)
+        self._enforce_limits(added_gauges=len(newest_by_rank[GAUGES]))
+
+    def _move_to_entries(self, unwritten: UnwrittenEvents, newest_by_rank: Iterable[Mapping[bytes, int]]) -> None:
+        """Append the newest event of each key to the entries, and drop the other unwritten events."""
+        self._unwritten = None
         for rank, newest in enumerate(newest_by_rank):
             if newest:
                 keys, events = unwritten.select(newest)
-                self._entries.append_events(seq, rank, keys, events)
+                self._entries.append_events(self.position.seq, rank, keys, events)
 
-        if last_window is not None:
-            self._delete_forgotten(last_window.marks)
+    def _enforce_limits(self, added_gauges: int) -> None:
+        """Delete the entries that have expired, and then those that exceed the bounds."""
+        seq = self.position.seq
         self._entries.delete_expired_kinds(seq, self._latest_ms)
-        max_expired = len(newest_by_rank[GAUGES]) + self.EXPIRED_PER_FOLD
+        max_expired = added_gauges + self.EXPIRED_PER_FOLD
         self._entries.delete_gauges_before(seq, self._expired_before_ms, max_expired)
         for deleted_key in self._entries.enforce_bounds(seq):
             self._leadership.delete_term(deleted_key)
