@@ -15,7 +15,7 @@ from vizd.events.catalogue import TYPES
 from vizd.stream.filter import Filter
 from vizd.stream.frames import select_events
 from vizd.stream.history import PAGE_LIMITS
-from vizd.web.endpoints.history import select_format
+from vizd.web.history_formats import select_format
 
 __all__ = ["Reading", "read_times", "rows"]
 

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.web.endpoints.history``."""
+"""Tests of ``vizd.web.history_formats``."""
 
 import json
 
@@ -8,7 +8,7 @@ from zope.interface.verify import verifyObject
 
 from vizd.eventlog.window import Gap
 from vizd.stream.frames import SelectedEvents
-from vizd.web.endpoints.history import FORMATS, IFormat, select_format
+from vizd.web.history_formats import FORMATS, IFormat, select_format
 
 EVENTS = [b'{"ts":1,"node":2}', b'{"ts":18446744073709551615,"node":3}']
 PARTS = [
