@@ -8,13 +8,13 @@ The order in a file is: the header, the first state, these folds, the windows wi
 last state, and the timeline. The folds come before the windows, so that an incomplete file has them, too.
 """
 
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from operator import attrgetter
 from typing import Any, NamedTuple
 
 from vizd.eventlog.interfaces import Trimmed
 from vizd.eventlog.keyframe import STATE
-from vizd.eventlog.window import Gap, PageLimits, Position, Window
+from vizd.eventlog.window import START, Gap, Page, PageLimits, Position, Window
 from vizd.incident_file.chunks import Writable
 from vizd.incident_file.stored import FOLD_PARTS, Index, LogHeader, Piece, StoredFolds, start_timeline
 from vizd.incident_file.writer import CHUNK_BYTES, IncidentWriter
@@ -72,13 +72,6 @@ class _Start(NamedTuple):
     first_ms: int
 
 
-class _PackedWindow(NamedTuple):
-    """A window, and its events as the ``data`` of a batch in MessagePack; empty if it has none."""
-
-    window: Window
-    data: bytes
-
-
 async def _find_start(parts: DaemonParts, from_ms: int | None, to_ms: int | None, wait: Wait) -> _Start:
     """Find the first window of the time span for which the log has the state before it.
 
@@ -111,24 +104,82 @@ async def _find_start(parts: DaemonParts, from_ms: int | None, to_ms: int | None
     raise NoWindows("the log has no window of this time span")
 
 
+class _PackedWindow(NamedTuple):
+    """A window, and its events as the ``data`` of a batch in MessagePack; empty if it has none."""
+
+    window: Window
+    data: bytes
+
+
+class _BlockWriter:
+    """Writes windows and the gaps between them. A *block* is an index of some windows, followed by their events."""
+
+    def __init__(self, writer: IncidentWriter) -> None:
+        self._writer = writer
+        # The windows that are not written yet, their size, and the position before the first of them.
+        self._block: list[_PackedWindow] = []
+        self._block_bytes = 0
+        self._block_start = START
+
+    def add_windows(self, before: Position, windows: Sequence[Window]) -> None:
+        """Add the consecutive windows after ``before``. Each block is written when it is full."""
+        for window in windows:
+            if not self._block:
+                self._block_start = before
+            data = _pack_events(window)
+            self._block.append(_PackedWindow(window, data))
+            self._block_bytes += len(data) + _MARK_BYTES * len(window.marks)
+            if self._block_bytes >= CHUNK_BYTES or len(self._block) >= _MAX_BLOCK_WINDOWS:
+                self.end_block()
+            before = window.position
+
+    def add_gap(self, gap: Gap) -> None:
+        """Add a gap after the windows that were added so far."""
+        self.end_block()
+        self._writer.add_gap(MESSAGEPACK.message({"gap": gap_fields(gap)}))
+
+    def end_block(self) -> None:
+        """Write the windows that are not written yet."""
+        block = self._block
+        if not block:
+            return
+        self._block = []
+        self._block_bytes = 0
+        windows = [packed.window for packed in block]
+        self._writer.add_chunk(
+            "index",
+            [Index.of(self._block_start, windows)],
+            from_ms=windows[0].start_ms,
+            to_ms=windows[-1].end_ms,
+            events=windows[-1].position.total_events - self._block_start.total_events,
+        )
+        for window, data in block:
+            if data:
+                self._writer.add_window(data, window.start_ms, window.end_ms, sum(window.counts))
+        self._writer.flush()
+
+
+def _pack_events(window: Window) -> bytes:
+    """Return the ``data`` of a ``_PackedWindow``."""
+    if not window.types:
+        return b""
+    events = MESSAGEPACK.events(window.fragments)
+    return MESSAGEPACK.data(window.start_ms, window.end_ms, events, window.counts)
+
+
 class _Export:
-    """Writes one file. Its windows are written in blocks: an index of some windows, followed by their events."""
+    """Writes one file."""
 
     def __init__(self, parts: DaemonParts, writer: IncidentWriter, start: _Start, wait: Wait) -> None:
         self._parts = parts
         self._writer = writer
+        self._blocks = _BlockWriter(writer)
         self._first_state = start.state
         self._first_ms = start.first_ms
         self._wait = wait
         self._timeline = Timeline(parts.coverage)
-        # The position after the last window that was added.
-        self._position = start.state.position
         # The position of the newest state in the file.
         self._state_position = start.state.position
-        # The windows that were added and are not written yet, and the position before them.
-        self._block: list[_PackedWindow] = []
-        self._block_bytes = 0
-        self._block_start = start.state.position
 
     async def write(self, from_ms: int | None, to_ms: int | None, url: str) -> None:
         """Write the whole file. The parameters are those of ``write_file``."""
@@ -144,12 +195,12 @@ class _Export:
         if from_ms is not None:
             gap = trimmed_gap(log, from_ms, self._first_ms)
             if gap:
-                self._add_gap(gap)
+                self._blocks.add_gap(gap)
         start_timeline(self._timeline, self._first_state, self._first_ms)
-        await self._add_windows(end)
+        last_position = await self._add_windows(end)
 
         if last_state is None:
-            await self._add_newer_state()
+            await self._add_newer_state(last_position)
         else:
             await self._add_keyframe(last_state.position, {STATE: encode_view(last_state)})
         # With the timeline, the reader of the file need not compute it from all windows.
@@ -205,70 +256,42 @@ class _Export:
                 self._writer.add_state(event)
         await self._add_keyframe(state.position, {STATE: encode_view(state)})
 
-    async def _add_windows(self, end: Position) -> None:
-        """Write the windows up to ``end``. Those that the log has deleted meanwhile are a gap."""
-        last_state_check = self._position
-        while self._position.seq < end.seq:
-            await self._wait()
-            page = await self._parts.log.read_page(self._position, end, lambda _: True, _PAGE_LIMITS)
-            if page.gap:
-                self._add_gap(page.gap)
-                # The next block starts after the missing windows.
-                if page.windows:
-                    self._position = _position_before(page.windows[0])
-            for window in page.windows:
-                self._add_window(window)
-            self._position = page.position
+    async def _add_windows(self, end: Position) -> Position:
+        """Write the windows up to ``end``, and return the position after them.
 
-            events_since_check = self._position.total_events - last_state_check.total_events
+        Those that the log has deleted meanwhile are a gap.
+        """
+        position = self._first_state.position
+        last_state_check = position
+        while position.seq < end.seq:
+            await self._wait()
+            page = await self._parts.log.read_page(position, end, lambda _: True, _PAGE_LIMITS)
+            self._add_page(position, page)
+            position = page.position
+
+            events_since_check = position.total_events - last_state_check.total_events
             # The reader cannot compute the state across a gap.
             if page.gap or events_since_check >= STATE_EVERY_EVENTS:
-                last_state_check = self._position
-                await self._add_newer_state()
-        self._write_block()
+                last_state_check = position
+                await self._add_newer_state(position)
+        self._blocks.end_block()
+        return position
 
-    def _add_window(self, window: Window) -> None:
-        data = b""
-        if window.types:
-            events = MESSAGEPACK.events(window.fragments)
-            data = MESSAGEPACK.data(window.start_ms, window.end_ms, events, window.counts)
-        self._timeline.fold(window)
-        if not self._block:
-            self._block_start = self._position
-        self._position = window.position
-        self._block.append(_PackedWindow(window, data))
-        self._block_bytes += len(data) + _MARK_BYTES * len(window.marks)
-        if self._block_bytes >= CHUNK_BYTES or len(self._block) >= _MAX_BLOCK_WINDOWS:
-            self._write_block()
-
-    def _write_block(self) -> None:
-        block = self._block
-        if not block:
+    def _add_page(self, position: Position, page: Page) -> None:
+        """Add the gap and the windows of the page that was read at ``position``."""
+        if page.gap:
+            self._blocks.add_gap(page.gap)
+        if not page.windows:
             return
-        self._block = []
-        self._block_bytes = 0
-        windows = [packed.window for packed in block]
-        self._writer.add_chunk(
-            "index",
-            [Index.of(self._block_start, windows)],
-            from_ms=windows[0].start_ms,
-            to_ms=windows[-1].end_ms,
-            events=windows[-1].position.total_events - self._block_start.total_events,
-        )
-        for window, data in block:
-            if data:
-                self._writer.add_window(data, window.start_ms, window.end_ms, sum(window.counts))
-        self._writer.flush()
+        before = _position_before(page.windows[0]) if page.gap else position
+        self._blocks.add_windows(before, page.windows)
+        for window in page.windows:
+            self._timeline.fold(window)
 
-    def _add_gap(self, gap: Gap) -> None:
-        # The windows before the gap must come first in the file.
-        self._write_block()
-        self._writer.add_gap(MESSAGEPACK.message({"gap": gap_fields(gap)}))
-
-    async def _add_newer_state(self) -> None:
-        """Write the log's last keyframe of the state up to the current position, unless the file has it already."""
+    async def _add_newer_state(self, position: Position) -> None:
+        """Write the log's last keyframe of the state up to ``position``, unless the file has it already."""
         try:
-            keyframe = await self._parts.log.read_keyframe(self._position)
+            keyframe = await self._parts.log.read_keyframe(position)
         except Trimmed:
             # The log has deleted it. The reader then starts from an earlier state.
             return
