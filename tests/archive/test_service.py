@@ -260,7 +260,7 @@ class FailureTests(ArchiveCase):
         self.assertFalse((self.path / ".saving").exists())
 
     def test_a_full_disk_is_reported_and_the_events_are_saved_when_it_has_space_again(self) -> None:
-        self.archive.directory._min_free_bytes = 1 << 62
+        self.archive.directory.writer._min_free_bytes = 1 << 62
         with capturedLogs() as lines:
             path = self.outage(None)
         self.assertRegex(
@@ -268,7 +268,7 @@ class FailureTests(ArchiveCase):
         )
         self.assertIn(self.archive.last_error, [each.get("text") for each in lines])
         self.assertEqual([each.name.split(".")[-3:] for each in self.files_on_disk()], [["entry", "json", "gz"]])
-        self.archive.directory._min_free_bytes = 0
+        self.archive.directory.writer._min_free_bytes = 0
         self.pass_time(25)
         self.assertLess(self.served.json(path)["parts"][0]["from_ms"], self.died_ms)
 

@@ -7,14 +7,13 @@
     availability.json.gz the periods in which shards took writes, or did not
     .lock                locked by the daemon that writes
 
-A file is written under a temporary name, and renamed when it is on disk. Files with other names are left alone.
+Files with other names are left alone.
 """
 
 import errno
 import gzip
 import os
 import re
-import shutil
 import tempfile
 import zlib
 from collections import deque
@@ -28,6 +27,7 @@ from typing import Any, BinaryIO, NamedTuple, TypeVar
 import msgspec
 
 from vizd.archive.catalog import NAME, PARTS, Entry, Usage
+from vizd.archive.file_writer import FileWriter
 from vizd.archive.lock import Lock
 from vizd.availability.record import Period
 
@@ -38,8 +38,6 @@ _SUFFIXES = (_ENTRY, *(f"{part}.vizd" for part in PARTS))
 _ANY_SUFFIX = "|".join(map(re.escape, _SUFFIXES))
 _FILE = re.compile(rf"(?P<name>{NAME})\.(?:{_ANY_SUFFIX})")
 _AVAILABILITY = "availability.json.gz"
-_TEMPORARY = ".saving"
-"""One is enough: only one file is written at a time."""
 _MAX_JSON_BYTES = 4 * 1024 * 1024
 """No more of a JSON file is unpacked. It is far more than the largest entry, or the longest record of availability."""
 _PIECE_BYTES = 64 * 1024
@@ -80,13 +78,15 @@ class _Pieces(RawIOBase):
 
 
 class Directory:
-    """One directory. Several daemons may read it, and the one that has acquired it writes."""
+    """One directory. Several daemons may read it, and the one that has acquired it writes.
+
+    :ivar writer: writes its files. An incident file is written with it in pieces, and committed to its ``part_path``.
+    """
 
     def __init__(self, path: Path, min_free_bytes: int = 0) -> None:
         """:param min_free_bytes: events are written only while the filesystem has more free space."""
         self.path = path
-        self._min_free_bytes = min_free_bytes
-        self._writing: BinaryIO | None = None
+        self.writer = FileWriter(path, min_free_bytes)
         self._lock = Lock(path / ".lock")
 
     def create(self) -> None:
@@ -105,7 +105,7 @@ class Directory:
 
     def release(self) -> None:
         """Delete a file that was not committed, and let another daemon write."""
-        self.discard()
+        self.writer.discard()
         self._lock.release()
 
     def changed_ns(self) -> int:
@@ -195,57 +195,12 @@ class Directory:
                 self.part_path(entry.name, part).unlink(missing_ok=True)
 
     def _write_json(self, path: Path, content: object) -> None:
-        try:
-            self._start_file().write(gzip.compress(msgspec.json.encode(content)))
-            self.commit(path)
-        finally:
-            self.discard()
+        self.writer.write_whole(path, gzip.compress(msgspec.json.encode(content)))
 
     def delete(self, name: str) -> None:
         """Delete the files of an entry. The entry itself is last, so that no file is left without one."""
         for suffix in reversed(_SUFFIXES):
             (self.path / f"{name}.{suffix}").unlink(missing_ok=True)
-
-    # Writing a file: ``append``, then ``commit``, and ``discard`` in any case.
-
-    def _start_file(self) -> BinaryIO:
-        self.path.mkdir(0o700, parents=True, exist_ok=True)
-        self.discard()
-        self.delete_leftover()
-        descriptor = os.open(self.path / _TEMPORARY, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-        self._writing = os.fdopen(descriptor, "wb")
-        return self._writing
-
-    def append(self, data: bytes) -> None:
-        """Append to the new file. The first call creates it.
-
-        :raises OSError: also if this would leave less than ``min_free_bytes``.
-        """
-        file = self._writing or self._start_file()
-        if self._min_free_bytes and shutil.disk_usage(self.path).free - len(data) < self._min_free_bytes:
-            raise OSError(errno.ENOSPC, f"the last {self._min_free_bytes >> 20} MiB of the disk are left to the log")
-        file.write(data)
-
-    def commit(self, path: Path) -> None:
-        """Wait until the new file is on disk, and give it its name."""
-        file = self._writing or self._start_file()
-        file.flush()
-        os.fsync(file.fileno())
-        (self.path / _TEMPORARY).replace(path)
-
-    def discard(self) -> None:
-        """Close the new file, and delete it unless it was committed. It raises no error."""
-        if self._writing is None:
-            return
-        with suppress(OSError):
-            self._writing.close()
-        self._writing = None
-        self.delete_leftover()
-
-    def delete_leftover(self) -> None:
-        """Delete a file that was not committed, such as one of a daemon that was killed. It raises no error."""
-        with suppress(OSError):
-            (self.path / _TEMPORARY).unlink()
 
 
 def describe_error(error: Exception) -> str:

@@ -256,7 +256,7 @@ class IncidentSaver:
                 raise OSError("its file needs more than half of --keep-incidents-mb: use a higher limit")
             buffer.seek(0)
             buffer.truncate()
-            await self._on_disk(partial(self._directory.append, data))
+            await self._on_disk(partial(self._directory.writer.append, data))
 
         try:
             await self._write_file(buffer, from_ms, to_ms, flush)
@@ -265,10 +265,10 @@ class IncidentSaver:
             extends_previous = part != END and part in entry.parts
             if extends_previous and (self._log.oldest_start_ms or 0) > from_ms:
                 return False
-            await self._on_disk(partial(self._directory.commit, self._directory.part_path(entry.name, part)))
+            await self._on_disk(partial(self._directory.writer.commit, self._directory.part_path(entry.name, part)))
         finally:
             # Not awaited, so that a save that is cancelled ends at once. The thread runs its jobs in order.
-            self._on_disk(self._directory.discard)
+            self._on_disk(self._directory.writer.discard)
         return True
 
     # Deleting.

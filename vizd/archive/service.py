@@ -157,7 +157,7 @@ class Archive(Service):
         self._thread = self._start_thread()
         self._set_standby(not self.directory.acquire())
         if not self._is_standby:
-            self.directory.delete_leftover()
+            self.directory.writer.delete_leftover()
         self._load_catalog()
         self._availability_saver.load()
         for incident in self._incidents.between(None, None):
