@@ -32,7 +32,7 @@ class KeepingTests(ArchiveCase):
         self.assertEqual(self.report("/" + part["page"].partition("/?")[0] + path), report)
         for query in ("", "?to=9999999999999", "?from=0&open=true", f"?from=0&at={self.died_ms}", "?from=0&to=1"):
             self.assertEqual(self.listed(f"/api/incidents{query}"), [], query)
-        self.assertEqual(self.archive.error_count, 0)
+        self.assertEqual(self.archive.disk.error_count, 0)
 
     def test_an_incident_soon_after_a_stop_that_was_longer_than_the_history_is_kept_and_can_be_exported(self) -> None:
         self.cluster.log.append(WindowDraft(self.cluster.now_ms + DAY_MS, 1_000, [], [], []))
@@ -43,7 +43,7 @@ class KeepingTests(ArchiveCase):
         for query in ("", "?part=begin"):
             self.assertLess(self.file_of(path, query).json("/api/stats")["file"]["from_ms"], self.died_ms)
         self.assertEqual(self.served.get("/api/export").status, 200)
-        self.assertEqual(self.archive.error_count, 0)
+        self.assertEqual(self.archive.disk.error_count, 0)
 
     def test_with_a_long_history_a_minute_before_and_after_it_is_kept(self) -> None:
         self.start(history_ms=60 * MINUTE_MS)
@@ -156,7 +156,7 @@ class KeepingTests(ArchiveCase):
 
     def test_beyond_the_size_the_oldest_incident_is_deleted(self) -> None:
         old = self.outage(5)
-        self.patch(self.archive._saver, "_max_bytes", self.archive.catalog.size_bytes * 5 // 2)
+        self.patch(self.archive._store, "_max_bytes", self.archive.catalog.size_bytes * 5 // 2)
         newer = [self.outage(5) for _ in range(2)]
         self.start(DAY_MS)
         self.assertEqual([self.served.get(f"{each}/file").status for each in (old, *newer)], [404, 200, 200])
@@ -193,7 +193,7 @@ class SharedDirectoryTests(ArchiveCase):
         self.pass_time(130)
         self.assertEqual(self.listed(), [("Node 2 died.", True)])
         self.assertEqual(self.file_of(path).json("/api/stats")["file"]["damage"], [])
-        self.assertEqual([each.error_count for each in self.archives], [0, 0])
+        self.assertEqual([each.disk.error_count for each in self.archives], [0, 0])
 
     def test_the_second_daemon_continues_an_incident_when_the_first_stops(self) -> None:
         first = self.archive
@@ -210,15 +210,15 @@ class SharedDirectoryTests(ArchiveCase):
         self.assertLess(self.served.json(path)["parts"][0]["from_ms"], self.died_ms - 14_000)
 
     def test_an_incident_that_no_daemon_saves_is_an_error(self) -> None:
-        self.archive.directory.release()
+        self.archive.disk.directory.release()
         of_another_log = Directory(self.path)
         self.assertTrue(of_another_log.acquire())
         self.addCleanup(of_another_log.release)
         self.outage(5)
         self.pass_time(70)
         self.assertEqual(self.files_on_disk(), [])
-        self.assertEqual(self.archive.error_count, 1)
-        self.assertIn("is not saved: another daemon uses", self.archive.last_error)
+        self.assertEqual(self.archive.disk.error_count, 1)
+        self.assertIn("is not saved: another daemon uses", self.archive.disk.last_error)
 
     def test_a_directory_that_was_deleted_is_created_and_locked_again(self) -> None:
         shutil.rmtree(self.path)
@@ -260,15 +260,15 @@ class FailureTests(ArchiveCase):
         self.assertFalse((self.path / ".saving").exists())
 
     def test_a_full_disk_is_reported_and_the_events_are_saved_when_it_has_space_again(self) -> None:
-        self.archive.directory.writer._min_free_bytes = 1 << 62
+        self.archive.disk.directory.writer._min_free_bytes = 1 << 62
         with capturedLogs() as lines:
             path = self.outage(None)
         self.assertRegex(
-            self.archive.last_error, "can't be saved in .*: the last .* MiB of the disk are left to the log"
+            self.archive.disk.last_error, "can't be saved in .*: the last .* MiB of the disk are left to the log"
         )
-        self.assertIn(self.archive.last_error, [each.get("text") for each in lines])
+        self.assertIn(self.archive.disk.last_error, [each.get("text") for each in lines])
         self.assertEqual([each.name.split(".")[-3:] for each in self.files_on_disk()], [["entry", "json", "gz"]])
-        self.archive.directory.writer._min_free_bytes = 0
+        self.archive.disk.directory.writer._min_free_bytes = 0
         self.pass_time(25)
         self.assertLess(self.served.json(path)["parts"][0]["from_ms"], self.died_ms)
 
@@ -280,11 +280,11 @@ class FailureTests(ArchiveCase):
         files[1].write_bytes(b"nonsense")
         files[2].write_bytes(files[2].read_bytes()[:-100])
         self.start(DAY_MS)
-        self.assertIn(f"{entries[0].name} can't be read", self.archive.last_error)
+        self.assertIn(f"{entries[0].name} can't be read", self.archive.disk.last_error)
         self.assertEqual([self.served.get(f"{each}/report").status for each in paths], [404, 200, 200, 200])
         pages = [f"/archive/{each.rpartition('/')[2]}/api/cluster" for each in paths]
         self.assertEqual([self.served.get(each).status for each in pages], [404, 410, 200, 200])
-        self.assertEqual(self.archive.error_count, 3)
+        self.assertEqual(self.archive.disk.error_count, 3)
         files[3].unlink()
         self.assertEqual(self.served.get(f"{paths[3]}/file").status, 410)
         for each in self.files_on_disk():  # Without an entry, the time of the files counts.

@@ -21,7 +21,7 @@ class ArchiveTests(PageTestCase):
         before.setUp()
         self.incident_id = before.outage_in_a_long_incident().rpartition("/")[2]
         self.report = before.report(f"/api/incidents/{self.incident_id}")
-        before.archive.directory.release()
+        before.archive.disk.directory.release()
         self.tokens = Path(self.mktemp()).absolute()
         self.tokens.write_text(TOKEN)
         self.archive = before.path.absolute()

@@ -1,12 +1,10 @@
 """Keeps the record of availability, which says when all shards took writes, for longer than the log does."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from functools import partial
-from typing import Any
 
-from twisted.internet.defer import Deferred
-
-from vizd.archive.directory import Directory, describe_error
+from vizd.archive.directory import describe_error
+from vizd.archive.disk import Disk
 from vizd.archive.expiry import Expiry
 from vizd.availability.fold import Availability
 from vizd.availability.record import Period, Record
@@ -28,35 +26,21 @@ class AvailabilitySaver:
     :ivar record: the saved record, and that of the log up to some seconds ago. It is changed in place.
     """
 
-    def __init__(
-        self,
-        *,
-        directory: Directory,
-        of_log: Availability,
-        expiry: Expiry,
-        on_disk: Callable[[Callable[[], Any]], Deferred[Any]],
-        report_error: Callable[[str], None],
-    ) -> None:
-        """
-        :param of_log: the fold that has the record of the log.
-        :param on_disk: runs a blocking job in a thread, after all earlier jobs.
-        :param report_error: is called with a text for users.
-        """
+    def __init__(self, *, disk: Disk, of_log: Availability, expiry: Expiry) -> None:
+        """:param of_log: the fold that has the record of the log."""
         self.record = Record()
-        self._directory = directory
+        self._disk = disk
         self._of_log = of_log
         self._expiry = expiry
-        self._on_disk = on_disk
-        self._report_error = report_error
         self._copied_ms = 0
         self._saved_ms: int | None = None
 
     def load(self) -> None:
         """Read the saved record, and add that of the log. This blocks. A file that can't be read is reported."""
         try:
-            self._add(self._directory.read_availability())
+            self._add(self._disk.directory.read_availability())
         except ValueError as error:
-            self._report_error(str(error))
+            self._disk.report_error(str(error))
         self._copy()
 
     async def read_again(self) -> None:
@@ -64,7 +48,7 @@ class AvailabilitySaver:
 
         :raises ValueError: the file is damaged or can't be read.
         """
-        self._add(await self._on_disk(self._directory.read_availability))
+        self._add(await self._disk.run(self._disk.directory.read_availability))
 
     def copy_if_due(self, now_ms: int) -> None:
         """Add the record of the log, if ``_COPY_INTERVAL_MS`` has passed."""
@@ -83,9 +67,10 @@ class AvailabilitySaver:
         if not self.record.periods:
             return
         try:
-            await self._on_disk(partial(self._directory.write_availability, list(self.record.periods)))
+            await self._disk.run(partial(self._disk.directory.write_availability, list(self.record.periods)))
         except OSError as error:
-            self._report_error(f"the availability can't be saved in {self._directory.path}: {describe_error(error)}")
+            path = self._disk.directory.path
+            self._disk.report_error(f"the availability can't be saved in {path}: {describe_error(error)}")
 
     def _copy(self) -> None:
         self._add(self._of_log.record.periods)

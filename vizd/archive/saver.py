@@ -1,37 +1,28 @@
-"""Saves incidents in the directory of the archive, one at a time, and deletes old ones.
+"""Follows the incidents of a log, and saves each in the store when it is due, one at a time.
 
 An incident is *pending* from its first version until it has been saved for the last time. ``plan`` decides when a
 pending incident is due, and which files it gets. A save that fails is repeated with growing delays.
 """
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import partial
-from io import BytesIO
-from typing import Any
 
 from msgspec.structs import replace
-from twisted.internet.defer import CancelledError, Deferred
+from twisted.internet.defer import CancelledError
 from twisted.logger import Logger
 
-from vizd.archive.catalog import END, Catalog, Entry, Span, Usage, new_entry
-from vizd.archive.directory import Directory, describe_error
-from vizd.archive.expiry import Expiry
+from vizd.archive.catalog import Entry, Span, new_entry
+from vizd.archive.directory import describe_error
+from vizd.archive.disk import Disk
 from vizd.archive.plan import MAX_EVENTS, LogExtent, is_due, is_final, parts_to_keep, spans_to_write
+from vizd.archive.store import IncidentStore
 from vizd.eventlog.interfaces import ILog
 from vizd.incidents.fold import Incidents
 from vizd.incidents.incident import Incident
 
-__all__ = ["IncidentSaver", "WriteFile"]
+__all__ = ["IncidentSaver"]
 
 _logger = Logger("vizd.archive")
-
-WriteFile = Callable[[BytesIO, int, int | None, Callable[[], Awaitable[None]]], Awaitable[None]]
-"""``write_file(buffer, from_ms, to_ms, flush)`` writes the incident file of a time range into the buffer.
-
-``to_ms`` is ``None`` for the newest window. It works in slices, and awaits ``flush`` between them to empty the buffer.
-It raises ``OSError`` if the log has no window of that range.
-"""
 
 _MINUTE_MS = 60_000
 _AT_ONCE = 0
@@ -61,38 +52,15 @@ class _Pending:
 
 
 class IncidentSaver:
-    """Saves the incidents of one log, and keeps the catalog up to date. Times are those of the log."""
+    """Saves the incidents of one log. Times are those of the log."""
 
-    def __init__(
-        self,
-        *,
-        directory: Directory,
-        catalog: Catalog,
-        expiry: Expiry,
-        max_bytes: int,
-        log: ILog,
-        history_ms: int,
-        incidents: Incidents,
-        write_file: WriteFile,
-        on_disk: Callable[[Callable[[], Any]], Deferred[Any]],
-        report_error: Callable[[str], None],
-    ) -> None:
-        """
-        :param max_bytes: the size of all incidents. One file may have half of it.
-        :param history_ms: the maximum age of the log.
-        :param on_disk: runs a blocking job in a thread, after all earlier jobs.
-        :param report_error: is called with a text for users.
-        """
-        self._directory = directory
-        self._catalog = catalog
-        self._expiry = expiry
-        self._max_bytes = max_bytes
+    def __init__(self, *, store: IncidentStore, disk: Disk, log: ILog, history_ms: int, incidents: Incidents) -> None:
+        """:param history_ms: the maximum age of the log."""
+        self._store = store
+        self._disk = disk
         self._log = log
         self._history_ms = history_ms
         self._incidents = incidents
-        self._write_file = write_file
-        self._on_disk = on_disk
-        self._report_error = report_error
         self._pending: dict[str, _Pending] = {}
         """By the id of the incident."""
         self._last_work = Span(0, 0)
@@ -104,12 +72,18 @@ class IncidentSaver:
 
     # Finding what is due.
 
+    def start_following(self) -> None:
+        """Follow the incidents that the log has, and all later ones. The store must have been loaded."""
+        for incident in self._incidents.between(None, None):
+            self.follow(incident)
+        self._incidents.listen(lambda incident, _: self.follow(incident))
+
     def follow(self, incident: Incident) -> None:
         """Note a new version of an incident."""
         if incident.id in self._pending:
             self._pending[incident.id].incident = incident
             return
-        entry = self._catalog.entry_of(incident)
+        entry = self._store.catalog.entry_of(incident)
         is_done = entry is not None and entry.is_final and not incident.open
         if not is_done:
             self._pending[incident.id] = _Pending(incident, entry)
@@ -148,7 +122,7 @@ class IncidentSaver:
     def refresh_entries(self) -> None:
         """Look up the entries of the pending incidents, after the catalog has been read again."""
         for pending in self._pending.values():
-            pending.entry = self._catalog.entry_of(pending.incident)
+            pending.entry = self._store.catalog.entry_of(pending.incident)
 
     def drop_final(self) -> None:
         """Stop following the incidents that the other daemon has saved for the last time, or will never save."""
@@ -161,8 +135,8 @@ class IncidentSaver:
             elif has_left_log:
                 del self._pending[incident.id]
                 if pending.entry is None and not incident.part_of:
-                    path = self._directory.path
-                    self._report_error(f"the incident {incident.id} is not saved: another daemon uses {path}")
+                    path = self._disk.directory.path
+                    self._disk.report_error(f"the incident {incident.id} is not saved: another daemon uses {path}")
 
     # Saving.
 
@@ -172,13 +146,13 @@ class IncidentSaver:
         :param is_stopping: the daemon stops, so open incidents are saved up to the present.
         """
         if not ids:
-            await self._delete_old()
+            await self._store.delete_old(self._forget_parts)
             return
         started_ms = self._now_ms
         for incident_id in ids:
             if incident_id in self._pending:
                 await self._try_to_save(self._pending[incident_id], is_stopping=is_stopping)
-            await self._delete_old()
+            await self._store.delete_old(self._forget_parts)
         self._last_work = Span(started_ms, self._now_ms)
 
     async def _try_to_save(self, pending: _Pending, *, is_stopping: bool) -> None:
@@ -194,8 +168,8 @@ class IncidentSaver:
 
     def _retry_later(self, pending: _Pending, error: Exception) -> None:
         incident = pending.incident
-        path = self._directory.path
-        self._report_error(f"the incident {incident.id} can't be saved in {path}: {describe_error(error)}")
+        path = self._disk.directory.path
+        self._disk.report_error(f"the incident {incident.id} can't be saved in {path}: {describe_error(error)}")
         delay_ms = min(_FIRST_RETRY_MS * 2**pending.failures, _MAX_RETRY_MS)
         pending.due_ms = self._now_ms + delay_ms
         pending.failures += 1
@@ -214,7 +188,7 @@ class IncidentSaver:
             # The entry is written first, so that the incident is kept even if its events are not.
             await self._write_entry(pending, entry)
             to_ms = None if span.to_ms == log.now_ms else span.to_ms
-            is_written = await self._write_part(entry, part, span.from_ms, to_ms)
+            is_written = await self._store.write_part(entry, part, span.from_ms, to_ms)
             if not is_written:
                 # The next plan sees what the log has lost.
                 return
@@ -228,75 +202,12 @@ class IncidentSaver:
             del self._pending[incident.id]
 
     async def _write_entry(self, pending: _Pending, entry: Entry) -> None:
-        """Put an entry into the catalog and into ``pending``, and then write it."""
-        catalog = self._catalog
-        catalog.entries[entry.name] = entry
-        catalog.usage.setdefault(entry.name, Usage(entry.saved_ms, size_bytes=0))
+        # Even if the write fails, the catalog has the entry, and the next save has to continue it.
         pending.entry = entry
-        await self._on_disk(partial(self._directory.write_entry, entry))
-        size_bytes = await self._on_disk(partial(self._directory.size, entry.name))
-        catalog.usage[entry.name] = Usage(entry.saved_ms, size_bytes)
+        await self._store.write_entry(entry)
 
-    async def _write_part(self, entry: Entry, part: str, from_ms: int, to_ms: int | None) -> bool:
-        """Write a file. Return false, and keep the previous file, if the log has deleted its first windows meanwhile.
-
-        :param to_ms: ``None``: up to the newest window.
-        :raises OSError: the file can't be written, or is too large.
-        """
-        buffer = BytesIO()
-        size_bytes = 0
-
-        async def flush() -> None:
-            nonlocal size_bytes
-            data = buffer.getvalue()
-            if not data:
-                return
-            size_bytes += len(data)
-            if size_bytes > self._max_bytes // 2:
-                raise OSError("its file needs more than half of --keep-incidents-mb: use a higher limit")
-            buffer.seek(0)
-            buffer.truncate()
-            await self._on_disk(partial(self._directory.writer.append, data))
-
-        try:
-            await self._write_file(buffer, from_ms, to_ms, flush)
-            await flush()
-            # The file of the end is always replaced, because it moves with the end.
-            extends_previous = part != END and part in entry.parts
-            if extends_previous and (self._log.oldest_start_ms or 0) > from_ms:
-                return False
-            await self._on_disk(partial(self._directory.writer.commit, self._directory.part_path(entry.name, part)))
-        finally:
-            # Not awaited, so that a save that is cancelled ends at once. The thread runs its jobs in order.
-            self._on_disk(self._directory.writer.discard)
-        return True
-
-    # Deleting.
-
-    async def _delete_old(self) -> None:
-        """Delete the incidents that are too old, and the oldest others while the archive is too large."""
-        cutoff_ms = self._expiry.cutoff_ms()
-        names = self._catalog.to_delete(cutoff_ms, self._max_bytes)
-        if not names:
-            return
-        expired_count = sum(self._catalog.usage[name].saved_ms < cutoff_ms for name in names)
-        _logger.info(
-            "deleting incidents: {expired} for --keep-incidents-days, {others} for the size of the archive",
-            expired=expired_count,
-            others=len(names) - expired_count,
-        )
-        for name in names:
-            await self._delete(name)
-
-    async def _delete(self, name: str) -> None:
-        del self._catalog.usage[name]
-        entry = self._catalog.entries.pop(name, None)
-        if entry is not None:
-            pending = self._pending.get(entry.incident.id)
-            # If the incident is saved again, it starts without files.
-            if pending is not None and pending.entry is entry:
-                pending.entry = replace(entry, parts={})
-        try:
-            await self._on_disk(partial(self._directory.delete, name))
-        except OSError as error:
-            self._report_error(f"{error.filename} can't be deleted: {error.strerror}")
+    def _forget_parts(self, deleted: Entry) -> None:
+        """Note that the files of an entry are deleted. If its incident is saved again, it starts without files."""
+        pending = self._pending.get(deleted.incident.id)
+        if pending is not None and pending.entry is deleted:
+            pending.entry = replace(deleted, parts={})

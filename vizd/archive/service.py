@@ -5,31 +5,24 @@ and delete old ones. It also lets ``AvailabilitySaver`` save the record of when 
 lock, the round only reads what another daemon has saved.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from twisted.application.service import Service
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.logger import Logger
 
 from vizd.archive.availability_saver import AvailabilitySaver
-from vizd.archive.catalog import Catalog
-from vizd.archive.directory import Directory, describe_error
-from vizd.archive.expiry import Expiry
-from vizd.archive.saver import IncidentSaver, WriteFile
-from vizd.availability.fold import Availability
-from vizd.eventlog.disk.worker_thread import IWorkerThread
+from vizd.archive.disk import Disk
+from vizd.archive.saver import IncidentSaver
+from vizd.archive.store import IncidentStore
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Window
-from vizd.incidents.fold import Incidents
 
-__all__ = ["Archive", "Clocks", "Retention"]
+__all__ = ["Archive"]
 
 _logger = Logger("vizd.archive")
-
-T = TypeVar("T")
 
 _CHECK_INTERVAL_MS = 1_000
 """How often the plan is asked. Its own intervals are at least some seconds."""
@@ -44,134 +37,58 @@ _STOP_TIMEOUT_S = 8.0
 """For saving the open incidents when the daemon stops; a part of ``vizd.service.DRAIN_TIMEOUT_S``."""
 
 
-@dataclass(frozen=True, slots=True)
-class Retention:
-    """The options that the archive depends on.
-
-    :ivar max_age_ms: an incident is deleted this long after its last save.
-    :ivar max_bytes: the size of all incidents. One file may have half of it.
-    :ivar history_ms: the maximum age of the log.
-    """
-
-    max_age_ms: int
-    max_bytes: int
-    history_ms: int
-
-
-@dataclass(frozen=True, slots=True)
-class Clocks:
-    """The clocks beside that of the log.
-
-    :ivar wall_ms: returns milliseconds since the Unix epoch; it may jump.
-    :ivar monotonic: returns seconds from any start.
-    """
-
-    wall_ms: Callable[[], int]
-    monotonic: Callable[[], float]
-
-    def monotonic_ms(self) -> int:
-        """Return milliseconds from any start."""
-        return round(self.monotonic() * 1_000)
-
-
 class Archive(Service):
     """Follows the incidents of a log. Its time is that of the log, so it does nothing while the log stalls.
 
     If another daemon writes to the directory, this one stands by: it only reads, until the other one stops.
 
+    :ivar disk: for reading the saved files, and for the count of failures.
+    :ivar catalog: the saved incidents.
     :ivar availability: the saved record, and that of the log up to some seconds ago.
-    :ivar error_count: the number of failures to write, read or delete since the start.
-    :ivar last_error: the text of the last of them.
     """
 
     name = "archive"
 
     def __init__(
         self,
-        directory: Directory,
-        retention: Retention,
+        *,
+        disk: Disk,
+        store: IncidentStore,
+        saver: IncidentSaver,
+        availability_saver: AvailabilitySaver,
         log: ILog,
-        incidents: Incidents,
-        availability: Availability,
-        write_file: WriteFile,
         reactor: Any,
-        clocks: Clocks,
-        start_thread: Callable[[], IWorkerThread],
     ) -> None:
-        """:param start_thread: returns the thread for all work on the disk."""
-        self.directory = directory
-        self.catalog = Catalog(incidents)
-        self.error_count = 0
-        self.last_error: str | None = None
+        self.disk = disk
+        self.catalog = store.catalog
+        self.availability = availability_saver.record
+        self._store = store
+        self._saver = saver
+        self._availability_saver = availability_saver
         self._log = log
-        self._incidents = incidents
         self._reactor = reactor
-        self._start_thread = start_thread
-        expiry = Expiry(retention.max_age_ms, clocks.wall_ms, clocks.monotonic_ms)
-        self._saver = IncidentSaver(
-            directory=directory,
-            catalog=self.catalog,
-            expiry=expiry,
-            max_bytes=retention.max_bytes,
-            log=log,
-            history_ms=retention.history_ms,
-            incidents=incidents,
-            write_file=write_file,
-            on_disk=self.on_disk,
-            report_error=self.report_error,
-        )
-        self._availability_saver = AvailabilitySaver(
-            directory=directory,
-            of_log=availability,
-            expiry=expiry,
-            on_disk=self.on_disk,
-            report_error=self.report_error,
-        )
-        self.availability = self._availability_saver.record
 
         self._round: Deferred[None] | None = None
         """The newest round, which may have ended."""
         self._is_standby = False
-        self._read_changed_ns: int | None = None
-        """``Directory.changed_ns`` when it was last read on standby."""
 
         # When each periodic job last ran.
         self._checked_ms = 0
         self._cleaned_ms = 0
-
-    def report_error(self, text: str) -> None:
-        """Log and count a failure."""
-        self.error_count += 1
-        self.last_error = text
-        _logger.error("{text}", text=text)
-
-    def on_disk(self, job: Callable[[], T]) -> Deferred[T]:
-        """Run ``job`` in the thread of the archive."""
-        return self._thread.run(job)
 
     # Starting and stopping.
 
     def startService(self) -> None:
         """Read the directory. If it can't be used, this is reported, and each save tries again."""
         super().startService()
-        self._thread = self._start_thread()
-        self._set_standby(not self.directory.acquire())
+        self.disk.start()
+        self._set_standby(not self.disk.directory.acquire())
         if not self._is_standby:
-            self.directory.writer.delete_leftover()
-        self._load_catalog()
+            self.disk.directory.writer.delete_leftover()
+        self._store.load()
         self._availability_saver.load()
-        for incident in self._incidents.between(None, None):
-            self._saver.follow(incident)
-        self._incidents.listen(lambda incident, _: self._saver.follow(incident))
+        self._saver.start_following()
         self._log.listen(self._start_due_work)
-
-    def _load_catalog(self) -> None:
-        try:
-            self.catalog.entries, self.catalog.usage, problems = self.directory.read()
-        except OSError as error:
-            problems = [f"the incidents in {self.directory.path} can't be read: {describe_error(error)}"]
-        for problem in problems:
-            self.report_error(problem)
 
     def stopService(self) -> Deferred[None]:
         """Save the incidents that are not final."""
@@ -186,12 +103,12 @@ class Archive(Service):
         try:
             await saving
         except CancelledError:
-            self.report_error(f"the daemon stops, and {_STOP_TIMEOUT_S:.0f} s were too short to save its incidents")
+            self.disk.report_error(
+                f"the daemon stops, and {_STOP_TIMEOUT_S:.0f} s were too short to save its incidents"
+            )
         else:
             timeout.cancel()
-        # This also waits for all earlier jobs of the thread, so that ``stop`` does not block the reactor.
-        await self.on_disk(self.directory.release)
-        self._thread.stop()
+        await self.disk.stop()
 
     # Rounds.
 
@@ -214,7 +131,7 @@ class Archive(Service):
 
     async def _run_round(self, incident_ids: Sequence[str]) -> None:
         """Save these incidents and the availability, and delete old ones; or stand by, if another daemon writes."""
-        is_standby = not await self.on_disk(self.directory.acquire)
+        is_standby = not await self.disk.run(self.disk.directory.acquire)
         # A daemon that takes over reads once more, for what the other one has saved last.
         if is_standby or self._is_standby:
             await self._read_again()
@@ -233,18 +150,15 @@ class Archive(Service):
             _logger.warn(
                 "another daemon saves incidents in {path}; this one saves none until that one stops."
                 " Unless both share a log in Redis, give each its own --incident-dir",
-                path=str(self.directory.path),
+                path=str(self.disk.directory.path),
             )
         elif self._is_standby and not is_standby:
-            _logger.info("this daemon now saves the incidents in {path}", path=str(self.directory.path))
+            _logger.info("this daemon now saves the incidents in {path}", path=str(self.disk.directory.path))
         self._is_standby = is_standby
 
     async def _read_again(self) -> None:
         """Read what the other daemon has saved. Errors of the directory are left to that daemon to report."""
         with suppress(OSError, ValueError):
-            changed_ns = await self.on_disk(self.directory.changed_ns)
-            if changed_ns != self._read_changed_ns:
-                self.catalog.entries, self.catalog.usage, _ = await self.on_disk(self.directory.read)
-                self._read_changed_ns = changed_ns
+            if await self._store.read_if_changed():
                 await self._availability_saver.read_again()
         self._saver.refresh_entries()

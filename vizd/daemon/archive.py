@@ -10,8 +10,14 @@ from functools import partial
 from io import BytesIO
 from typing import Any
 
+from vizd.archive.availability_saver import AvailabilitySaver
+from vizd.archive.catalog import Catalog
 from vizd.archive.directory import Directory
-from vizd.archive.service import Archive, Clocks, Retention
+from vizd.archive.disk import Disk
+from vizd.archive.expiry import Expiry
+from vizd.archive.saver import IncidentSaver
+from vizd.archive.service import Archive
+from vizd.archive.store import IncidentStore
 from vizd.config.options import Config
 from vizd.daemon.opened_file import open_file
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
@@ -56,22 +62,20 @@ def create_archive(
         except NoWindows as error:
             raise OSError(str(error)) from None
 
-    retention = Retention(
-        max_age_ms=config.keep_incidents_days * DAY_MS,
+    disk = Disk(directory, start_thread or partial(WorkerThread, "archive", reactor))
+    expiry = Expiry(config.keep_incidents_days * DAY_MS, parts.wall_ms, monotonic_ms=lambda: round(monotonic() * 1_000))
+    store = IncidentStore(
+        disk=disk,
+        catalog=Catalog(parts.incidents),
+        expiry=expiry,
         max_bytes=config.keep_incidents_mb << 20,
-        history_ms=config.buffer_ms,
-    )
-    start_thread = start_thread or partial(WorkerThread, "archive", reactor)
-    return Archive(
-        directory=directory,
-        retention=retention,
         log=parts.log,
-        incidents=parts.incidents,
-        availability=parts.availability,
         write_file=write,
-        reactor=reactor,
-        clocks=Clocks(parts.wall_ms, monotonic),
-        start_thread=start_thread,
+    )
+    saver = IncidentSaver(store=store, disk=disk, log=parts.log, history_ms=config.buffer_ms, incidents=parts.incidents)
+    availability_saver = AvailabilitySaver(disk=disk, of_log=parts.availability, expiry=expiry)
+    return Archive(
+        disk=disk, store=store, saver=saver, availability_saver=availability_saver, log=parts.log, reactor=reactor
     )
 
 

@@ -78,7 +78,7 @@ class DaemonCollector(Collector):
         yield series_by_labels(defined.NOTIFICATIONS, self.notifications)
         yield series_by_label(defined.HEARTBEATS, self.heartbeats)
         archive = self.status.archive
-        archive_errors = archive.error_count if archive else 0
+        archive_errors = archive.disk.error_count if archive else 0
         yield single_series(defined.ARCHIVE_ERRORS, archive_errors)
         yield series_by_label(defined.REFUSALS, _limit_reasons(self.status.admission.refusals))
 

@@ -75,8 +75,8 @@ _INGEST_FIELDS = (
 _ARCHIVE_FIELDS = (
     Statistic("incidents", COUNT, "number of incidents", lambda archive: len(archive.catalog.entries)),
     Statistic("bytes", COUNT, "size of their files", lambda archive: archive.catalog.size_bytes),
-    Statistic("errors", COUNT, "failures to write, read or delete a file", lambda archive: archive.error_count),
-    Statistic("last_error", nullable(STRING), "the last of them", lambda archive: archive.last_error),
+    Statistic("errors", COUNT, "failures to write, read or delete a file", lambda archive: archive.disk.error_count),
+    Statistic("last_error", nullable(STRING), "the last of them", lambda archive: archive.disk.last_error),
 )
 """The fields of ``archive``. Their source is the ``Archive``."""
 

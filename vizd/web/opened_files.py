@@ -133,9 +133,9 @@ class OpenedFiles(Service):
         return len(self._opened) > _MAX_FILES or memory_bytes > _MAX_BYTES
 
     async def _load(self, entry: Entry, part: str) -> ServedFile:
-        directory = self.archive.directory
+        directory = self.archive.disk.directory
         try:
-            content = await self.archive.on_disk(partial(directory.read_part, entry.name, part, MAX_FILE_BYTES))
+            content = await self.archive.disk.run(partial(directory.read_part, entry.name, part, MAX_FILE_BYTES))
             file = await self._open_file(content)
         except (OSError, ValueError) as why:
             raise report_unreadable(self.archive, entry, part, why) from None
@@ -143,7 +143,7 @@ class OpenedFiles(Service):
         if not self.running:
             raise Refused(503, "busy", "the daemon stops: try again", BUSY_RETRY_S)
         if file.damage:
-            self.archive.report_error(f"{directory.part_path(entry.name, part)} is damaged: {file.damage[0]}")
+            self.archive.disk.report_error(f"{directory.part_path(entry.name, part)} is damaged: {file.damage[0]}")
         file.startService()
         return file
 
@@ -152,5 +152,5 @@ def report_unreadable(archive: Archive, entry: Entry, part: str, why: Exception)
     """Report that a file can't be read, and return the refusal of the request for it."""
     # The full text of an ``OSError`` has the path, which is not for clients.
     reason = describe_error(why)
-    archive.report_error(f"{archive.directory.part_path(entry.name, part)} can't be read: {reason}")
+    archive.disk.report_error(f"{archive.disk.directory.part_path(entry.name, part)} can't be read: {reason}")
     return Refused(410, "gone", f"the archived events of {entry.incident.id} can't be read: {reason}")

@@ -38,7 +38,7 @@ class ArchiveCase(SynchronousTestCase):
     def start(self, later_ms: int = 0, history_ms: int = MINUTE_MS, worker: Any = None) -> None:
         """Start a daemon with a new log. The previous one does nothing any more, as if it was killed."""
         for each in self.archives:
-            each.directory._lock.release()
+            each.disk.directory._lock.release()
         self.cluster = LoggedCluster(history_ms)
         self.cluster.log.append(WindowDraft(START_MS + later_ms, 1_000, [], [], []))
         self.monotonic_s = 0
@@ -62,7 +62,7 @@ class ArchiveCase(SynchronousTestCase):
         )
         self.files = create_opened_files(self.archive, served.parts, served.clock)
         self.archives.append(self.archive)
-        self.addCleanup(self.archive.directory.release)
+        self.addCleanup(self.archive.disk.directory.release)
         parts = replace(served.parts, archive=self.archive)
         self.served = Served(parts, create_root(parts, self.files), served.clock)
         self._clocks.append(served.clock)

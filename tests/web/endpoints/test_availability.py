@@ -64,9 +64,9 @@ class AvailabilityTests(ArchiveCase):
         self.successResultOf(self.archive.stopService())
         (self.path / "availability.json.gz").write_bytes(b"x")
         self.start(DAY_MS)
-        self.assertIn("availability.json.gz is damaged", self.archive.last_error)
+        self.assertIn("availability.json.gz is damaged", self.archive.disk.last_error)
         self.restart_a_day_later()
-        self.assertEqual(self.archive.error_count, 0)
+        self.assertEqual(self.archive.disk.error_count, 0)
 
     def test_without_an_archive_it_covers_the_history(self) -> None:
         self.take_writes(130)

@@ -1,0 +1,153 @@
+"""Reads, writes and deletes the saved incidents. Each change is made in both the directory and the catalog."""
+
+from collections.abc import Awaitable, Callable
+from functools import partial
+from io import BytesIO
+
+from twisted.logger import Logger
+
+from vizd.archive.catalog import END, Catalog, Entry, Usage
+from vizd.archive.directory import describe_error
+from vizd.archive.disk import Disk
+from vizd.archive.expiry import Expiry
+from vizd.eventlog.interfaces import ILog
+
+__all__ = ["IncidentStore", "WriteFile"]
+
+_logger = Logger("vizd.archive")
+
+WriteFile = Callable[[BytesIO, int, int | None, Callable[[], Awaitable[None]]], Awaitable[None]]
+"""``write_file(buffer, from_ms, to_ms, flush)`` writes the incident file of a time range into the buffer.
+
+``to_ms`` is ``None`` for the newest window. It works in slices, and awaits ``flush`` between them to empty the buffer.
+It raises ``OSError`` if the log has no window of that range.
+"""
+
+
+class IncidentStore:
+    """The saved incidents, within the limits of age and size. Only this class changes the catalog.
+
+    :ivar catalog: lists them, without using the disk.
+    """
+
+    def __init__(
+        self, *, disk: Disk, catalog: Catalog, expiry: Expiry, max_bytes: int, log: ILog, write_file: WriteFile
+    ) -> None:
+        """
+        :param max_bytes: the size of all incidents. One file may have half of it.
+        :param log: the log from which ``write_file`` takes the events.
+        """
+        self.catalog = catalog
+        self._disk = disk
+        self._expiry = expiry
+        self._max_bytes = max_bytes
+        self._log = log
+        self._write_file = write_file
+        self._read_changed_ns: int | None = None
+        """``Directory.changed_ns`` when ``read_if_changed`` last read it."""
+
+    # Reading.
+
+    def load(self) -> None:
+        """Fill the catalog from the directory. This blocks. What can't be read is reported."""
+        directory = self._disk.directory
+        try:
+            self.catalog.entries, self.catalog.usage, problems = directory.read()
+        except OSError as error:
+            problems = [f"the incidents in {directory.path} can't be read: {describe_error(error)}"]
+        for problem in problems:
+            self._disk.report_error(problem)
+
+    async def read_if_changed(self) -> bool:
+        """Fill the catalog again if the directory has changed, and return whether it has. Nothing is reported.
+
+        :raises OSError: the directory can't be read.
+        """
+        directory = self._disk.directory
+        changed_ns = await self._disk.run(directory.changed_ns)
+        if changed_ns == self._read_changed_ns:
+            return False
+        self.catalog.entries, self.catalog.usage, _ = await self._disk.run(directory.read)
+        self._read_changed_ns = changed_ns
+        return True
+
+    # Writing.
+
+    async def write_entry(self, entry: Entry) -> None:
+        """Put an entry into the catalog, and then write it.
+
+        :raises OSError: it can't be written. It stays in the catalog.
+        """
+        catalog = self.catalog
+        directory = self._disk.directory
+        catalog.entries[entry.name] = entry
+        catalog.usage.setdefault(entry.name, Usage(entry.saved_ms, size_bytes=0))
+        await self._disk.run(partial(directory.write_entry, entry))
+        size_bytes = await self._disk.run(partial(directory.size, entry.name))
+        catalog.usage[entry.name] = Usage(entry.saved_ms, size_bytes)
+
+    async def write_part(self, entry: Entry, part: str, from_ms: int, to_ms: int | None) -> bool:
+        """Write a file. Return false, and keep the previous file, if the log has deleted its first windows meanwhile.
+
+        :param to_ms: ``None``: up to the newest window.
+        :raises OSError: the file can't be written, or is too large.
+        """
+        directory = self._disk.directory
+        buffer = BytesIO()
+        size_bytes = 0
+
+        async def flush() -> None:
+            nonlocal size_bytes
+            data = buffer.getvalue()
+            if not data:
+                return
+            size_bytes += len(data)
+            if size_bytes > self._max_bytes // 2:
+                raise OSError("its file needs more than half of --keep-incidents-mb: use a higher limit")
+            buffer.seek(0)
+            buffer.truncate()
+            await self._disk.run(partial(directory.writer.append, data))
+
+        try:
+            await self._write_file(buffer, from_ms, to_ms, flush)
+            await flush()
+            # The file of the end is always replaced, because it moves with the end.
+            extends_previous = part != END and part in entry.parts
+            if extends_previous and (self._log.oldest_start_ms or 0) > from_ms:
+                return False
+            await self._disk.run(partial(directory.writer.commit, directory.part_path(entry.name, part)))
+        finally:
+            # Not awaited, so that a save that is cancelled ends at once. The thread runs its jobs in order.
+            self._disk.run(directory.writer.discard)
+        return True
+
+    # Deleting.
+
+    async def delete_old(self, on_delete: Callable[[Entry], None]) -> None:
+        """Delete the incidents that are too old, and the oldest others while the archive is too large.
+
+        :param on_delete: is called with each entry when it leaves the catalog.
+        """
+        cutoff_ms = self._expiry.cutoff_ms()
+        names = self.catalog.to_delete(cutoff_ms, self._max_bytes)
+        if not names:
+            return
+        expired_count = sum(self.catalog.usage[name].saved_ms < cutoff_ms for name in names)
+        _logger.info(
+            "deleting incidents: {expired} for --keep-incidents-days, {others} for the size of the archive",
+            expired=expired_count,
+            others=len(names) - expired_count,
+        )
+        for name in names:
+            del self.catalog.usage[name]
+            # Files whose entry can't be read have only a usage.
+            entry = self.catalog.entries.pop(name, None)
+            if entry is not None:
+                on_delete(entry)
+            await self._delete_files(name)
+
+    async def _delete_files(self, name: str) -> None:
+        try:
+            await self._disk.run(partial(self._disk.directory.delete, name))
+        except OSError as error:
+            self._disk.report_error(f"{error.filename} can't be deleted: {error.strerror}")
