@@ -259,6 +259,13 @@ class FailureTests(ArchiveCase):
         self.assertEqual((self.report(path), len(self.listed())), (report, 2))
         self.assertFalse((self.path / ".saving").exists())
 
+    def test_an_unexpected_error_in_the_last_round_still_releases_the_directory(self) -> None:
+        self.monotonic_s = None  # Looking for old incidents now raises an error.
+        self.failureResultOf(self.archive.stopService(), TypeError)
+        successor = Directory(self.path)
+        self.addCleanup(successor.release)
+        self.assertTrue(successor.acquire())
+
     def test_a_full_disk_is_reported_and_the_events_are_saved_when_it_has_space_again(self) -> None:
         self.archive.disk.directory.writer._min_free_bytes = 1 << 62
         with capturedLogs() as lines:

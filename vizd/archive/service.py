@@ -98,17 +98,23 @@ class Archive(Service):
     async def _stop(self) -> None:
         if self._round is not None:
             self._round.cancel()
+        try:
+            await self._run_last_round()
+        finally:
+            await self.disk.stop()
+
+    async def _run_last_round(self) -> None:
+        """Save all pending incidents, for at most ``_STOP_TIMEOUT_S``."""
         saving = ensureDeferred(self._run_round(self._saver.pending_ids()))
         timeout = self._reactor.callLater(_STOP_TIMEOUT_S, saving.cancel)
         try:
             await saving
         except CancelledError:
-            self.disk.report_error(
-                f"the daemon stops, and {_STOP_TIMEOUT_S:.0f} s were too short to save its incidents"
-            )
-        else:
-            timeout.cancel()
-        await self.disk.stop()
+            text = f"the daemon stops, and {_STOP_TIMEOUT_S:.0f} s were too short to save its incidents"
+            self.disk.report_error(text)
+        finally:
+            if timeout.active():
+                timeout.cancel()
 
     # Rounds.
 
