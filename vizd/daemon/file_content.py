@@ -6,7 +6,6 @@ kept counts against a limit. ``loaded_file`` takes the second step.
 
 from collections import defaultdict
 from collections.abc import Generator
-from functools import partial
 from typing import TypeVar
 
 import msgspec
@@ -14,9 +13,10 @@ import msgspec
 from vizd.eventlog.interfaces import EPOCH_BYTES
 from vizd.eventlog.window import START, Position
 from vizd.events.facet import Facets
+from vizd.incident_file.blocks import OpenBlock
 from vizd.incident_file.chunks import DamagedPart, NotAnIncident, PackedChunk, too_large
 from vizd.incident_file.decoded_size import check_value_count, decoded_bytes
-from vizd.incident_file.log import FileLog, PackedBlock
+from vizd.incident_file.log import FileLog
 from vizd.incident_file.reader import IncidentReader
 from vizd.incident_file.stored import FOLD_PARTS, Index, LogHeader, Piece
 from vizd.state.codec import piece_body
@@ -55,7 +55,7 @@ class FileContent:
         self.chunks: list[PackedChunk | None] = []
         self._max_bytes = max_bytes
         self._used_bytes = 0
-        self._open_block: PackedBlock | None = None
+        self._open_block: OpenBlock | None = None
         """The block whose index has been read, until all its chunks of windows have followed."""
         self._facets = Facets()
 
@@ -115,7 +115,7 @@ class FileContent:
                 self._open_block = None
                 indexes = self.items(chunk, Index)
                 if indexes:
-                    self._open_block = PackedBlock(indexes[0], chunk, self._facets)
+                    self._open_block = OpenBlock(indexes[0], chunk, self._facets)
             case "windows":
                 self.chunks.append(chunk)
                 if self._open_block is not None:
@@ -129,7 +129,7 @@ class FileContent:
             return
         self._open_block = None
         header = block.make_header(self.log.latest_ms)
-        self.log.add_block(header, partial(block.unpack, header))
+        self.log.add_block(header, block.make_unpacker(header))
         # Its chunks have been counted already.
         self.use_memory(header.memory_bytes - block.packed_bytes)
 

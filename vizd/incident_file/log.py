@@ -1,14 +1,12 @@
 """An incident file as a read-only log, so that the daemon's own endpoints and sessions can serve it.
 
 A log consists of blocks of consecutive windows. Those of a file stay compressed in memory, and only their headers are
-decoded. A window is converted when it is read, so opening a file costs nothing per event.
+decoded. ``blocks`` converts a window when it is read, so opening a file costs nothing per event.
 """
 
-from array import array
 from bisect import bisect_right, insort
-from collections.abc import Callable, Iterable, Iterator
-from functools import cache, lru_cache
-from typing import Any
+from collections.abc import Callable, Iterator
+from functools import lru_cache
 
 import msgspec
 from zope.interface import implementer
@@ -24,159 +22,23 @@ from vizd.eventlog.window import (
     Page,
     PageLimits,
     Position,
-    PublisherMark,
     Window,
     WindowContents,
     WindowDraft,
-    known_counts,
 )
-from vizd.events.facet import Facet, FacetRow, Facets
-from vizd.incident_file.chunks import PackedChunk
-from vizd.incident_file.stored import Index
+from vizd.incident_file.blocks import Unpack, WindowAt
 
-__all__ = ["FileLog", "PackedBlock", "Unpack"]
+__all__ = ["FileLog"]
 
-_WindowAt = Callable[[int], Window]
-"""Returns the window with this index in one block. It raises ``ValueError`` if the window is damaged."""
-Unpack = Callable[[], _WindowAt]
-"""Decompresses one block. It raises ``ValueError`` if the block is damaged."""
 _Wanted = Callable[[WindowContents], bool]
 """Returns whether a reader wants the windows that may have these contents."""
 
 _KEPT_BLOCKS = 4
 """The number of blocks that stay unpacked, for readers that continue in the same block."""
-_MAX_CHUNKS = 2
-"""The events of one block are in at most so many chunks, because an export ends a block when a chunk is full."""
 _SCANNED_PER_BLOCK = 500
 """For ``PageLimits.scanned``, a block counts as so many windows, because unpacking it takes about a millisecond."""
-_WINDOW_BYTES = 100
-"""The memory for a window in the header of its block."""
-_SUBJECT_BYTES = 70
-"""The memory for a node or a shard in the summary of a block."""
 _POSITION_LIMIT = 2**62
 """The numbers of a position are below this, so that they still fit into 64 bits when those of a file are added."""
-
-
-class _Events(msgspec.Struct):
-    """An item of a ``windows`` chunk. A gap has neither field."""
-
-    window_start: int | None = None
-    events: list[msgspec.Raw] = []
-
-
-_decode_event = msgspec.msgpack.Decoder(dict[str, Any]).decode
-_encode_json = msgspec.json.Encoder().encode
-
-
-class PackedBlock:
-    """Consecutive windows in a file: an ``index`` chunk, and the ``windows`` chunks after it that have their events.
-
-    :ivar chunks: the ``windows`` chunks. The loader appends them until ``is_complete``.
-    """
-
-    def __init__(self, index: Index, packed_index: PackedChunk, facets: Facets) -> None:
-        """:param facets: shared by all blocks of the file. A facet is the kind and the subject of an event."""
-        self.chunks: list[PackedChunk] = []
-        self._index: Index | None = index
-        self._event_count = sum(sum(counts) for counts in index.counts)
-        self._packed_index = packed_index
-        self._facets = facets
-
-    @property
-    def is_complete(self) -> bool:
-        """Whether the chunks have all events of the index, or no further chunk can belong to it."""
-        event_count = sum(chunk.head.events for chunk in self.chunks)
-        return event_count >= self._event_count or len(self.chunks) >= _MAX_CHUNKS
-
-    @property
-    def packed_bytes(self) -> int:
-        """The size of the chunks."""
-        return sum(len(chunk.body) for chunk in (self._packed_index, *self.chunks))
-
-    def make_header(self, latest_before_ms: int) -> BlockHeader:
-        """Return the header of the block. Call it only once: it releases the unpacked index.
-
-        :param latest_before_ms: the latest end of all earlier windows.
-        :raises ValueError: the index is not consistent.
-        """
-        index = self._index
-        self._index = None
-        if index is None or not len(index.starts) == len(index.ends) == len(index.counts):
-            raise ValueError("the index is not consistent")
-        if index.starts != sorted(set(index.starts)):
-            raise ValueError("its windows are not in order")
-        summary = index.summary
-        subject_count = len(summary.nodes | summary.shards)
-        return BlockHeader(
-            before=index.before,
-            latest_before_ms=latest_before_ms,
-            origins=(),
-            starts=array("Q", index.starts),
-            ends=array("Q", index.ends),
-            counts_by_type=array("I", [count for counts in index.counts for count in known_counts(counts)]),
-            everything=summary,
-            common=summary,
-            memory_bytes=self.packed_bytes + _WINDOW_BYTES * len(index.starts) + _SUBJECT_BYTES * subject_count,
-        )
-
-    def unpack(self, header: BlockHeader) -> _WindowAt:
-        """Decompress the chunks, and return the function that converts one window.
-
-        :param header: the result of ``make_header``.
-        :raises ValueError: a chunk is damaged.
-        """
-        index = self._packed_index.items(Index)[0]
-        return _UnpackedBlock(header, index, self.chunks, self._facets).window
-
-
-class _UnpackedBlock:
-    """A block that has been decompressed. Its windows and facets are decoded only when they are read."""
-
-    def __init__(self, header: BlockHeader, index: Index, chunks: Iterable[PackedChunk], facets: Facets) -> None:
-        self._header = header
-        self._facet_indexes = _split_list(index.indexes)
-        self._marks = _split_list(index.marks)
-        self._events_by_start = {item.window_start: item.events for chunk in chunks for item in chunk.items(_Events)}
-        facet_rows = _split_list(index.facets)
-
-        @cache
-        def facet_at(facet_index: int) -> Facet:
-            return facets[msgspec.msgpack.decode(facet_rows[facet_index], type=FacetRow)]
-
-        self._facet_at = facet_at
-
-    def window(self, index: int) -> Window:
-        """Return the window with this index in the block.
-
-        :raises ValueError: it is damaged.
-        """
-        try:
-            draft = self._draft(index)
-        except (LookupError, TypeError, RecursionError) as error:
-            raise ValueError(f"a window cannot be read: {error!r}") from None
-        before = self._header.position(index - 1)
-        window = Window(before.seq + 1, draft.opened_ms, origin="", draft=draft, events_before=before.total_events)
-        if window.position != self._header.position(index) or len(draft.facets) != len(draft.fragments):
-            raise ValueError("a window differs from its index")
-        return window
-
-    def _draft(self, index: int) -> WindowDraft:
-        start_ms, end_ms = self._header.bounds(index)
-        facet_indexes = msgspec.msgpack.decode(self._facet_indexes[index], type=list[int])
-        packed_events = self._events_by_start.get(start_ms, ())
-        # This runs for each event that is read, so it has no loop in Python.
-        return WindowDraft(
-            opened_ms=start_ms,
-            length_ms=end_ms - start_ms,
-            facets=list(map(self._facet_at, facet_indexes)),
-            fragments=list(map(_encode_json, map(_decode_event, packed_events))),
-            marks=msgspec.msgpack.decode(self._marks[index], type=list[PublisherMark]),
-        )
-
-
-def _split_list(packed: msgspec.Raw) -> list[msgspec.Raw]:
-    """Return the items of a list in MessagePack, without decoding them."""
-    return msgspec.msgpack.decode(packed, type=list[msgspec.Raw])
 
 
 class _GrowingPage:
@@ -228,7 +90,7 @@ class FileLog(BaseLog):
         self._keyframes: list[Keyframe] = []
         self._unpack_cached = lru_cache(_KEPT_BLOCKS)(self._unpack)
 
-    def _unpack(self, block: int) -> _WindowAt:
+    def _unpack(self, block: int) -> WindowAt:
         return self._unpackers[block]()
 
     # Loading.
