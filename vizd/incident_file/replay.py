@@ -13,7 +13,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import dataclass
 from functools import partial
-from itertools import groupby
+from itertools import groupby, repeat
 from operator import itemgetter
 from typing import Any, NamedTuple
 
@@ -158,6 +158,27 @@ class _Streams:
             await asyncio.sleep(_WELCOME_POLL_S)
 
 
+class _Schedule:
+    """When each time of the file is due, from the moment at which this object is made.
+
+    :ivar shift_ms: is added to the time of each event.
+    """
+
+    def __init__(self, first_ms: int, speed: float | None, *, shift: bool) -> None:
+        """:param first_ms: the time of the file that is due now. ``Replay`` describes the other parameters."""
+        self._first_ms = first_ms
+        self._speed = speed
+        self._started_s = time.monotonic()
+        self.shift_ms = time.time_ns() // 1_000_000 - first_ms if shift else 0
+
+    def seconds_until(self, at_ms: int) -> float:
+        """Return how long it is until a time of the file is due; less than 0 if it is overdue."""
+        if self._speed is None:
+            return 0.0
+        due_s = self._started_s + (at_ms - self._first_ms) / 1_000 / self._speed
+        return due_s - time.monotonic()
+
+
 class Replay:
     """One replay of one incident.
 
@@ -174,7 +195,7 @@ class Replay:
         token: Token | None = None,
         credentials: grpc.ChannelCredentials | None = None,
         tls_name: str | None = None,
-        progress: Callable[[int], None] = lambda _at_ms: None,
+        progress: Callable[[int], None] | None = None,
     ) -> None:
         """
         :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
@@ -199,11 +220,6 @@ class Replay:
             log=_log,
         )
         self._streams = _Streams(target, create_publisher)
-        self._first_ms = 0
-        """The time of the file that was due at ``_started_s`` of the monotonic clock."""
-        self._started_s = 0.0
-        self._shift_ms = 0
-        """Is added to the time of each event."""
         self.result = ReplayResult()
 
     def start(self) -> "Future[None]":
@@ -228,6 +244,7 @@ class Replay:
 
     async def _publish_file(self) -> None:
         state: list[dict[str, Any]] = []
+        schedule: _Schedule | None = None
         for kind, item in self._incident.items():
             if kind == "coverage":
                 self._streams.store_coverage(item)
@@ -235,44 +252,31 @@ class Replay:
                 state.append(item)
             elif kind == "window":
                 # The state waits for the first window, which decides how its times are shifted.
-                if not self.result.windows:
-                    self._start_clock(int(item["window_end"]))
-                    await self._publish(state)
+                if schedule is None:
+                    schedule = _Schedule(int(item["window_end"]), self._speed, shift=self._shift)
+                    await self._publish(state, schedule.shift_ms)
                     state.clear()
-                await self._publish_window(item)
+                await self._publish_window(item, schedule)
         if not self.result.windows:
             reasons = self._incident.damage or ["it was exported without any; export a time span that has events"]
             raise CannotReplay("the file has no undamaged window: " + "; ".join(reasons))
 
-    def _start_clock(self, first_ms: int) -> None:
-        """Make ``first_ms``, a time of the file, due now. All later times are measured from it."""
-        self._first_ms = first_ms
-        self._started_s = time.monotonic()
-        if self._shift:
-            self._shift_ms = time.time_ns() // 1_000_000 - first_ms
-
-    async def _publish_window(self, window: dict[str, Any]) -> None:
+    async def _publish_window(self, window: dict[str, Any], schedule: _Schedule) -> None:
         # The end of the window counts: in a quiet cluster, its start can be long before its first event.
         end_ms = window["window_end"]
-        self._progress(end_ms)
-        await self._wait_until(end_ms)
-        await self._streams.end_disconnected(end_ms)
-        await self._publish(window["events"])
-        self.result.windows += 1
-
-    async def _wait_until(self, at_ms: int) -> None:
-        """Wait until a time of the file is due at the requested speed."""
-        if self._speed is None:
-            return
-        due_s = self._started_s + (at_ms - self._first_ms) / 1_000 / self._speed
-        left_s = due_s - time.monotonic()
+        if self._progress is not None:
+            self._progress(end_ms)
+        left_s = schedule.seconds_until(end_ms)
         self.result.behind_s = max(self.result.behind_s, -left_s)
         if left_s > 0:
             await asyncio.sleep(left_s)
+        await self._streams.end_disconnected(end_ms)
+        await self._publish(window["events"], schedule.shift_ms)
+        self.result.windows += 1
 
-    async def _publish(self, items: list[dict[str, Any]]) -> None:
+    async def _publish(self, items: list[dict[str, Any]], shift_ms: int) -> None:
         """Publish events in their order. Consecutive ones of one node are sent together."""
-        nodes_and_events = filter(None, map(self._parse_event, items))
+        nodes_and_events = filter(None, map(self._parse_event, items, repeat(shift_ms)))
         for node, run in groupby(nodes_and_events, key=itemgetter(0)):
             events = [event for _, event in run]
             for start in range(0, len(events), MAX_RUN_EVENTS):
@@ -280,12 +284,12 @@ class Replay:
                 await self._streams.send(node, batch)
                 self.result.events += len(batch)
 
-    def _parse_event(self, item: dict[str, Any]) -> tuple[int, VizEvent] | None:
+    def _parse_event(self, item: dict[str, Any], shift_ms: int) -> tuple[int, VizEvent] | None:
         """Return the node that publishes an event, and the event; ``None`` if it is not published."""
         try:
             event = event_from_json(item)
             # A time can't be negative, and the daemon would replace 0 with its own time.
-            event.ts_ms = max(1, event.ts_ms + self._shift_ms)
+            event.ts_ms = max(1, event.ts_ms + shift_ms)
         except ValueError:
             self.result.skipped += 1
             return None
