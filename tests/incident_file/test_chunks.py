@@ -1,5 +1,6 @@
 """Tests of ``vizd.incident_file.chunks`` and ``reader``: what is read from a damaged file, and what is reported."""
 
+import gzip
 import io
 import struct
 import zlib
@@ -170,3 +171,22 @@ class IncidentFileTests(SynchronousTestCase):
         found = list(read_chunks(file))
         self.assertEqual(len(found), 4)
         self.assertFalse(any(isinstance(each, Chunk) for each in found))
+
+
+class GzipTests(SynchronousTestCase):
+    def setUp(self) -> None:
+        file = io.BytesIO()
+        write_file_header(file)
+        write_chunk(file, Head(number=0, kind="windows"), [window(1)])
+        write_chunk(file, Head(number=1, kind="end"), [{}])
+        self.content = file.getvalue()
+        self.chunks = list(read_chunks(io.BytesIO(self.content)))
+
+    def test_all_members_are_read(self) -> None:
+        members = (self.content[:30], b"", self.content[30:])
+        packed = b"".join(map(gzip.compress, members))
+        self.assertEqual(list(read_chunks(io.BytesIO(packed))), self.chunks)
+
+    def test_padding_after_the_last_member_is_ignored(self) -> None:
+        packed = gzip.compress(self.content) + bytes(512)
+        self.assertEqual(list(read_chunks(io.BytesIO(packed))), self.chunks)

@@ -333,12 +333,19 @@ def _gunzip(pieces: Iterable[bytes]) -> Iterator[bytes]:
     decompressor = zlib.decompressobj(_GZIP_WBITS)
     with suppress(zlib.error):
         for piece in pieces:
-            unpacked = decompressor.decompress(piece, _PIECE_BYTES)
-            while unpacked:
-                yield unpacked
-                unpacked = decompressor.decompress(decompressor.unconsumed_tail, _PIECE_BYTES)
-            if decompressor.eof:
-                return
+            packed = piece
+            while True:
+                unpacked = decompressor.decompress(packed, _PIECE_BYTES)
+                if unpacked:
+                    yield unpacked
+                if decompressor.eof:
+                    # A gzip file can have several members, each of which is compressed on its own.
+                    packed = decompressor.unused_data
+                    decompressor = zlib.decompressobj(_GZIP_WBITS)
+                elif unpacked:
+                    packed = decompressor.unconsumed_tail
+                else:
+                    break
 
 
 def read_chunks(file: BinaryIO) -> Iterator[Chunk | DamagedPart]:
