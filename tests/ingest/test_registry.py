@@ -426,8 +426,8 @@ class Bounds(RegistryTests):
         for number in range(100):
             stream = self.connect(PublisherId(number % 7, f"n{number % 3}", number))
             self.registry.disconnect(stream)
-            self.assertLessEqual(len(self.registry._known), 5)
-            self.assertLessEqual(len(self.registry._latest_by_identity), 5)
+            self.assertLessEqual(len(self.registry._known.by_id), 5)
+            self.assertLessEqual(len(self.registry._known._latest_by_identity), 5)
 
     def test_connected_publishers_are_not_forgotten(self) -> None:
         streams = [self.connect(PublisherId(node, "n", 1)) for node in range(1, 9)]

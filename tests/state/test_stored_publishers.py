@@ -31,7 +31,7 @@ def known(registry: Registry) -> dict[PublisherId, tuple[Any, ...]]:
     """Return the data from which a registry answers ``Hello``."""
     return {
         publisher: (data.stored_through, data.accounted_through, data.given_up, data.fenced)
-        for publisher, data in registry._known.items()
+        for publisher, data in registry._known.by_id.items()
     }
 
 
@@ -55,7 +55,7 @@ class Daemon:
 
     def connect(self, publisher: PublisherId, next_seq: int, acked_through: int) -> list[PublisherMark]:
         # A node can't have acks for events that are not stored, unless they are from a daemon with another log.
-        known = self.registry._known.get(publisher)
+        known = self.registry._known.by_id.get(publisher)
         if known:
             acked_through = min(acked_through, known.stored_through)
         return self.registry.connect(publisher, next_seq, acked_through, lambda _: None)[1]

@@ -12,7 +12,7 @@ change, which the caller appends to the log.
 
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from vizd.eventlog.window import CLOSED, INTERRUPTED, SILENT, PublisherId, PublisherMark
 from vizd.events.watchers import is_watcher
@@ -173,19 +173,61 @@ class Totals:
     lost: int = 0
 
 
-@dataclass(slots=True)
+class _KnownPublishers:
+    """The incarnations that the daemon knows, of which it keeps ``MAX_KNOWN``.
+
+    :ivar by_id: all of them, in the order in which they last connected. Only this class changes it.
+    """
+
+    def __init__(self) -> None:
+        self.by_id: OrderedDict[PublisherId, KnownPublisher] = OrderedDict()
+        self._latest_by_identity: dict[tuple[int, str], KnownPublisher] = {}
+
+    def latest(self, node: int, name: str) -> KnownPublisher | None:
+        """Return the incarnation with this number and name that was added last."""
+        return self._latest_by_identity.get((node, name))
+
+    def add(self, known: KnownPublisher, streams: Iterable[Stream]) -> None:
+        """Add an incarnation. Beyond the limit, remove the one that connected longest ago.
+
+        :param streams: the open streams, whose incarnations are never removed.
+        """
+        publisher = known.publisher
+        self.by_id[publisher] = known
+        self._latest_by_identity[publisher.node, publisher.name] = known
+        if len(self.by_id) <= MAX_KNOWN:
+            return
+        needed = {publisher, *(stream.known.publisher for stream in streams)}
+        oldest = next((other for other in self.by_id if other not in needed), None)
+        if oldest is not None:
+            self._remove(oldest)
+
+    def note_connect(self, publisher: PublisherId) -> None:
+        """Make a known incarnation the one that connected last."""
+        self.by_id.move_to_end(publisher)
+
+    def remove_node(self, node: int) -> None:
+        """Remove all incarnations with this node number."""
+        publishers = [publisher for publisher in self.by_id if publisher.node == node]
+        for publisher in publishers:
+            self._remove(publisher)
+
+    def _remove(self, publisher: PublisherId) -> None:
+        known = self.by_id.pop(publisher)
+        if self.latest(publisher.node, publisher.name) is known:
+            del self._latest_by_identity[publisher.node, publisher.name]
+
+
 class Registry:
     """All publishers of this daemon.
 
     :ivar streams: the open stream of each node number.
     """
 
-    streams: dict[int, Stream] = field(default_factory=dict)
-    totals: Totals = field(default_factory=Totals)
-    _known: OrderedDict[PublisherId, KnownPublisher] = field(default_factory=OrderedDict)
-    """In the order in which they last connected."""
-    _latest_by_identity: dict[tuple[int, str], KnownPublisher] = field(default_factory=dict)
-    """The newest incarnation, by the number and the name of its node."""
+    def __init__(self) -> None:
+        self.streams: dict[int, Stream] = {}
+        self.totals = Totals()
+        self._known = _KnownPublishers()
 
     def node_streams(self) -> list[Stream]:
         """Return the open streams, except those on which watchers speak for themselves. Can be called in any thread."""
@@ -195,19 +237,14 @@ class Registry:
 
     def add_stored_publisher(self, known: KnownPublisher) -> None:
         """Add an incarnation from the log. The one that connected last has to be added last."""
-        self._add_publisher(known)
+        self._known.add(known, self.streams.values())
 
     def remove_node(self, node: int) -> Stream | None:
         """Remove a node that belongs to another daemon now.
 
         :returns: its open stream, which the caller has to abort. ``disconnect`` returns no marks for it.
         """
-        publishers = [publisher for publisher in self._known if publisher.node == node]
-        for publisher in publishers:
-            del self._known[publisher]
-        names = [name for number, name in self._latest_by_identity if number == node]
-        for name in names:
-            del self._latest_by_identity[node, name]
+        self._known.remove_node(node)
         return self.streams.pop(node, None)
 
     def connect(
@@ -239,7 +276,7 @@ class Registry:
 
         marks = self._replace_stream(publisher, previous)
         known = self._find_or_add_publisher(publisher, acked_through)
-        self._known.move_to_end(publisher)
+        self._known.note_connect(publisher)
         # Findings about the node's clock end with its connection, so the skew has to be marked again.
         known.skew_ms = None
 
@@ -252,7 +289,7 @@ class Registry:
         return stream, marks
 
     def _check_not_fenced(self, publisher: PublisherId) -> None:
-        known = self._known.get(publisher)
+        known = self._known.by_id.get(publisher)
         # A watcher may publish for a node again after the node has replaced it.
         if known and known.fenced and not publisher.is_of_watcher:
             raise IdentityTaken(
@@ -264,7 +301,7 @@ class Registry:
 
     def _find_or_add_publisher(self, publisher: PublisherId, acked_through: int) -> KnownPublisher:
         """Return what is known about an incarnation, and note whether it has to send its state again."""
-        known = self._known.get(publisher)
+        known = self._known.by_id.get(publisher)
         if known is None:
             # The log does not contain it, so its ``acked_through`` is trusted.
             known = KnownPublisher(
@@ -274,7 +311,7 @@ class Registry:
                 accounted_through=acked_through,
                 restate=acked_through > 0,
             )
-            self._add_publisher(known)
+            self._known.add(known, self.streams.values())
         elif acked_through > known.accounted_through:
             # The log lacks events that were acked, for example because it was restored from a copy.
             known.restate = True
@@ -282,7 +319,7 @@ class Registry:
 
     def _replace_stream(self, publisher: PublisherId, previous: Stream | None) -> list[PublisherMark]:
         """Fence the last incarnation with this number and name, end ``previous``, and return the marks for its end."""
-        latest = self._latest_by_identity.get((publisher.node, publisher.name))
+        latest = self._known.latest(publisher.node, publisher.name)
         if latest and publisher.fences(latest.publisher):
             latest.fenced = True
         if previous is None:
@@ -297,26 +334,6 @@ class Registry:
         if previous.known.publisher.is_of_watcher:
             return [self._mark(previous.known, end=INTERRUPTED)]
         return [self._mark(previous.known, end=CLOSED)]
-
-    def _add_publisher(self, known: KnownPublisher) -> None:
-        publisher = known.publisher
-        self._known[publisher] = known
-        self._latest_by_identity[publisher.node, publisher.name] = known
-        if len(self._known) > MAX_KNOWN:
-            self._remove_oldest_publisher(keep=publisher)
-
-    def _remove_oldest_publisher(self, keep: PublisherId) -> None:
-        """Remove the incarnation that connected longest ago, of those that have no stream."""
-        connected = {stream.known.publisher for stream in self.streams.values()}
-        removable = (publisher for publisher in self._known if publisher != keep and publisher not in connected)
-        oldest = next(removable, None)
-        if oldest is None:
-            return
-        del self._known[oldest]
-        identity = (oldest.node, oldest.name)
-        latest = self._latest_by_identity.get(identity)
-        if latest is not None and latest.publisher == oldest:
-            del self._latest_by_identity[identity]
 
     def disconnect(self, stream: Stream, end: str = CLOSED) -> list[PublisherMark]:
         """Remove a stream that has ended, and return the marks for this.
@@ -431,7 +448,7 @@ class Registry:
         """Record what the log has stored, and return the open streams that this concerns."""
         streams = {}
         for mark in marks:
-            known = self._known.get(mark.publisher)
+            known = self._known.by_id.get(mark.publisher)
             if known is None:
                 continue
             known.stored_through = max(known.stored_through, mark.last_seq)
