@@ -73,6 +73,51 @@ _WATCHER_GONE = _Ending(INTERRUPTED, "the watcher has stopped, or its connection
 _DAEMON_FAILED = _Ending(INTERRUPTED, "an internal error of the daemon")
 
 
+class _OpenStreams:
+    """The calls whose Hello was accepted, and the check whether their nodes are silent.
+
+    :ivar listening_time: the clock for ``PublishCall.last_message_s``. It advances with each check.
+    """
+
+    def __init__(self, turns: Turns) -> None:
+        """:param turns: is told the number of streams."""
+        self._turns = turns
+        self._calls: dict[Stream, PublishCall] = {}
+        self._has_streams = asyncio.Event()
+        self._clock = asyncio.get_running_loop().time
+        self.listening_time = ListeningTime(self._clock(), MAX_LISTENING_STEP_S)
+
+    def add(self, stream: Stream, call: PublishCall) -> None:
+        self._calls[stream] = call
+        self._turns.stream_count = len(self._calls)
+        self._has_streams.set()
+
+    def remove(self, stream: Stream) -> None:
+        del self._calls[stream]
+        self._turns.stream_count = len(self._calls)
+
+    def call_of(self, stream: Stream) -> PublishCall | None:
+        return self._calls.get(stream)
+
+    async def wait_for_check(self) -> None:
+        """Wait until the next check is due. There are none while no stream is open."""
+        if not self._calls:
+            self._has_streams.clear()
+            await self._has_streams.wait()
+        await asyncio.sleep(SILENT_AFTER_S / SILENCE_CHECKS)
+
+    def find_silent(self) -> list[Stream]:
+        """Advance ``listening_time``, and return the streams that have had no message for ``SILENT_AFTER_S``."""
+        self.listening_time.count_until(self._clock())
+        now_s = self.listening_time.seconds
+        # A node that the daemon makes wait has no ``last_message_s``, and is not silent.
+        return [
+            stream
+            for stream, call in self._calls.items()
+            if call.last_message_s is not None and now_s - call.last_message_s > SILENT_AFTER_S
+        ]
+
+
 class PublishCalls:
     """All open ``Publish`` calls."""
 
@@ -102,12 +147,7 @@ class PublishCalls:
         self._receiver = EventReceiver(registry, inbox, self._turns, now_ms)
         self._refused_publishers = RefusedPublishers()
         self._calls: set[PublishCall] = set()
-        self._by_stream: dict[Stream, PublishCall] = {}
-        """The calls whose Hello was accepted."""
-
-        # For ``mark_silent_nodes``.
-        self._has_streams = asyncio.Event()
-        self._listening_time = ListeningTime(asyncio.get_running_loop().time(), MAX_LISTENING_STEP_S)
+        self._streams = _OpenStreams(self._turns)
 
         # The steps of a shutdown, in their order.
         self._is_draining = False
@@ -152,8 +192,7 @@ class PublishCalls:
 
     def _remove_stream(self, stream: Stream, ending: _Ending, peer: str) -> None:
         """Mark and log the end of a stream."""
-        del self._by_stream[stream]
-        self._turns.stream_count = len(self._by_stream)
+        self._streams.remove(stream)
         known = stream.known
         if stream.has_node_ended:
             ending = _NODE_ENDED
@@ -203,9 +242,7 @@ class PublishCalls:
             self._append_marks(self._refused_publishers.select_marks(why.mark, self._now_ms()))
             raise
         call.stream = stream
-        self._by_stream[stream] = call
-        self._turns.stream_count = len(self._by_stream)
-        self._has_streams.set()
+        self._streams.add(stream, call)
         self._append_marks(marks)
         return stream
 
@@ -222,17 +259,18 @@ class PublishCalls:
 
     async def _read_messages(self, call: PublishCall, stream: Stream) -> None:
         """Process messages until the node closes the stream, or its watcher reports that it has ended."""
+        listening_time = self._streams.listening_time
         decoder = self._receiver.make_decoder(stream.known.publisher.node)
         while True:
             if self._inbox.is_full:
                 await self._receiver.wait_for_inbox(call)
             if call.last_message_s is None:
                 # The daemon has not been reading this stream, so a silence counts only from now.
-                call.last_message_s = self._listening_time.seconds
+                call.last_message_s = listening_time.seconds
             raw = await call.context.read()
             if raw is grpc.aio.EOF:
                 return
-            call.last_message_s = self._listening_time.seconds
+            call.last_message_s = listening_time.seconds
             request = parse_request(PublishRequest, raw)
             if request.HasField("node_ended"):
                 stream.has_node_ended = True
@@ -266,7 +304,7 @@ class PublishCalls:
     def acknowledge_marks(self, marks: Sequence[PublisherMark]) -> None:
         """Send acks for events that the log has stored."""
         for stream in self._registry.record_stored_marks(marks):
-            call = self._by_stream.get(stream)
+            call = self._streams.call_of(stream)
             if call is not None:
                 call.ack_needed.set()
 
@@ -276,20 +314,10 @@ class PublishCalls:
 
     async def mark_silent_nodes(self) -> None:
         """Mark each node as disconnected that has sent nothing for ``SILENT_AFTER_S``. Runs until it is cancelled."""
-        clock = asyncio.get_running_loop().time
         while True:
-            if not self._by_stream:
-                self._has_streams.clear()
-                await self._has_streams.wait()
-            await asyncio.sleep(SILENT_AFTER_S / SILENCE_CHECKS)
-            self._listening_time.count_until(clock())
-            for stream, call in list(self._by_stream.items()):
-                # A node that the daemon makes wait is not silent.
-                if call.last_message_s is None:
-                    continue
-                silent_s = self._listening_time.seconds - call.last_message_s
-                if silent_s > SILENT_AFTER_S:
-                    self._append_marks(self._registry.mark_silent(stream))
+            await self._streams.wait_for_check()
+            for stream in self._streams.find_silent():
+                self._append_marks(self._registry.mark_silent(stream))
 
     def stop_reading(self) -> None:
         """Refuse new calls, and read nothing more from open ones. They stay open for their last acks."""
