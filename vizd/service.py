@@ -52,10 +52,11 @@ from vizd.ingest.access import AccessRules
 from vizd.ingest.allowance import CpuTimes
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.limits import Limits
+from vizd.ingest.methods import ClusterCallbacks
 from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import Registry
-from vizd.ingest.server import ClusterCallbacks, ServerSettings
+from vizd.ingest.server import ServerSettings
 from vizd.ingest.service import IngestService
 from vizd.monitoring.announcements import FindingsLogger, IncidentsLogger, ShortHistoryWarning
 from vizd.monitoring.health import DaemonStatus

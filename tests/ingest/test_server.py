@@ -16,8 +16,9 @@ from tests.support.durations import timed
 from tests.support.eventlog.drafts import mark
 from tests.support.grpc.server import EMPTY_CLUSTER, PATIENCE_S, RawNode, ServerTests, ask_directly
 from vizd.ingest.inbox import Inbox
+from vizd.ingest.methods import SERVICE
 from vizd.ingest.registry import Registry
-from vizd.ingest.server import SERVICE, GrpcServer, ServerSettings
+from vizd.ingest.server import GrpcServer, ServerSettings
 from vizd.wire.vizd_pb2 import Hello, PublishRequest
 
 SERVING = health_pb2.HealthCheckResponse.SERVING

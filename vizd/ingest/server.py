@@ -2,8 +2,7 @@
 
 The synchronous gRPC server needs a thread for each open stream. This one serves all streams in one thread.
 
-The port has three services: the daemon's own, health, and reflection. This module opens the port, connects each method
-with its handler and its access control, and shuts the server down. The handlers have modules of their own.
+This module opens the port, and shuts the server down. ``methods`` has what can be called on it.
 """
 
 import asyncio
@@ -15,34 +14,23 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass, field
-from functools import partial
 from typing import Any
 
 import grpc
-from google.protobuf.message import Message
-from grpc_health.v1 import health, health_pb2
 
 from vizd.access.hosts import join_address
 from vizd.eventlog.window import PublisherMark
-from vizd.ingest.access import AccessControl, AccessRules, MethodHandler
-from vizd.ingest.errors import CallError, parse_request
-from vizd.ingest.forget import ForgetCalls
+from vizd.ingest.access import AccessControl, AccessRules
 from vizd.ingest.inbox import Inbox
-from vizd.ingest.members import ClusterMember
-from vizd.ingest.node_queries import NodeQueries
-from vizd.ingest.operator_marks import OperatorMarks
+from vizd.ingest.methods import ClusterCallbacks, Methods
 from vizd.ingest.ownership import NodeClaims
 from vizd.ingest.publish import PublishCalls
 from vizd.ingest.publish_call import WindowTimes
-from vizd.ingest.reflection import REFLECTION_SERVICES, Reflection
 from vizd.ingest.refusal_log import RefusalCounter
 from vizd.ingest.registry import Registry
-from vizd.ingest.silence import SilenceCalls
 from vizd.ingest.tls import ServerTls
-from vizd.state.silences import Silence
-from vizd.wire import vizd_pb2
 
-__all__ = ["LOCAL_HOST", "SERVICE", "ClusterCallbacks", "GrpcServer", "ServerSettings"]
+__all__ = ["LOCAL_HOST", "GrpcServer", "ServerSettings"]
 
 LOCAL_HOST = "127.0.0.1"
 """The address of ``GrpcServer.local_port``."""
@@ -53,8 +41,6 @@ LINGER_S = 0.2
 without limit, are cut then."""
 LAST_TASKS_TIMEOUT_S = 1.0
 """Time for gRPC's own tasks to end before the event loop is closed, for example those of calls that were cut."""
-
-SERVICE = vizd_pb2.DESCRIPTOR.services_by_name["VizIngestService"].full_name
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,21 +61,6 @@ class ServerSettings:
     access: AccessRules = field(default_factory=AccessRules)
     windows: WindowTimes = field(default_factory=WindowTimes)
     has_local_port: bool = False
-
-
-@dataclass(frozen=True, slots=True)
-class ClusterCallbacks:
-    """What the handlers ask the daemon. Each is called in the reactor's thread, and may raise ``CallError``.
-
-    :ivar list_members: returns the members of the cluster, for the requests of operators.
-    :ivar list_silences: returns the silences that have not ended.
-    :ivar describe_members: as ``list_members``, for ``DescribeNode``. Unlike that, it may answer while the log stores
-        nothing.
-    """
-
-    list_members: Callable[[], Sequence[ClusterMember]]
-    list_silences: Callable[[], Sequence[Silence]]
-    describe_members: Callable[[], Sequence[ClusterMember]]
 
 
 class GrpcServer:
@@ -129,15 +100,7 @@ class GrpcServer:
         self._refusal_counter = RefusalCounter(self._loop.call_later, on_refused)
         self._access_control = AccessControl(settings.access, self._refusal_counter.count_refusal, self._loop.time)
 
-        check_name = self._access_control.check_node_name
-        list_members = partial(ask_reactor, cluster.list_members)
-        list_silences = partial(ask_reactor, cluster.list_silences)
-        describe_members = partial(ask_reactor, cluster.describe_members)
-        self._health = health.aio.HealthServicer()
-        self._node_queries = NodeQueries(registry, claims, describe_members)
-        self._operator_marks = OperatorMarks(inbox)
-        self._forget_calls = ForgetCalls(self._operator_marks, list_members, check_name)
-        self._silence_calls = SilenceCalls(self._operator_marks, list_members, list_silences, check_name)
+        self._methods = Methods(self._access_control, registry, inbox, cluster, ask_reactor, claims)
 
         # These need a running loop, so ``_start`` makes them.
         self._server: Any = None
@@ -180,7 +143,7 @@ class GrpcServer:
         limits = settings.access.limits
         options = limits.channel_options(len(settings.hosts))
         self._server = grpc.aio.server(maximum_concurrent_rpcs=limits.calls, options=options)
-        self._server.add_generic_rpc_handlers(self._handlers(calls))
+        self._server.add_generic_rpc_handlers(self._methods.grpc_handlers(calls))
 
         port = settings.port
         for host in settings.hosts:
@@ -191,60 +154,10 @@ class GrpcServer:
             self.local_port = _bind(self._server, LOCAL_HOST, port=0, tls=None)
         await self._server.start()
 
-        # The empty name stands for the whole server.
-        for name in ("", SERVICE):
-            await self._health.set(name, health_pb2.HealthCheckResponse.SERVING)
+        await self._methods.start_serving()
         self._inbox.on_drained = lambda: self._call_soon(calls.resume_reading)
         self._marking_silent_nodes = asyncio.create_task(calls.mark_silent_nodes())
         return port
-
-    def _handlers(self, calls: PublishCalls) -> list[grpc.GenericRpcHandler]:
-        """Return all services of the port.
-
-        Each method has access control, and parses its requests only after it. So gRPC gets no parser, and passes bytes.
-        """
-        methods_by_service = {
-            SERVICE: self._ingest_methods(calls),
-            health.SERVICE_NAME: self._health_methods(),
-        }
-        reflection_methods = self._reflection_methods()
-        for service in REFLECTION_SERVICES:
-            methods_by_service[service] = reflection_methods
-        return [grpc.method_handlers_generic_handler(name, methods) for name, methods in methods_by_service.items()]
-
-    def _ingest_methods(self, calls: PublishCalls) -> dict[str, grpc.RpcMethodHandler]:
-        def unary(method: MethodHandler, request_type: type[Message]) -> grpc.RpcMethodHandler:
-            guarded = self._guard(_with_parsed_request(method, request_type), needs_token=True)
-            return grpc.unary_unary_rpc_method_handler(guarded, response_serializer=_serialize)
-
-        publish = self._access_control.guard_publish(calls.publish)
-        return {
-            "Publish": grpc.stream_stream_rpc_method_handler(publish, response_serializer=_serialize),
-            "ListConnectedNodes": unary(self._node_queries.list_connected_nodes, vizd_pb2.ListConnectedNodesRequest),
-            "DescribeNode": unary(self._node_queries.describe_node, vizd_pb2.DescribeNodeRequest),
-            "ForgetNode": unary(self._forget_calls.forget_node, vizd_pb2.ForgetNodeRequest),
-            "BeginSilence": unary(self._silence_calls.begin_silence, vizd_pb2.BeginSilenceRequest),
-            "EndSilences": unary(self._silence_calls.end_silences, vizd_pb2.EndSilencesRequest),
-        }
-
-    def _health_methods(self) -> dict[str, grpc.RpcMethodHandler]:
-        request_type = health_pb2.HealthCheckRequest
-        # Load balancers and probes have no token.
-        check = self._guard(_with_parsed_request(self._health.Check, request_type), needs_token=False)
-        watch = self._guard(_with_parsed_request(self._health.Watch, request_type), needs_token=False)
-        return {
-            "Check": grpc.unary_unary_rpc_method_handler(check, response_serializer=_serialize),
-            "Watch": grpc.unary_stream_rpc_method_handler(watch, response_serializer=_serialize),
-        }
-
-    def _reflection_methods(self) -> dict[str, grpc.RpcMethodHandler]:
-        reflection = Reflection((SERVICE, health.SERVICE_NAME))
-        guarded = self._guard(reflection.handle_call, needs_token=True)
-        return {"ServerReflectionInfo": grpc.stream_stream_rpc_method_handler(guarded, response_serializer=_serialize)}
-
-    def _guard(self, method: MethodHandler, *, needs_token: bool) -> MethodHandler:
-        """Add access control and the status of a ``CallError`` to a method other than ``Publish``."""
-        return self._access_control.guard_auxiliary(_with_error_status(method), needs_token=needs_token)
 
     def acknowledge_marks(self, marks: Sequence[PublisherMark]) -> None:
         """Send the acks and the answers that wait for these marks, which the log has stored."""
@@ -253,7 +166,7 @@ class GrpcServer:
 
     def _acknowledge_marks(self, calls: PublishCalls, marks: Sequence[PublisherMark]) -> None:
         calls.acknowledge_marks(marks)
-        self._operator_marks.acknowledge_marks(marks)
+        self._methods.acknowledge_marks(marks)
 
     def release_node(self, node: int) -> None:
         """End the stream of a node that belongs to another daemon now."""
@@ -272,9 +185,8 @@ class GrpcServer:
 
     async def _stop_reading(self) -> None:
         assert self._calls is not None  # noqa: S101
-        await self._health.enter_graceful_shutdown()
+        await self._methods.stop_serving()
         self._calls.stop_reading()
-        self._operator_marks.is_draining = True
 
     def stop(self, timeout_s: float) -> "Future[None]":
         """Send the last acks, end every stream with UNAVAILABLE, and close the port.
@@ -292,31 +204,6 @@ class GrpcServer:
         self._refusal_counter.report_counts()
         # One iteration later, because the loop still has to complete the future that ``stop`` has returned.
         self._loop.call_soon(self._loop.stop)
-
-
-def _with_parsed_request(method: MethodHandler, request_type: type[Message]) -> MethodHandler:
-    """Return a handler that takes the request as bytes, and raises ``CallError`` if they are malformed."""
-
-    async def handle(raw: bytes, context: Any) -> Any:
-        return await method(parse_request(request_type, raw), context)
-
-    return handle
-
-
-def _with_error_status(method: MethodHandler) -> MethodHandler:
-    """Return a handler that ends the call with the status of a ``CallError`` if ``method`` raises one."""
-
-    async def handle(request: Any, context: Any) -> Any:
-        try:
-            return await method(request, context)
-        except CallError as error:
-            await context.abort(grpc.StatusCode[error.code], error.details)
-
-    return handle
-
-
-def _serialize(response: Message) -> bytes:
-    return response.SerializeToString()
 
 
 def _should_log(record: logging.LogRecord) -> bool:

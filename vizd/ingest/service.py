@@ -16,10 +16,11 @@ from twisted.internet.defer import Deferred, maybeDeferred
 from vizd.eventlog.window import PublisherMark, Window
 from vizd.ingest.ack_pacer import AckPacer
 from vizd.ingest.inbox import Inbox
+from vizd.ingest.methods import ClusterCallbacks
 from vizd.ingest.ownership import INodeOwnership, NodeClaims
 from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import Registry
-from vizd.ingest.server import LOCAL_HOST, ClusterCallbacks, GrpcServer, ServerSettings
+from vizd.ingest.server import LOCAL_HOST, GrpcServer, ServerSettings
 
 __all__ = ["IngestService"]
 

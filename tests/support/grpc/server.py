@@ -21,9 +21,10 @@ from vizd.eventlog.window import PublisherMark, Window
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.ingest.access import AccessRules
 from vizd.ingest.inbox import Inbox
+from vizd.ingest.methods import SERVICE, ClusterCallbacks
 from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import Registry
-from vizd.ingest.server import SERVICE, ClusterCallbacks, GrpcServer, ServerSettings
+from vizd.ingest.server import GrpcServer, ServerSettings
 from vizd.ingest.service import IngestService
 from vizd.wire.vizd_pb2 import Ack, Events, Hello, PublishRequest, PublishResponse, VizEvent, Welcome
 
