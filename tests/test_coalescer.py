@@ -3,9 +3,9 @@
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.coalescer import some_coalescer
 from tests.support.eventlog.drafts import received
 from tests.support.events.decoded import memory_log
-from vizd.coalescer import Coalescer
 from vizd.eventlog.window import Window
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.ingest.inbox import Inbox
@@ -20,14 +20,11 @@ class CoalescerTests(SynchronousTestCase):
         self.log.listen(self.windows.append)
         self.wall_ms = 1_000_000
         self.builder = WindowBuilder(self.log, self.wall_ms, 0)
-        self.coalescer = Coalescer(self.inbox, self.builder, 50, self.clock, self.clock.seconds, lambda: self.wall_ms)
+        self.coalescer = some_coalescer(self.inbox, self.builder, 50, self.clock, lambda: self.wall_ms)
 
     def start_sleeping(self) -> None:
         """Start a coalescer that sleeps, and let it pass 10 s without a message."""
-        self.coalescer = Coalescer(
-            self.inbox, self.builder, 50, self.clock, self.clock.seconds, lambda: self.wall_ms,
-            call_from_thread=lambda function: function(),
-        )  # fmt: skip
+        self.coalescer = some_coalescer(self.inbox, self.builder, 50, self.clock, lambda: self.wall_ms, sleeps=True)
         self.coalescer.startService()
         self.pass_time(200)
 

@@ -8,10 +8,10 @@ from twisted.internet.defer import Deferred
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.coalescer import some_coalescer
 from tests.support.eventlog.disk import InlineWorker
 from tests.support.eventlog.drafts import received
 from tests.support.eventlog.state_machine import now
-from vizd.coalescer import Coalescer
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
 from vizd.ingest.inbox import Inbox
@@ -56,7 +56,7 @@ class StalenessTests(SynchronousTestCase):
         self.log._start(self.disk, [InlineWorker()])
         self.inbox = Inbox()
         builder = WindowBuilder(self.log, self.wall_ms(), int(clock.seconds() * 1_000))
-        self.coalescer = Coalescer(self.inbox, builder, 250, clock, clock.seconds, self.wall_ms)
+        self.coalescer = some_coalescer(self.inbox, builder, 250, clock, self.wall_ms)
         self.monitor = StalenessMonitor(self.log, self.coalescer, clock, clock.seconds, self.wall_ms)
         self.monitor.listen(lambda: self.changes.append(self.monitor.current))
         self.coalescer.startService()

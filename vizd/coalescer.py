@@ -40,6 +40,79 @@ class _FailedTick(NamedTuple):
     error: str
 
 
+class _TickLoop:
+    """A ``LoopingCall`` that keeps to the grid of the ticks, and can skip some of them."""
+
+    def __init__(
+        self, iterate: Callable[[], None], window_s: float, reactor: IReactorTime, monotonic: Callable[[], float]
+    ) -> None:
+        """:param iterate: is called for each tick. It has to call ``plan_next_tick``, unless the loop was stopped."""
+        self._window_s = window_s
+        self._reactor = reactor
+        self._monotonic = monotonic
+        self._grid_s = monotonic()
+        """A time at which a tick was due. All others are due whole windows later."""
+        self._due_s = self._grid_s + window_s
+        """When the next tick is due."""
+        self._looping_call = LoopingCall(iterate)
+        self._looping_call.clock = reactor
+        self._delayed_start: IDelayedCall | None = None
+
+    @property
+    def is_running(self) -> bool:
+        """False while the loop is stopped, and from ``start``, ``wake`` or ``sleep_until`` to the next tick."""
+        return self._looping_call.running
+
+    @property
+    def seconds_to_next_tick(self) -> float:
+        """The time until the next point of the grid, even if the loop skips that."""
+        passed_s = (self._monotonic() - self._grid_s + ROUNDING_S) % self._window_s
+        return self._window_s - passed_s
+
+    def late_s(self, now_s: float) -> float:
+        """Return how long the next tick is overdue; 0 or less if it is not."""
+        return now_s - self._due_s
+
+    def start(self, window_age_s: float) -> None:
+        """Set the grid so that the current window began ``window_age_s`` ago, and tick from its end on."""
+        self._grid_s = self._monotonic() - window_age_s
+        self.wake()
+
+    def note_tick(self, ended_s: float) -> None:
+        """Note that no tick is overdue, since one has just ended. It may have been made outside of the loop."""
+        self._due_s = max(self._due_s, ended_s)
+
+    def plan_next_tick(self) -> None:
+        """Make the next tick due at the end of the current window."""
+        after_s = self.seconds_to_next_tick
+        self._due_s = self._monotonic() + after_s
+        # A LoopingCall counts its intervals from ``starttime``. After a late start, all its ticks would be late.
+        window_age_s = self._window_s - after_s
+        self._looping_call.starttime = self._reactor.seconds() - window_age_s
+
+    def sleep_until(self, until_s: float) -> None:
+        """Skip the ticks before this time of the monotonic clock."""
+        next_tick_s = self.seconds_to_next_tick
+        sleep_s = until_s - self._monotonic()
+        skipped_ticks = max(0, ceil((sleep_s - next_tick_s) / self._window_s))
+        self._restart_after(next_tick_s + skipped_ticks * self._window_s)
+
+    def wake(self) -> None:
+        """Tick from the end of the current window on."""
+        self._restart_after(self.seconds_to_next_tick)
+
+    def stop(self) -> None:
+        if self._looping_call.running:
+            self._looping_call.stop()
+        if self._delayed_start is not None and self._delayed_start.active():
+            self._delayed_start.cancel()
+
+    def _restart_after(self, after_s: float) -> None:
+        self.stop()
+        self._due_s = self._monotonic() + after_s
+        self._delayed_start = self._reactor.callLater(after_s, self._looping_call.start, self._window_s)
+
+
 class Coalescer(Service):
     """Moves events from the inbox to the log with a ``LoopingCall``.
 
@@ -49,7 +122,6 @@ class Coalescer(Service):
     arrives.
 
     :ivar is_overloaded: nodes had used up their allowance before the last tick, and had to wait.
-    :ivar loop: calls ``tick`` every ``coalesce_ms``, except while it sleeps.
     :ivar failures: the number of ticks that raised an exception. Their events are lost, and the cause is logged.
     :ivar lateness: how long after its time each tick started.
     :ivar durations: how long each tick took.
@@ -65,9 +137,10 @@ class Coalescer(Service):
         reactor: IReactorTime,
         monotonic: Callable[[], float],
         wall_ms: Callable[[], int],
-        can_append: Callable[[], bool] = lambda: True,
-        call_from_thread: Callable[[Callable[[], object]], object] | None = None,
-        cpu_times: Callable[[], CpuTimes] = CpuTimes,
+        *,
+        can_append: Callable[[], bool],
+        call_from_thread: Callable[[Callable[[], object]], object] | None,
+        cpu_times: Callable[[], CpuTimes],
     ) -> None:
         """
         :param builder: makes windows of the messages, and appends them to the log.
@@ -81,23 +154,13 @@ class Coalescer(Service):
         self._inbox = inbox
         self._builder = builder
         self._coalesce_ms = coalesce_ms
-        self._coalesce_s = coalesce_ms / 1000
         self._monotonic = monotonic
         self._wall_ms = wall_ms
         self._can_append = can_append
-        self._reactor = reactor
         self._call_from_thread = call_from_thread
         self._cpu_times = cpu_times
         self._allowance = Allowance(coalesce_ms)
-
-        # The schedule.
-        self._grid_s = monotonic()
-        """A time at which a tick was due. All others are due whole windows later."""
-        self._due_s = self._grid_s + self._coalesce_s
-        """When the next tick is due."""
-        self.loop = LoopingCall(self._run_iteration)
-        self.loop.clock = reactor
-        self._loop_start: IDelayedCall | None = None
+        self._loop = _TickLoop(self._run_iteration, coalesce_ms / 1000, reactor, monotonic)
         self._empty_ticks = 0
         """The ticks since the last one with messages."""
 
@@ -117,8 +180,7 @@ class Coalescer(Service):
         super().startService()
         self._inbox.renew_allowance(self._allowance.events)
         since_multiple_ms = self._wall_ms() % self._coalesce_ms
-        self._grid_s = self._monotonic() - since_multiple_ms / 1000
-        self._start_loop_after(self.seconds_to_next_tick)
+        self._loop.start(window_age_s=since_multiple_ms / 1000)
 
     def stopService(self) -> None:
         """Stop the loop. ``tick`` can still be called."""
@@ -126,13 +188,12 @@ class Coalescer(Service):
         self._inbox.on_appended = None
         # No node is read any more, so the dashboards need not give way during the shutdown.
         self.is_overloaded = False
-        self._stop_loop()
+        self._loop.stop()
 
     @property
     def seconds_to_next_tick(self) -> float:
         """How long the current window still lasts, in seconds, also while the loop sleeps. Any thread may read it."""
-        passed_s = (self._monotonic() - self._grid_s + ROUNDING_S) % self._coalesce_s
-        return self._coalesce_s - passed_s
+        return self._loop.seconds_to_next_tick
 
     @property
     def appended_count(self) -> int:
@@ -142,7 +203,7 @@ class Coalescer(Service):
     @property
     def late_s(self) -> float:
         """How many seconds the next tick is overdue; 0 or less if it is not."""
-        return self._monotonic() - self._due_s
+        return self._loop.late_s(self._monotonic())
 
     @property
     def recent_failure(self) -> str | None:
@@ -162,15 +223,14 @@ class Coalescer(Service):
         Never raises: an exception would end the loop, so that nothing is stored any more, or interrupt a shutdown.
         """
         started_s = self._monotonic()
-        self.lateness.observe(max(0.0, started_s - self._due_s))
+        self.lateness.observe(max(0.0, self._loop.late_s(started_s)))
         try:
             if self._can_append():
                 self._move_messages()
         except Exception as why:
             self._report_failure(why)
         ended_s = self._monotonic()
-        # No tick is overdue now, even if this one was called from outside of the loop.
-        self._due_s = max(self._due_s, ended_s)
+        self._loop.note_tick(ended_s)
         self.durations.observe(ended_s - started_s)
 
     def _move_messages(self) -> None:
@@ -205,19 +265,12 @@ class Coalescer(Service):
         # If the service was stopped during the tick, ``_sleep`` must not start the loop again.
         if not self.running:
             return
-        after_s = self.seconds_to_next_tick
-        self._due_s = self._monotonic() + after_s
-        # A LoopingCall counts its intervals from ``starttime``. After a late start, all its ticks would be late.
-        window_age_s = self._coalesce_s - after_s
-        self.loop.starttime = self._reactor.seconds() - window_age_s
+        self._loop.plan_next_tick()
         if self._empty_ticks >= TICKS_BEFORE_SLEEP:
-            self._sleep(next_tick_s=after_s)
+            self._sleep()
 
-    def _sleep(self, next_tick_s: float) -> None:
-        """Stop the loop until a message arrives, or until the first tick at which the log needs an empty window.
-
-        :param next_tick_s: the time until the next tick.
-        """
+    def _sleep(self) -> None:
+        """Stop the loop until a message arrives, or until the first tick at which the log needs an empty window."""
         if self._call_from_thread is None:
             return
         self._inbox.on_appended = partial(self._call_from_thread, self._wake)
@@ -225,28 +278,15 @@ class Coalescer(Service):
         if self._inbox.event_count:
             self._inbox.on_appended = None
             return
-        quiet_s = self._builder.quiet_until_ms / 1000 - self._monotonic()
-        skipped_ticks = max(0, ceil((quiet_s - next_tick_s) / self._coalesce_s))
-        self._start_loop_after(next_tick_s + skipped_ticks * self._coalesce_s)
+        self._loop.sleep_until(self._builder.quiet_until_ms / 1000)
 
     def _wake(self) -> None:
         """Start the loop at the end of the current window, since a message has arrived."""
-        if self.running and not self.loop.running:
+        if self.running and not self._loop.is_running:
             self._empty_ticks = 0
-            self._start_loop_after(self.seconds_to_next_tick)
+            self._loop.wake()
             # A window starts at the builder's previous tick. Without this empty one, it would include the whole sleep.
             try:
                 self._build_window(())
             except Exception as why:
                 self._report_failure(why)
-
-    def _stop_loop(self) -> None:
-        if self.loop.running:
-            self.loop.stop()
-        if self._loop_start is not None and self._loop_start.active():
-            self._loop_start.cancel()
-
-    def _start_loop_after(self, after_s: float) -> None:
-        self._stop_loop()
-        self._due_s = self._monotonic() + after_s
-        self._loop_start = self._reactor.callLater(after_s, self.loop.start, self._coalesce_s)

@@ -6,6 +6,7 @@ from typing import Any
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.coalescer import some_coalescer
 from tests.support.eventlog.disk import InlineWorker
 from tests.support.eventlog.state_machine import now
 from tests.support.events.decoded import draft, fsyncs, memory_log
@@ -13,7 +14,6 @@ from tests.support.folds.windows import mark
 from tests.support.grpc.server import ingest_service
 from tests.support.web.schemas import Described
 from vizd import __version__
-from vizd.coalescer import Coalescer
 from vizd.eventlog.disk.log import RETRY_S, DiskLog
 from vizd.eventlog.window import PublisherId, WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
@@ -38,7 +38,7 @@ class StatusTests(SynchronousTestCase):
         self.registry = Registry()
         inbox = Inbox()
         clients = Clients(self.log, 10, self.clock, self.clock.seconds)
-        coalescer = Coalescer(inbox, WindowBuilder(self.log, 0, 0), 50, self.clock, self.clock.seconds, lambda: 0)
+        coalescer = some_coalescer(inbox, WindowBuilder(self.log, 0, 0), 50, self.clock, lambda: 0)
         coalescer.startService()
         self.ingest = ingest_service(self.registry, inbox, self.clock)
         self.admission = Admission()

@@ -8,6 +8,7 @@ from functools import partial
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.coalescer import some_coalescer
 from tests.support.durations import timed
 from tests.support.events.decoded import WindowEvent, draft, fsyncs, memory_log, window_event
 from tests.support.folds.windows import mark
@@ -15,7 +16,6 @@ from tests.support.grpc.server import ingest_service
 from tests.support.watch.requests import requests_event
 from tests.support.web.fake_sockets import FakeSocketClient, FakeSocketServer
 from tests.support.web.scrape import Scrape
-from vizd.coalescer import Coalescer
 from vizd.config.options import Config
 from vizd.eventlog.window import PublisherId, PublisherMark, SilenceRequest, Window, WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
@@ -47,7 +47,7 @@ class CollectorTests(SynchronousTestCase):
         self.log.listen(self.tally.count_window)
         clock = Clock()
         inbox = Inbox()
-        self.coalescer = Coalescer(inbox, WindowBuilder(self.log, 0, 0), 50, clock, clock.seconds, lambda: 0)
+        self.coalescer = some_coalescer(inbox, WindowBuilder(self.log, 0, 0), 50, clock, lambda: 0)
         ingest = ingest_service(self.registry, inbox, clock)
         folds = Folds(Settings(3_600_000))
         folds.subscribe_to(self.log)
