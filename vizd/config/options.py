@@ -339,7 +339,7 @@ class Config:
 
         :param options: texts of the command line; ``None`` if an option is not given.
         :param environment: such as ``os.environ``. An empty variable counts as not set, as does one that Kubernetes
-            has set to the address of a Service.
+            has set to the address of a Service. An empty ``VIZD_DATA_DIR`` also turns ``--default-data-dir`` off.
         :raises ConfigError: a value is invalid, or values can't be combined.
         """
         values = {option.attribute: option.read(options, environment) for option in OPTIONS}
