@@ -1,0 +1,97 @@
+"""Connects a daemon to the services that alert its operators: the notifier and the heartbeat.
+
+This module decides where the notifier records what it has sent, and when the heartbeat is withheld.
+"""
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from vizd.daemon.context import Context
+from vizd.folds import Folds
+from vizd.monitoring.health import DaemonStatus
+from vizd.staleness import StalenessMonitor
+
+# These are imported only when they are used, so that a daemon without them starts sooner.
+if TYPE_CHECKING:
+    from vizd.notify.heartbeat import Heartbeat
+    from vizd.notify.service import Notifier
+    from vizd.notify.stores import Memory
+
+__all__ = ["create_heartbeat", "create_notifier"]
+
+_FOLD_FAILURE_MS = 60_000
+"""After an error in a fold, the heartbeat is withheld for this time. An error that keeps recurring thus stops it."""
+
+
+def create_notifier(
+    context: Context, folds: Folds, staleness: StalenessMonitor, memory: "Memory | None"
+) -> "Notifier | None":
+    """Return the service that sends messages about incidents; ``None`` if there are no receivers.
+
+    :param memory: the notifications that earlier daemons of this process have sent; ``None``: there were none.
+    """
+    config = context.config
+    if not context.credentials.receivers:
+        return None
+    from vizd.notify.inputs import Settings
+    from vizd.notify.service import Notifier
+    from vizd.notify.stores import FileStore, Memory, RedisStore
+
+    memory = memory or Memory()
+    # What has been sent is remembered where the log is. Only staleness is never shared: each daemon has its own.
+    store = memory.incidents
+    stale_store = memory.staleness
+    if context.shared is not None:
+        store = RedisStore(context.shared.log.command_connection, memory)
+    elif config.data_dir is not None:
+        store = FileStore(config.data_dir / "notifications.json", context.reactor)
+        stale_store = FileStore(config.data_dir / "notifications-stale.json", context.reactor)
+    settings = Settings(
+        severity=config.notify_severity,
+        repeat_s=config.notify_repeat_hours * 3_600,
+        cluster_name=config.cluster_name,
+        public_url=config.public_url,
+    )
+    return Notifier(
+        settings,
+        context.credentials.receivers,
+        folds,
+        staleness=lambda: staleness.current,
+        store=store,
+        stale_store=stale_store,
+        reactor=context.reactor,
+        monotonic=context.monotonic,
+        wall_ms=context.wall_ms,
+    )
+
+
+def create_heartbeat(
+    context: Context, folds: Folds, staleness: StalenessMonitor, status: DaemonStatus, notifier: "Notifier | None"
+) -> "Heartbeat | None":
+    """Return the service that requests ``--heartbeat-url`` while the daemon works; ``None`` without this option."""
+    if context.config.heartbeat_url is None:
+        return None
+    from vizd.notify.heartbeat import Heartbeat
+
+    problem = partial(_find_problem, folds, staleness, status, notifier)
+    return Heartbeat(context.config.heartbeat_url, problem, context.reactor, context.monotonic)
+
+
+def _find_problem(
+    folds: Folds, staleness: StalenessMonitor, status: DaemonStatus, notifier: "Notifier | None"
+) -> str | None:
+    """Return why the daemon can't store, judge or notify, as a clause; ``None`` if it can."""
+    if staleness.current is not None:
+        return staleness.current.reason
+    if staleness.stored_count <= 0:
+        return "nothing has been stored since the start"
+    _, health = status.health()
+    if health["status"] != "ok":
+        return str(health["reasons"][0])
+    failed_ms = folds.failed_ms
+    now_ms = status.log.head.end_ms or 0
+    if failed_ms is not None and now_ms - failed_ms < _FOLD_FAILURE_MS:
+        return "an error has kept the daemon from judging some events"
+    if notifier is not None:
+        return notifier.problem()
+    return None
