@@ -34,7 +34,7 @@ _PIECES_PER_STEP = 8
 _MAX_NAMED_DAMAGES = 3
 """The error about a file without a window names only its first damaged parts, so that it stays short."""
 _EPOCH_CHUNKS = 3
-"""The epoch is a hash of so many chunks. Another number would invalidate its positions."""
+"""The epoch is a hash of so many chunks. Another number would invalidate the positions in a file."""
 
 
 def rebuild_log(content: FileContent, folds: Folds) -> Steps[FileLog]:

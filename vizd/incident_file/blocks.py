@@ -12,12 +12,7 @@ from typing import Any
 import msgspec
 
 from vizd.eventlog.block import BlockHeader
-from vizd.eventlog.window import (
-    PublisherMark,
-    Window,
-    WindowDraft,
-    known_counts,
-)
+from vizd.eventlog.window import PublisherMark, Window, WindowDraft, known_counts
 from vizd.events.facet import Facet, FacetRow, Facets
 from vizd.incident_file.chunks import PackedChunk
 from vizd.incident_file.stored import Index
@@ -49,7 +44,7 @@ _encode_json = msgspec.json.Encoder().encode
 
 
 class OpenBlock:
-    """A block whose chunks are being collected. It has the unpacked index, which is large, and so is not kept.
+    """A block whose chunks are being collected. The log does not keep this object: its unpacked index is large.
 
     :ivar chunks: the ``windows`` chunks. The loader appends them until ``is_complete``.
     """

@@ -17,15 +17,7 @@ from vizd.eventlog.disk.rows import StoredSummary
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.segment import Segment, SegmentBoundaries
-from vizd.eventlog.window import (
-    Gap,
-    Page,
-    PageLimits,
-    Position,
-    Window,
-    WindowContents,
-    WindowDraft,
-)
+from vizd.eventlog.window import Gap, Page, PageLimits, Position, Window, WindowContents, WindowDraft
 from vizd.incident_file.blocks import Unpack, WindowAt
 
 __all__ = ["FileLog"]

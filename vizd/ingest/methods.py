@@ -49,7 +49,7 @@ class ClusterCallbacks:
 
 
 class Methods:
-    """Has the handlers of all methods except ``Publish``. Once it is made, only the gRPC thread uses it."""
+    """The table of methods, and all their handlers except that of ``Publish``. It is used in the gRPC thread."""
 
     def __init__(
         self,

@@ -99,7 +99,6 @@ class GrpcServer:
 
         self._refusal_counter = RefusalCounter(self._loop.call_later, on_refused)
         self._access_control = AccessControl(settings.access, self._refusal_counter.count_refusal, self._loop.time)
-
         self._methods = Methods(self._access_control, registry, inbox, cluster, ask_reactor, claims)
 
         # These need a running loop, so ``_start`` makes them.
