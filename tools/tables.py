@@ -5,7 +5,7 @@ from functools import partial
 
 from vizd.eventlog.window import START
 from vizd.events.catalogue import TYPES, Field, Kind
-from vizd.incidents.record import CAUSES, RULES_BY_NAME, Problem
+from vizd.incidents.problem import CAUSES, RULES_BY_NAME, Problem
 from vizd.incidents.sentences import problem_clause
 from vizd.insight.rules import RULES
 from vizd.messages import incidents

@@ -12,7 +12,7 @@ from vizd.eventlog.window import START
 from vizd.incidents.advice import present_advice
 from vizd.incidents.effects import LostMajorities
 from vizd.incidents.incident import Advice, Incident
-from vizd.incidents.record import Problem
+from vizd.incidents.problem import Problem
 from vizd.insight.rules import RULES
 
 

@@ -2,7 +2,7 @@
 
 ``fold`` drives all other modules. They work in three stages:
 
-1. What has happened: ``grouping`` puts each problem into the ``record`` of an open incident, with the help of
+1. What has happened: ``grouping`` puts each ``problem`` into the ``record`` of an open incident, with the help of
    ``suspects`` and ``related``. ``absences``, ``impact``, ``measurements`` and ``observation`` add what the verdicts
    and the timeline show.
 2. What to say about it: ``describe`` makes an ``incident`` from a record and the current verdicts, with ``cause``,

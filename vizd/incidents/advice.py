@@ -11,7 +11,7 @@ from vizd.eventlog.window import CLOSED, SILENT
 from vizd.incidents.absences import Absence
 from vizd.incidents.effects import LostMajorities
 from vizd.incidents.incident import Advice
-from vizd.incidents.record import CAUSES, RULES_BY_NAME, Problem, group_by_rule, nodes_of, shards_of, start_of
+from vizd.incidents.problem import CAUSES, RULES_BY_NAME, Problem, group_by_rule, nodes_of, shards_of, start_of
 from vizd.incidents.report import iso_time
 from vizd.incidents.sentences import past_kind, problem_clause
 from vizd.insight.rule import Guidance

@@ -11,7 +11,8 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from vizd.incidents.absences import Absence
-from vizd.incidents.record import CRITICAL, Problem, Record, cause_of
+from vizd.incidents.problem import CRITICAL, Problem, cause_of
+from vizd.incidents.record import Record
 from vizd.incidents.spans import Span, join_spans, overlap
 
 __all__ = ["Cause", "main_absences", "past_cause", "present_cause"]

@@ -15,7 +15,8 @@ from vizd.incidents.changes import current_changes, describe_change
 from vizd.incidents.effects import MAX_NUMBERS, AffectedShards, other_effects
 from vizd.incidents.impact import impact_clauses, impact_of
 from vizd.incidents.incident import Advice, Effect, Headline, Impact, Incident
-from vizd.incidents.record import CRITICAL, RULES_BY_NAME, Measured, Record, cause_of, nodes_of, shards_of, worst
+from vizd.incidents.problem import CRITICAL, RULES_BY_NAME, cause_of, nodes_of, shards_of, worst
+from vizd.incidents.record import Measured, Record
 from vizd.incidents.steps import steps_of
 from vizd.incidents.titles import Text, past_text, present_text, recovery_text
 from vizd.verdicts.cluster import Cluster

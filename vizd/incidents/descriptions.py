@@ -13,7 +13,8 @@ from vizd.incidents.describe import describe
 from vizd.incidents.effects import AffectedShards
 from vizd.incidents.grouping import Groups
 from vizd.incidents.incident import Incident, Summary
-from vizd.incidents.record import Problem, Record
+from vizd.incidents.problem import Problem
+from vizd.incidents.record import Record
 from vizd.incidents.store import IncidentStore
 from vizd.incidents.summary import summarize
 from vizd.incidents.topics import HeldTopics, Topic

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from vizd.incidents.absences import Absence
 from vizd.incidents.incident import Effect
-from vizd.incidents.record import Problem, nodes_of, shards_of
+from vizd.incidents.problem import Problem, nodes_of, shards_of
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.members import SILENCE_MS
 from vizd.verdicts.phrases import MAX_LISTED, shard_count, shards_text

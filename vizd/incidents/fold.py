@@ -27,7 +27,8 @@ from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.keyframe import IncidentsHeader, StoredIncidents, keyframe_pieces, read_keyframe
 from vizd.incidents.measurements import Measurements
 from vizd.incidents.observation import Observer
-from vizd.incidents.record import Problem, Record
+from vizd.incidents.problem import Problem
+from vizd.incidents.record import Record
 from vizd.incidents.store import IncidentStore
 from vizd.incidents.topics import HeldTopics
 from vizd.insight.finding import Finding

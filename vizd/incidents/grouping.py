@@ -14,7 +14,8 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from vizd.incidents.absences import Absences
-from vizd.incidents.record import Problem, Record
+from vizd.incidents.problem import Problem
+from vizd.incidents.record import Record
 from vizd.incidents.related import IncidentIndex
 from vizd.incidents.suspects import Suspects
 from vizd.insight.cases import CaseChange

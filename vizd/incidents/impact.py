@@ -8,7 +8,8 @@ template, ``[a|b]`` has the forms for one shard and for several.
 from collections.abc import Callable, Iterator, Sequence
 
 from vizd.incidents.incident import Impact
-from vizd.incidents.record import RULES_BY_NAME, Problem, Record
+from vizd.incidents.problem import RULES_BY_NAME, Problem
+from vizd.incidents.record import Record
 from vizd.incidents.spans import join_spans
 from vizd.verdicts.phrases import duration_text, inflected, shard_count
 from vizd.verdicts.status import ShardStatus, Statuses

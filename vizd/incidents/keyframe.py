@@ -14,7 +14,8 @@ import msgspec
 from vizd.incidents.absences import Absence, Handover
 from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.observation import Observed
-from vizd.incidents.record import RULES_BY_NAME, Record
+from vizd.incidents.problem import RULES_BY_NAME
+from vizd.incidents.record import Record
 from vizd.incidents.topics import HeldTopics
 from vizd.incidents.versions import History
 from vizd.state.codec import KeyframeCodec, batched

@@ -24,7 +24,8 @@ from vizd.incidents.changes import (
     has_changed_by,
     largest_changes,
 )
-from vizd.incidents.record import Measured, Record, nodes_of
+from vizd.incidents.problem import nodes_of
+from vizd.incidents.record import Measured, Record
 from vizd.state.rounding import round_down
 from vizd.state.timeline.readings import StorageReading
 from vizd.verdicts.cluster import Cluster

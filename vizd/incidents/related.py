@@ -11,7 +11,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal, NamedTuple
 
 from vizd.incidents.absences import Absence
-from vizd.incidents.record import CRITICAL, Problem, Record
+from vizd.incidents.problem import CRITICAL, Problem
+from vizd.incidents.record import Record
 from vizd.verdicts.event import NEVER_MS
 from vizd.verdicts.status import PARTITIONED, UNREACHABLE
 

@@ -10,7 +10,7 @@ from itertools import pairwise
 
 from vizd.eventlog.window import CLOSED, SILENT
 from vizd.incidents.absences import BACK, NEW_PROCESS, SUSPECTED, Absence
-from vizd.incidents.record import Problem, nodes_of, shards_of
+from vizd.incidents.problem import Problem, nodes_of, shards_of
 from vizd.verdicts.phrases import Labels, inflected, shards_text
 from vizd.verdicts.reports import Link, Sides, find_sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE

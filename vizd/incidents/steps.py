@@ -10,7 +10,8 @@ from typing import Any, NamedTuple, TypeVar
 from vizd.eventlog.window import CLOSED, SILENT, Position
 from vizd.incidents.absences import BACK, EXPIRED, NEW_PROCESS, REFUSING, REMOVED, SUSPECTED, Absence, Milestone
 from vizd.incidents.incident import Step
-from vizd.incidents.record import Problem, Record, nodes_of, shards_of
+from vizd.incidents.problem import Problem, nodes_of, shards_of
+from vizd.incidents.record import Record
 from vizd.incidents.sentences import problem_clause
 from vizd.incidents.spans import overlap
 from vizd.insight.cases import LAPSED, OVER

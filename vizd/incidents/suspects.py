@@ -8,7 +8,7 @@ incident about its cause.
 from collections.abc import Sequence
 
 from vizd.incidents.absences import Absence, Absences
-from vizd.incidents.record import Problem
+from vizd.incidents.problem import Problem
 from vizd.incidents.related import NOTICED_LATE_MS, TOGETHER_MS
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.status import ShardStatus

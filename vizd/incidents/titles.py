@@ -12,7 +12,8 @@ from vizd.eventlog.window import CLOSED, SILENT
 from vizd.incidents.absences import EXPIRED, REMOVED, Absence, current_links
 from vizd.incidents.cause import Cause
 from vizd.incidents.effects import AffectedShards
-from vizd.incidents.record import RULES_BY_NAME, Problem, Record, group_by_rule, start_of
+from vizd.incidents.problem import RULES_BY_NAME, Problem, group_by_rule, start_of
+from vizd.incidents.record import Record
 from vizd.incidents.sentences import absence_clause, past_kind, problem_clause, sides_of
 from vizd.insight.rule import Rule
 from vizd.verdicts.cluster import Cluster

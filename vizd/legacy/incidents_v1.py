@@ -15,7 +15,8 @@ from vizd.eventlog.window import Position
 from vizd.incidents.absences import Absences
 from vizd.incidents.incident import Headline, Impact, Incident
 from vizd.incidents.keyframe import IncidentsHeader, StoredIncidents
-from vizd.incidents.record import RULES_BY_NAME, Problem, Record, case_key_of, nodes_of
+from vizd.incidents.problem import RULES_BY_NAME, Problem, case_key_of, nodes_of
+from vizd.incidents.record import Record
 from vizd.incidents.spans import join_spans
 from vizd.incidents.versions import History
 from vizd.legacy.tables_v1 import incidents_codec, rows_of
