@@ -8,7 +8,7 @@ The problem joins the oldest of these, and the others are merged into that one. 
 """
 
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -38,7 +38,7 @@ class Merge(NamedTuple):
 class Groups:
     """The open incidents.
 
-    :ivar records: by id, the oldest first.
+    :ivar records: by id, in the order in which they were opened.
     :cvar MAX_OF_RULE: one rule can have opened at most this many of the open incidents, so that it does not flood the
         operator. Its further problems join the newest one.
     """
@@ -112,10 +112,9 @@ class Groups:
         :param end: how it ended, see ``CaseChange``.
         """
         record, problem = self._lasting.pop(case_id)
-        problem.to_ms = max(ended_ms, problem.from_ms)
+        record.end_problem(problem, ended_ms)
         problem.end = end
         problem.end_position = self._cluster.time.position
-        record.rules[problem.rule] -= 1
 
     def add_problems(self, problems: Iterable[Problem], now_ms: int, *, are_left_over: bool = False) -> None:
         """Add new problems to the incidents that they belong to, or open incidents for them.
@@ -130,17 +129,16 @@ class Groups:
             suspects.complete(problem)
             absences = suspects.absences_of(problem)
             fitting = index.incidents_for(problem, absences)
-            if not fitting:
+            if fitting:
+                record = self._merge(fitting)
+            else:
                 finding_id = None if are_left_over else problem.finding
-                fitting = [self._overflow_record(problem.rule) or self._open_record(problem, finding_id)]
-            record, *others = fitting
-            for other in others:
-                self._merge(record, other)
+                record = self._overflow_record(problem.rule) or self._open_record(problem, finding_id)
             record.add_problem(problem)
             self._note_lasting(record, [problem])
 
             # The old index still has the incidents that were merged.
-            if others:
+            if len(fitting) > 1:
                 index = IncidentIndex(self.records.values(), recent_ms)
             index.add_problem(record, problem)
             for absence in absences:
@@ -161,18 +159,24 @@ class Groups:
         return opened[-1] if len(opened) >= self.MAX_OF_RULE else None
 
     def _open_record(self, problem: Problem, finding_id: str | None) -> Record:
-        """Open an incident for a problem. Its id is made from ``finding_id``, or else from the current position."""
+        """Open an incident for a problem, or return the open one that has its id already.
+
+        The id is made from ``finding_id``, or else from the current position.
+        """
         if not finding_id:
             finding_id = f"{problem.rule}/{problem.key}/{self._cluster.time.position.seq}"
         incident_id = finding_id.replace("/", ".")
         return self.records.setdefault(incident_id, Record(incident_id, problem.from_ms))
 
-    def _merge(self, record: Record, other: Record) -> None:
-        """Make ``other`` a part of ``record``."""
-        record.include(other)
-        del self.records[other.id]
-        self._note_lasting(record, other.problems)
-        self._merges.append(Merge(part_id=other.id, whole_id=record.id))
+    def _merge(self, records: Sequence[Record]) -> Record:
+        """Return the first of some incidents, after the others have become parts of it."""
+        whole, *parts = records
+        for part in parts:
+            whole.include(part)
+            del self.records[part.id]
+            self._note_lasting(whole, part.problems)
+            self._merges.append(Merge(part_id=part.id, whole_id=whole.id))
+        return whole
 
     def take_merges(self) -> Iterator[Merge]:
         """Yield the merges that were not taken yet, in order."""
@@ -190,8 +194,7 @@ class Groups:
             # The copy goes on. The original ends, so that this incident can be described in the past tense.
             left_over.append(replace(problem))
             del self._lasting[problem.rule, problem.key]
-            problem.to_ms = max(problem.from_ms, record.quiet_ms or 0)
-            record.rules[problem.rule] -= 1
+            record.end_problem(problem, record.quiet_ms or 0)
         for absence in record.absences:
             if absence.end is None:
                 absence.incident = None

@@ -167,6 +167,11 @@ class Record(msgspec.Struct, array_like=True, eq=False):
             shards = self.stopped_shards if problem.traits.writes_reason else self.risk_shards
             shards.add(problem.shard)
 
+    def end_problem(self, problem: Problem, ended_ms: int) -> None:
+        """End one of its problems that last. An end before the start of the problem counts as that start."""
+        problem.to_ms = max(ended_ms, problem.from_ms)
+        self.rules[problem.rule] -= 1
+
     def update_state(self, now_ms: int) -> None:
         """Bring ``severity`` and ``quiet_ms`` up to date with its problems."""
         self.severity = worst(self.rules)
