@@ -3,8 +3,8 @@
 ``fold`` drives all other modules. They work in three stages:
 
 1. What has happened: ``grouping`` puts each ``problem`` into the ``record`` of an open incident, with the help of
-   ``suspects`` and ``related``. ``absences``, ``impact``, ``measurements`` and ``observation`` add what the verdicts
-   and the timeline show.
+   ``suspects`` and ``related``. ``absences`` records each ``absence`` of a node, with the ``handovers`` of its
+   shards. ``impact``, ``measurements`` and ``observation`` add what the verdicts and the timeline show.
 2. What to say about it: ``describe`` makes an ``incident`` from a record and the current verdicts, with ``cause``,
    ``titles``, ``sentences``, ``steps``, ``effects``, ``changes`` and ``advice``. ``report`` writes it as Markdown.
 3. What to say about the cluster: ``summary`` chooses among the ``topics``, which are all that is wrong now.

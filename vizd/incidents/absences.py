@@ -1,22 +1,25 @@
-"""The times in which a node was not up: how its verdict changed, which shards it lost, and how the time ended.
+"""Follows the verdicts and the reports of Swim, and records an ``Absence`` for each node that is not up.
 
-``Absences`` follows the verdicts, and records an ``Absence`` from its first moment, before any rule has found it. An
-incident can therefore take it over with its whole history. That history has three parts:
-
-- The ``Milestone`` of each change, such as the end of the stream, or the confirmation of Swim that the node is dead.
-  Swim is the protocol with which the nodes probe each other.
-- The elections that have replaced the node as a leader. Each is a ``Handover``.
-- The links to other nodes that Swim has reported as broken.
+An absence is recorded from its first moment, before any rule has found it. An incident can therefore take it over with
+its whole history.
 """
 
-from collections import deque
 from collections.abc import Iterable
-from typing import NamedTuple
 
-import msgspec
-
-from vizd.eventlog.window import CLOSED, INTERRUPTED, SILENT, Position
-from vizd.incidents.spans import Span
+from vizd.eventlog.window import CLOSED, INTERRUPTED, SILENT
+from vizd.incidents.absence import (
+    BACK,
+    ELECTED,
+    EXPIRED,
+    NEW_PROCESS,
+    REFUSING,
+    REMOVED,
+    SUSPECTED,
+    UNKNOWN_END,
+    Absence,
+    Milestone,
+)
+from vizd.incidents.handovers import Handover, Handovers
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.members import GONE, Members
 from vizd.verdicts.reports import CONFIRMED, Link, Report
@@ -33,166 +36,27 @@ from vizd.verdicts.status import (
     ShardStatus,
 )
 
-__all__ = [
-    "BACK",
-    "EXPIRED",
-    "NEW_PROCESS",
-    "NOTICED_MS",
-    "REFUSING",
-    "REMOVED",
-    "SUSPECTED",
-    "Absence",
-    "Absences",
-    "Handover",
-    "Milestone",
-    "current_links",
-]
+__all__ = ["Absences", "current_links"]
 
-SUSPECTED = "suspected"
-"""A kind of absence: the node sends no data, and Swim suspects it."""
-REFUSING = "refusing"
-"""A kind of milestone: the node counts as dead only because its watched port is closed."""
-
-# The ways in which an absence ends.
-BACK = "back"
-"""The same process is up again."""
-NEW_PROCESS = "new-process"
-"""Another process of the node has connected."""
-REMOVED = "forgotten"
-"""An operator has removed the node from the members."""
-EXPIRED = "expired"
-"""The node was away for so long that it is no member any more."""
-_UNKNOWN = "unknown"
-"""Only the reports about the node have ended."""
-
-NOTICED_MS = 6_000
-"""Shards can elect new leaders this long before Swim reports their node."""
-_HANDOVER_KEPT_MS = 2 * NOTICED_MS
-"""How long an election waits for an absence that explains it. An absence can be noticed after its start, too."""
-_CLOSED_NOTICED_MS = 1_000
-"""Shards can elect new leaders this long before the end of the stream of their node arrives."""
-_RESTART_MS = 15_000
-"""A new process that connects within this time is a restart."""
 _KEPT_MS = 30_000
 """An absence that has ended can join an incident for this time."""
-_ELECTION_MS = 10_000
-"""Elections this long after a restart still replace the old process."""
 _LATE_MS = 1_000
 """A report that arrives this late was made while the stream of its node was away."""
 _MAX_LINKS = 200
 """An absence stops collecting broken links at this number, because each keyframe stores them."""
-_MAX_HANDOVERS = 65_536
-"""Enough for one election in each shard of the largest cluster, ``Shards.MAX_SHARDS``."""
-
-
-class Milestone(msgspec.Struct, array_like=True, frozen=True):
-    """A point in the history of an absence, such as the end of the stream, or the return of the node.
-
-    :ivar kind: a kind of absence, a way in which one ends, ``REFUSING``, or ``elected``.
-    :ivar position: the position after the window that shows it.
-    """
-
-    kind: str
-    at_ms: int
-    position: Position
-
-
-class Absence(msgspec.Struct, array_like=True, eq=False):
-    """A time in which a node is not up.
-
-    :ivar number: identifies it within the log.
-    :ivar incarnation: that of the process that went away.
-    :ivar kind: ``CLOSED``, ``SILENT`` or ``SUSPECTED`` while the node is not reporting; else its verdict.
-    :ivar milestone_by_kind: when it first got each kind that it has had; in order.
-    :ivar end: how it ended, such as ``BACK``; ``None`` while it lasts.
-    :ivar new_leaders: the shards that have elected another leader in place of the node, each with that leader.
-    :ivar elected: the last of these elections.
-    :ivar links: who could not reach whom in this time, from Swim's reports about the node and by the node.
-    :ivar incident: the id of the open incident that it belongs to.
-    """
-
-    number: int
-    node: int
-    incarnation: int | None
-    since_ms: int
-    kind: str
-    milestone_by_kind: dict[str, Milestone] = {}
-    end: Milestone | None = None
-    new_leaders: dict[int, int] = {}
-    elected: Milestone | None = None
-    links: set[Link] = set()
-    incident: str | None = None
-
-    def has_been(self, kind: str) -> bool:
-        """Return whether it has had this kind at any time."""
-        return kind in self.milestone_by_kind
-
-    def has_ended_as(self, kind: str) -> bool:
-        """Return whether it has ended in this way, such as ``BACK``."""
-        return self.end is not None and self.end.kind == kind
-
-    def end_ms(self, now_ms: int) -> int:
-        """Return when it ended; ``now_ms`` while it lasts."""
-        return self.end.at_ms if self.end else now_ms
-
-    @property
-    def milestones(self) -> list[Milestone]:
-        """The milestones before its end, in order."""
-        return list(self.milestone_by_kind.values())
-
-    @property
-    def failed_ms(self) -> int:
-        """When the node closed its stream, if it has; else ``since_ms``. They differ if it was partitioned first."""
-        if self.has_been(CLOSED):
-            return self.milestone_by_kind[CLOSED].at_ms
-        return self.since_ms
-
-    @property
-    def span(self) -> Span:
-        """Its start and its end. The end is ``None`` while it lasts."""
-        end_ms = self.end.at_ms if self.end else None
-        return self.since_ms, end_ms
-
-    @property
-    def is_restart(self) -> bool:
-        """Whether a new process of the node has connected within seconds."""
-        return self.end is not None and self.end.kind == NEW_PROCESS and self.end.at_ms - self.since_ms <= _RESTART_MS
-
-    @property
-    def was_only_partitioned(self) -> bool:
-        """Whether it has had no other kind than ``PARTITIONED``. Gossip alone can cause this."""
-        return self.milestone_by_kind.keys() == {PARTITIONED}
-
-    @property
-    def has_own_reports(self) -> bool:
-        """Whether the node has reported others in this time, which shows that it was running."""
-        return any(reporter == self.node for reporter, _ in self.links)
-
-
-class Handover(NamedTuple):
-    """An election in which a shard got another leader.
-
-    :ivar former: the node that led it before.
-    :ivar election: when it happened.
-    """
-
-    shard: int
-    former: int
-    leader: int
-    election: Milestone
 
 
 class Absences:
     """The newest absence of each node, while it lasts and shortly after.
 
     :ivar newest: by node.
-    :ivar handovers: the recent ones that no absence explains yet.
+    :ivar handovers: adds the elections to them.
     :ivar count: the number of absences so far.
     """
 
     def __init__(self, cluster: Cluster) -> None:
         self.newest: dict[int, Absence] = {}
-        self.handovers: deque[Handover] = deque(maxlen=_MAX_HANDOVERS)
+        self.handovers = Handovers()
         self.count = 0
         self._cluster = cluster
 
@@ -204,7 +68,7 @@ class Absences:
         """Restore the attributes from a keyframe."""
         self.count = count
         self.newest = {absence.node: absence for absence in newest}
-        self.handovers.extend(handovers)
+        self.handovers.waiting.extend(handovers)
 
     def start_from_statuses(self) -> None:
         """Start an absence for each node that is not up now. This is for a keyframe that has no absences."""
@@ -221,15 +85,12 @@ class Absences:
         for status, before in cluster.statuses.of_window:
             if isinstance(status, NodeStatus):
                 self._process_node(status)
-            elif status.leader is not None and before is not None:
-                self._process_leader(status, before)
+            elif before is not None:
+                self._process_shard(status, before)
 
         # A new absence may explain elections that came before it was noticed.
         if self.count != count_before:
-            unexplained = list(self.handovers)
-            self.handovers.clear()
-            for handover in unexplained:
-                self._assign(handover)
+            self.handovers.assign_waiting(self.newest)
 
         for report in cluster.members.reports.of_window:
             self._add_link(report)
@@ -239,8 +100,7 @@ class Absences:
         for absence in list(self.newest.values()):
             if absence.end_ms(now_ms) < now_ms - _KEPT_MS:
                 del self.newest[absence.node]
-        while self.handovers and self.handovers[0].election.at_ms < now_ms - _HANDOVER_KEPT_MS:
-            self.handovers.popleft()
+        self.handovers.drop_old(now_ms)
 
     def _milestone(self, kind: str, at_ms: int | None = None) -> Milestone:
         """Return a milestone that the current window shows. ``at_ms`` is ``None`` if it happens now."""
@@ -324,25 +184,18 @@ class Absences:
             former = members.former.get(status.node)
             return REMOVED if former and former.by_operator else EXPIRED
         if status.stream != TALKING:
-            return BACK if status.state == "alive" else _UNKNOWN
+            return BACK if status.state == "alive" else UNKNOWN_END
         is_same_process = absence.incarnation in (None, members.incarnation(status.node))
         return BACK if is_same_process else NEW_PROCESS
 
     # Elections.
 
-    def _process_leader(self, status: ShardStatus, before: ShardStatus) -> None:
+    def _process_shard(self, status: ShardStatus, before: ShardStatus) -> None:
+        """Note a handover if a shard has got another leader."""
         former = before.latest_leader
         if former is not None and status.leader is not None and former != status.leader:
-            self._assign(Handover(status.shard, former, status.leader, self._milestone("elected")))
-
-    def _assign(self, handover: Handover) -> None:
-        """Add a handover to the absence of its former leader, or keep it for an absence that is noticed later."""
-        absence = self.newest.get(handover.former)
-        if absence is not None and _explains_election(absence, handover.election.at_ms):
-            absence.new_leaders[handover.shard] = handover.leader
-            absence.elected = handover.election
-        else:
-            self.handovers.append(handover)
+            handover = Handover(status.shard, former, status.leader, self._milestone(ELECTED))
+            self.handovers.assign(handover, self.newest)
 
     # Reports of Swim.
 
@@ -396,14 +249,3 @@ def _kind_of(status: NodeStatus) -> str | None:
     if is_data_expected and status.stream != INTERRUPTED:
         return SILENT
     return None
-
-
-def _explains_election(absence: Absence, elected_ms: int) -> bool:
-    """Return whether an election at this time has replaced the node because it was away."""
-    first_kind = next(iter(absence.milestone_by_kind), None)
-    delay_ms = _CLOSED_NOTICED_MS if first_kind in (CLOSED, LEFT) else NOTICED_MS
-    if elected_ms < absence.since_ms - delay_ms:
-        return False
-    if absence.end is None:
-        return True
-    return absence.is_restart and elected_ms <= absence.end.at_ms + _ELECTION_MS

@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Collection, Iterator, Sequence
 
 from vizd.eventlog.window import CLOSED, SILENT
-from vizd.incidents.absences import Absence
+from vizd.incidents.absence import Absence
 from vizd.incidents.effects import LostMajorities
 from vizd.incidents.incident import Advice
 from vizd.incidents.problem import CAUSES, RULES_BY_NAME, Problem, group_by_rule, nodes_of, shards_of, start_of

@@ -10,7 +10,7 @@ accompany or follow the outage, and must not rename the incident then. So this m
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from vizd.incidents.absences import Absence
+from vizd.incidents.absence import Absence
 from vizd.incidents.problem import CRITICAL, Problem, cause_of
 from vizd.incidents.record import Record
 from vizd.incidents.spans import Span, join_spans, overlap

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from vizd.incidents.absences import EXPIRED, Absence
+from vizd.incidents.absence import EXPIRED, Absence
 from vizd.incidents.advice import past_advice, present_advice
 from vizd.incidents.cause import Cause, main_absences, past_cause, present_cause
 from vizd.incidents.changes import current_changes, describe_change

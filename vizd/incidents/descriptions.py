@@ -8,7 +8,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from vizd.eventlog.window import CLOSED
-from vizd.incidents.absences import Absence, Absences
+from vizd.incidents.absence import Absence
+from vizd.incidents.absences import Absences
 from vizd.incidents.describe import describe
 from vizd.incidents.effects import AffectedShards
 from vizd.incidents.grouping import Groups

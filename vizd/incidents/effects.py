@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from vizd.incidents.absences import Absence
+from vizd.incidents.absence import Absence
 from vizd.incidents.incident import Effect
 from vizd.incidents.problem import Problem, nodes_of, shards_of
 from vizd.verdicts.cluster import Cluster

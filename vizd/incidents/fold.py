@@ -236,7 +236,7 @@ class Incidents:
             records=list(self._groups.records.values()),
             absence_count=self._absences.count,
             absences=list(self._absences.newest.values()),
-            handovers=list(self._absences.handovers),
+            handovers=list(self._absences.handovers.waiting),
             elections=self._measurements.elections,
             summary=self._store.newest_summary,
             summaries=self._store.summaries,

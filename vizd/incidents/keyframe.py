@@ -11,7 +11,8 @@ from itertools import chain
 
 import msgspec
 
-from vizd.incidents.absences import Absence, Handover
+from vizd.incidents.absence import Absence
+from vizd.incidents.handovers import Handover
 from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.observation import Observed
 from vizd.incidents.problem import RULES_BY_NAME

@@ -12,7 +12,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import groupby
 from statistics import median
 
-from vizd.incidents.absences import NOTICED_MS
 from vizd.incidents.changes import (
     ELECTIONS,
     FAILURES,
@@ -24,6 +23,7 @@ from vizd.incidents.changes import (
     has_changed_by,
     largest_changes,
 )
+from vizd.incidents.handovers import NOTICED_MS
 from vizd.incidents.problem import nodes_of
 from vizd.incidents.record import Measured, Record
 from vizd.state.rounding import round_down

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from vizd.incidents.absences import Absence
+from vizd.incidents.absence import Absence
 from vizd.incidents.incident import Step
 from vizd.incidents.problem import CRITICAL, Problem, worst
 from vizd.incidents.spans import Span, Stopwatch, join_spans, overlap

@@ -10,7 +10,7 @@ left out that must not absorb it, such as an old warning in which a new outage w
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal, NamedTuple
 
-from vizd.incidents.absences import Absence
+from vizd.incidents.absence import Absence
 from vizd.incidents.problem import CRITICAL, Problem
 from vizd.incidents.record import Record
 from vizd.verdicts.event import NEVER_MS

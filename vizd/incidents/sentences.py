@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Sequence
 from itertools import pairwise
 
 from vizd.eventlog.window import CLOSED, SILENT
-from vizd.incidents.absences import BACK, NEW_PROCESS, SUSPECTED, Absence
+from vizd.incidents.absence import BACK, NEW_PROCESS, SUSPECTED, Absence
 from vizd.incidents.problem import Problem, nodes_of, shards_of
 from vizd.verdicts.phrases import Labels, inflected, shards_text
 from vizd.verdicts.reports import Link, Sides, find_sides

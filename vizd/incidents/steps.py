@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from typing import Any, NamedTuple, TypeVar
 
 from vizd.eventlog.window import CLOSED, SILENT, Position
-from vizd.incidents.absences import BACK, EXPIRED, NEW_PROCESS, REFUSING, REMOVED, SUSPECTED, Absence, Milestone
+from vizd.incidents.absence import BACK, EXPIRED, NEW_PROCESS, REFUSING, REMOVED, SUSPECTED, Absence, Milestone
 from vizd.incidents.incident import Step
 from vizd.incidents.problem import Problem, nodes_of, shards_of
 from vizd.incidents.record import Record

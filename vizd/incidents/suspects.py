@@ -7,7 +7,8 @@ incident about its cause.
 
 from collections.abc import Sequence
 
-from vizd.incidents.absences import Absence, Absences
+from vizd.incidents.absence import Absence
+from vizd.incidents.absences import Absences
 from vizd.incidents.problem import Problem
 from vizd.incidents.related import NOTICED_LATE_MS, TOGETHER_MS
 from vizd.verdicts.cluster import Cluster

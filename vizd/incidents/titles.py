@@ -9,7 +9,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from vizd.eventlog.window import CLOSED, SILENT
-from vizd.incidents.absences import EXPIRED, REMOVED, Absence, current_links
+from vizd.incidents.absence import EXPIRED, REMOVED, Absence
+from vizd.incidents.absences import current_links
 from vizd.incidents.cause import Cause
 from vizd.incidents.effects import AffectedShards
 from vizd.incidents.problem import RULES_BY_NAME, Problem, group_by_rule, start_of
