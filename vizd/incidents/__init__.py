@@ -4,7 +4,8 @@
 
 1. What has happened: ``grouping`` puts each ``problem`` into the ``record`` of an open incident, with the help of
    ``suspects`` and ``related``. ``absences`` records each ``absence`` of a node, with the ``handovers`` of its
-   shards. ``impact``, ``measurements`` and ``observation`` add what the verdicts and the timeline show.
+   shards. ``impact`` and ``observation`` add what the verdicts show, and ``measurements`` compares values such as the
+   ``storage_measures``.
 2. What to say about it: ``describe`` makes an ``incident`` from a record and the current verdicts, with ``cause``,
    ``titles``, ``sentences``, ``steps``, ``effects``, ``changes`` and ``advice``. ``report`` writes it as Markdown.
 3. What to say about the cluster: ``summary`` chooses among the ``topics``, which are all that is wrong now.

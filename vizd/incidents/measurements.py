@@ -8,26 +8,13 @@ of the whole cluster is only the measure.
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from itertools import groupby
-from statistics import median
+from collections.abc import Iterator
 
-from vizd.incidents.changes import (
-    ELECTIONS,
-    FAILURES,
-    FSYNC,
-    LATENCY,
-    PRESSURE,
-    REQUESTS,
-    SHARDS_LED,
-    has_changed_by,
-    largest_changes,
-)
+from vizd.incidents.changes import ELECTIONS, SHARDS_LED, has_changed_by, largest_changes
 from vizd.incidents.handovers import NOTICED_MS
 from vizd.incidents.problem import nodes_of
 from vizd.incidents.record import Measured, Record
-from vizd.state.rounding import round_down
-from vizd.state.timeline.readings import StorageReading
+from vizd.incidents.storage_measures import STORAGE_MEASURES, StorageReader
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.status import ShardStatus, is_new_election
 
@@ -41,18 +28,9 @@ _LEAST_FACTOR_OF_OTHERS = 3
 """The storage of a node that the incident is not about must change by this factor. Its pressure always varies."""
 _MAX_NODES = 50
 """At most this many nodes are measured for an incident, so that this takes only a few milliseconds."""
-_MAX_MEDIANS = 1_000
-"""The size of the cache of medians: the baselines of 20 incidents with ``_MAX_NODES`` nodes."""
-_MAX_PRESSURE = 10
-"""A higher write pressure counts as this one, which is 1,000 %."""
 _MINUTE_S = 60
-_STEP_S = 5
-"""A reading covers this time. The median of those in the minute before an incident is compared with the newest one."""
 _KEPT_S = 3 * _MINUTE_S
 """How long elections are kept: the minute before an incident, the time until it opens, and its last minute."""
-
-_PackedReading = tuple[int, bytes]
-"""A second, and the encoded ``StorageReading`` of the timeline that starts in it."""
 
 
 class Measurements:
@@ -64,7 +42,7 @@ class Measurements:
     def __init__(self, cluster: Cluster) -> None:
         self.elections: dict[int, int] = {}
         self._cluster = cluster
-        self._storage = _StorageReader(cluster)
+        self._storage = StorageReader(cluster)
 
     # Elections.
 
@@ -98,10 +76,9 @@ class Measurements:
         # The nodes of the incident come first, so that the limit does not leave them out.
         involved_nodes = [problem.node for problem in record.problems if problem.node is not None]
         nodes = list(dict.fromkeys([*involved_nodes, *sorted(self._cluster.timeline.nodes)]))
-        to_s = round_down(record.from_ms // 1_000, _STEP_S)
         for node in nodes[:_MAX_NODES]:
-            for measure, value in self._storage.medians_before(node, to_s).items():
-                record.baseline[f"{measure}/{node}"] = value
+            for measure, value in self._storage.medians_before(node, record.from_ms).items():
+                record.baseline[_node_key(measure, node)] = value
 
     def _shards_led_before(self, from_ms: int, away_nodes: set[int]) -> dict[str, int]:
         """Return how many shards each node led before the incident, and their total, with the keys of a baseline.
@@ -124,7 +101,7 @@ class Measurements:
                 leader = status.last_leader
             if leader is not None:
                 count_by_leader[leader] += 1
-        by_node = {f"{SHARDS_LED}/{node}": count for node, count in count_by_leader.items()}
+        by_node = {_node_key(SHARDS_LED, node): count for node, count in count_by_leader.items()}
         return {SHARDS_LED: count_by_leader.total()} | by_node
 
     # Now.
@@ -146,7 +123,7 @@ class Measurements:
         involved_nodes = nodes_of(record.problems)
         for key, before in record.baseline.items():
             measure, _, node_text = key.partition("/")
-            if measure not in _STORAGE_MEASURES:
+            if measure not in STORAGE_MEASURES:
                 continue
             node = int(node_text)
             now = self._storage.newest(node, measure)
@@ -164,115 +141,10 @@ class Measurements:
         if baseline.get(SHARDS_LED):
             new_leaders = {leader for absence in record.absences for leader in absence.new_leaders.values()}
             for node in sorted(new_leaders):
-                before = baseline.get(f"{SHARDS_LED}/{node}", 0)
+                before = baseline.get(_node_key(SHARDS_LED, node), 0)
                 yield Measured(SHARDS_LED, node, before, now=self._cluster.statuses.shards_by_leader[node])
 
 
-class _StorageReader:
-    """Reads the measures of the storage from the timeline.
-
-    It caches them, because several incidents often open in the same window, and are measured again at the same time.
-    """
-
-    def __init__(self, cluster: Cluster) -> None:
-        self._time = cluster.time
-        self._timeline = cluster.timeline
-        self._medians: dict[tuple[int, int], dict[str, float]] = {}
-        """By the node and the second at which their minute ends."""
-        self._newest_readings: dict[int, StorageReading] = {}
-        """By node, as of ``_newest_s``."""
-        self._newest_s = 0
-
-    def medians_before(self, node: int, to_s: int) -> dict[str, float]:
-        """Return the median of each measure that a node has reported in the minute before ``to_s``."""
-        if (node, to_s) not in self._medians:
-            if len(self._medians) >= _MAX_MEDIANS:
-                self._medians.clear()
-            self._medians[node, to_s] = self._read_medians(node, to_s)
-        return self._medians[node, to_s]
-
-    def _read_medians(self, node: int, to_s: int) -> dict[str, float]:
-        packed_readings = self._read(node, to_s - _MINUTE_S, to_s, _STEP_S)
-        readings = [_merge(step) for _, step in groupby(packed_readings, key=_step_of)]
-        medians = {}
-        for measure, value_of in _STORAGE_MEASURES.items():
-            values = [value for value in map(value_of, readings) if value is not None]
-            if values:
-                medians[measure] = median(values)
-        return medians
-
-    def newest(self, node: int, measure: str) -> int | None:
-        """Return a measure of a node in the last ``_STEP_S`` seconds; ``None`` if the node has not reported it.
-
-        The second in which the current window starts is not read, because the timeline may not have all its values yet.
-        """
-        now_s = self._time.second
-        if now_s != self._newest_s:
-            self._newest_s = now_s
-            self._newest_readings.clear()
-        if node not in self._newest_readings:
-            self._newest_readings[node] = _merge(self._read(node, now_s - _STEP_S, now_s, step_s=1))
-        return _STORAGE_MEASURES[measure](self._newest_readings[node])
-
-    def _read(self, node: int, from_s: int, to_s: int, step_s: int) -> Iterable[_PackedReading]:
-        node_timeline = self._timeline.nodes.get(node)
-        if node_timeline is None:
-            return ()
-        return node_timeline.readings.read(from_s, to_s, step_s)
-
-
-def _step_of(packed: _PackedReading) -> int:
-    second, _ = packed
-    return second // _STEP_S
-
-
-def _merge(packed_readings: Iterable[_PackedReading]) -> StorageReading:
-    reading = StorageReading()
-    for _, packed in packed_readings:
-        reading.add_packed(packed)
-    return reading
-
-
-def _fsync_p99_ms(reading: StorageReading) -> int | None:
-    if not reading.bins:
-        return None
-    [p99_ms] = reading.percentiles(99)
-    return p99_ms
-
-
-def _pressure_percent(reading: StorageReading) -> int | None:
-    if reading.pressure is None:
-        return None
-    pressure = min(max(0, reading.pressure), _MAX_PRESSURE)
-    return round(pressure * 100)
-
-
-def _successes_per_s(reading: StorageReading) -> int | None:
-    requests = reading.requests
-    if not requests:
-        return None
-    return round(requests.per_second(requests.succeeded))
-
-
-def _failed_percent(reading: StorageReading) -> int | None:
-    requests = reading.requests
-    if not requests or not requests.answered:
-        return None
-    return round(100 * requests.failed / requests.answered)
-
-
-def _request_mean_ms(reading: StorageReading) -> int | None:
-    requests = reading.requests
-    if not requests or requests.mean_ms is None:
-        return None
-    return round(requests.mean_ms)
-
-
-_STORAGE_MEASURES: Mapping[str, Callable[[StorageReading], int | None]] = {
-    FSYNC: _fsync_p99_ms,
-    PRESSURE: _pressure_percent,
-    REQUESTS: _successes_per_s,
-    FAILURES: _failed_percent,
-    LATENCY: _request_mean_ms,
-}
-"""How each measure of the storage is computed from a reading; ``None`` if the node has not reported it."""
+def _node_key(measure: str, node: int) -> str:
+    """Return the key that a value of one node has in a baseline."""
+    return f"{measure}/{node}"
