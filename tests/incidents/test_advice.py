@@ -10,8 +10,8 @@ from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from vizd.cli.main import vizctl
 from vizd.eventlog.window import START
 from vizd.incidents.advice import present_advice
-from vizd.incidents.effects import LostMajorities
 from vizd.incidents.incident import Advice, Incident
+from vizd.incidents.node_advice import LostMajorities
 from vizd.incidents.problem import Problem
 from vizd.insight.rules import RULES
 

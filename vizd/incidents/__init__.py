@@ -7,7 +7,8 @@
    shards. ``impact`` and ``observation`` add what the verdicts show, and ``measurements`` compares values such as the
    ``storage_measures``.
 2. What to say about it: ``describe`` makes an ``incident`` from a record and the current verdicts, with ``cause``,
-   ``titles``, ``sentences``, ``steps``, ``effects``, ``changes`` and ``advice``. ``report`` writes it as Markdown.
+   ``affected``, ``titles``, ``sentences``, ``steps``, ``effects``, ``changes``, ``advice`` and ``node_advice``.
+   ``report`` writes it as Markdown.
 3. What to say about the cluster: ``summary`` chooses among the ``topics``, which are all that is wrong now.
 
 ``descriptions`` keeps what is said now, ``store`` and ``versions`` keep what was said earlier, and ``answers`` reads

@@ -1,38 +1,30 @@
 """What to do about an incident: first the actions that end it, then the checks that find its cause.
 
-The advice about a node that is not up follows from its verdict. Most other advice is the ``Guidance`` of the rules. In
-a template, ``[it|them]`` has the forms for one subject and for several.
+The advice about nodes that are not up comes from ``node_advice``. Most other advice is the ``Guidance`` of the rules.
 """
 
 import shlex
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
 
-from vizd.eventlog.window import CLOSED, SILENT
 from vizd.incidents.absence import Absence
-from vizd.incidents.effects import LostMajorities
 from vizd.incidents.incident import Advice
-from vizd.incidents.problem import CAUSES, RULES_BY_NAME, Problem, group_by_rule, nodes_of, shards_of, start_of
+from vizd.incidents.node_advice import LostMajorities, logs_text, node_actions, node_checks
+from vizd.incidents.problem import RULES_BY_NAME, Problem, group_by_rule, nodes_of, shards_of, start_of
 from vizd.incidents.report import iso_time
-from vizd.incidents.sentences import past_kind, problem_clause
+from vizd.incidents.sentences import past_kind, problem_clause, with_times
 from vizd.insight.rule import Guidance
 from vizd.verdicts.cluster import Cluster
-from vizd.verdicts.members import GONE
-from vizd.verdicts.phrases import MAX_LISTED, Labels, all_of, inflected, joined, shard_count
+from vizd.verdicts.phrases import MAX_LISTED, Labels
 from vizd.verdicts.reports import Sides
-from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
+from vizd.verdicts.status import LEFT, PARTITIONED
 
 __all__ = ["past_advice", "present_advice"]
 
 _MAX_ADVICE = 3
 """An incident has at most this many items of advice. The runbook has more for each cause."""
-_MAX_TIMES = 3
-"""A sentence lists at most this many times of day."""
 _AROUND_MS = 30_000
 """A command shows the events of this time before and after the start of a problem."""
-_LONG_ABSENCE_MS = 240_000
-"""Before this, a node is more likely to come back than to be gone for good. A host needs minutes to restart."""
-_RULES_BY_KIND = {kind: RULES_BY_NAME[name] for name in CAUSES for kind in RULES_BY_NAME[name].absence_kinds}
-"""The rule whose advice fits a node that may be running, by the kind of its absence; the worst first."""
 _TERMS_GUIDANCE = Guidance(
     action="", check="Look at the terms of {shard} around {since}. They rise while elections fail.", event_types="watch"
 )
@@ -46,30 +38,25 @@ def present_advice(
 
     :param sides: those of a partition; empty if there is none.
     """
-    labels = cluster.members.labels
-    # A node that has left in order is needed only if shards have no majority without it.
-    absences = [absence for absence in absences if absence.kind != LEFT or lost.shard_count]
     # Nobody has to start a node that is in a restart loop: its supervisor does.
     looping_nodes = {problem.node for problem in lasting if problem.traits.explains_absence}
-    absences = [absence for absence in absences if absence.node not in looping_nodes]
-
-    actions = [*_node_actions(cluster, absences, sides, lost), *_shard_actions(cluster, lasting)]
-    checks = list(_node_checks(cluster, absences))
+    not_looping = [absence for absence in absences if absence.node not in looping_nodes]
+    # A node that has left in order is needed only if shards have no majority without it.
+    missed = [absence for absence in not_looping if absence.kind != LEFT or lost.shard_count]
+    actions = [*node_actions(cluster, missed, sides, lost), *_shard_actions(cluster, lasting)]
 
     has_cause = bool(actions or looping_nodes) or any(problem.harms_writes_of_node for problem in lasting)
     uncovered = _uncovered_problems(cluster, lasting, has_cause=has_cause)
-    against_data_loss: list[Advice] = []
-    for rule, problems in group_by_rule(uncovered)[:_MAX_ADVICE]:
-        current = [problem for problem in problems if _is_current(cluster, problem)]
-        if current:
-            action = Advice(_fill_in(rule.advice.action, current, labels))
-            if rule.may_lose_data:
-                against_data_loss.append(action)
-            else:
-                actions.append(action)
-        checks.append(_rule_check(_usable_guidance(cluster, rule.advice), problems, labels))
+    of_rules = _advice_of_rules(cluster, uncovered)
 
-    without_repeats = dict.fromkeys([*against_data_loss, *actions, *checks])
+    in_order = [
+        *of_rules.against_data_loss,
+        *actions,
+        *of_rules.actions,
+        *node_checks(cluster, missed),
+        *of_rules.checks,
+    ]
+    without_repeats = dict.fromkeys(in_order)
     return tuple(without_repeats)[:_MAX_ADVICE]
 
 
@@ -81,12 +68,33 @@ def past_advice(labels: Labels, cause: str, problems: Sequence[Problem], absence
     """
     if absences:
         is_network = all(past_kind(absence) == PARTITIONED for absence in absences)
-        return Advice(_logs_text(labels, absences, is_network=is_network))
+        return Advice(logs_text(labels, absences, is_network=is_network))
     causes = [problem for problem in problems if problem.rule == cause]
     return _rule_check(RULES_BY_NAME[cause].advice, causes, labels)
 
 
 # The advice of rules.
+
+
+class _RuleAdvice(NamedTuple):
+    """The advice of some rules, by its urgency."""
+
+    against_data_loss: list[Advice]
+    actions: list[Advice]
+    checks: list[Advice]
+
+
+def _advice_of_rules(cluster: Cluster, problems: Iterable[Problem]) -> _RuleAdvice:
+    """Return a check for each of the first rules of some problems, and its action if its condition still holds."""
+    labels = cluster.members.labels
+    advice = _RuleAdvice(against_data_loss=[], actions=[], checks=[])
+    for rule, of_rule in group_by_rule(problems)[:_MAX_ADVICE]:
+        current = [problem for problem in of_rule if _is_current(cluster, problem)]
+        if current:
+            actions = advice.against_data_loss if rule.may_lose_data else advice.actions
+            actions.append(Advice(_fill_in(rule.advice.action, current, labels)))
+        advice.checks.append(_rule_check(_usable_guidance(cluster, rule.advice), of_rule, labels))
+    return advice
 
 
 def _uncovered_problems(cluster: Cluster, lasting: Sequence[Problem], *, has_cause: bool) -> Iterator[Problem]:
@@ -130,8 +138,7 @@ def _usable_guidance(cluster: Cluster, guidance: Guidance) -> Guidance:
 
 def _fill_in(template: str, problems: Sequence[Problem], labels: Labels) -> str:
     """Fill in a template of ``Guidance`` for some problems of one rule."""
-    since = _times_text([start_of(problems)])
-    return problem_clause(template.replace("{since}", since), problems, labels)
+    return problem_clause(with_times(template, [start_of(problems)]), problems, labels)
 
 
 def _rule_check(guidance: Guidance, problems: Sequence[Problem], labels: Labels) -> Advice:
@@ -163,15 +170,6 @@ def _node_argument(node: int, labels: Labels) -> str:
     return str(node) if label == f"node {node}" else label
 
 
-def _times_text(times_ms: Collection[int]) -> str:
-    """Return "14:31:58 and 14:32:23 UTC"; of many times, the first and the last."""
-    seconds = sorted({time_ms // 1_000 for time_ms in times_ms})
-    times = [f"{second // 3_600 % 24:02}:{second // 60 % 60:02}:{second % 60:02}" for second in seconds]
-    if len(times) > _MAX_TIMES:
-        return f"{times[0]} to {times[-1]} UTC"
-    return f"{joined(times)} UTC"
-
-
 # The advice about known faults of NoriKV.
 
 
@@ -195,131 +193,3 @@ def _shard_actions(cluster: Cluster, lasting: Sequence[Problem]) -> Iterator[Adv
     if unopened_nodes:
         template = "Send {node} a request for a key of each shard. After a restart, only a client opens a shard."
         yield Advice(cluster.members.labels.clause(template, unopened_nodes))
-
-
-# The advice about nodes that are not up.
-
-
-def _node_actions(
-    cluster: Cluster, absences: Sequence[Absence], sides: Sides, lost: LostMajorities
-) -> Iterator[Advice]:
-    """Yield what brings the nodes back. Only a node whose process is known to have ended has to be started."""
-    members = cluster.members
-    labels = members.labels
-    ended = {absence.node for absence in absences if members.liveness(absence.node) == GONE}
-    needed = ended if lost.shard_count else {node for node in ended if _may_have_replicas(cluster, node)}
-    unneeded = ended - needed
-    unwatched = members.unwatched & {absence.node for absence in absences if absence.kind == SILENT}
-
-    if needed:
-        yield Advice(_start_text(cluster, needed, lost))
-    # The other nodes may be running. Several kinds of absence share a rule, which gives its advice once.
-    for rule in dict.fromkeys(_RULES_BY_KIND.values()):
-        nodes = {absence.node for absence in absences if absence.kind in rule.absence_kinds} - ended - unwatched
-        if not nodes:
-            continue
-        if PARTITIONED in rule.absence_kinds and sides:
-            yield Advice(_network_text(sides, labels))
-        else:
-            yield Advice(labels.clause(rule.advice.action, nodes))
-    if unwatched:
-        yield Advice(labels.clause("Add {node} to --watch, if [it is|they are] missing there.", unwatched))
-    if unneeded:
-        template = "No shard has a replica on {node}. Start [it|them] only if you still need [it|them]."
-        yield Advice(labels.clause(template, unneeded))
-
-
-def _may_have_replicas(cluster: Cluster, node: int) -> bool:
-    shards = cluster.shards
-    are_all_replicas_known = bool(shards.evidence) and not shards.incomplete
-    return bool(shards.of_node(node)) or not are_all_replicas_known
-
-
-def _network_text(sides: Sides, labels: Labels) -> str:
-    smallest, *others = [labels.text(side) for side in sorted(sides, key=len)]
-    return (
-        f"Check the network from {smallest} to {joined(others)}, in both directions."
-        " The nodes on each side still send data to the daemon."
-    )
-
-
-def _start_text(cluster: Cluster, nodes: set[int], lost: LostMajorities) -> str:
-    """Return which of the ended nodes to start, and what this achieves."""
-    labels = cluster.members.labels
-    if not lost.shard_count:
-        return f"Start {labels.text(nodes)}."
-    sufficient = lost.sufficient & nodes
-    if not sufficient:
-        template = "{shards} [takes|take] no writes until a majority of [its|their] replicas is back"
-        return f"Start {labels.text(nodes)}. {shard_count(template, lost.shard_count)}."
-
-    goal = _goal_text(cluster, lost)
-    if len(sufficient) > 1:
-        # Shorter labels are first, so that node 9 is before node 10.
-        choices = sorted((labels[node] for node in sufficient), key=lambda label: (len(label), label))
-        return f"Start {' or '.join(choices[:MAX_LISTED])}. One of them is enough for {goal}."
-    if len(nodes) > 1:
-        return f"Start {labels.text(sufficient)} first. This is enough for {goal}."
-    return f"Start {labels.text(sufficient)}. This is enough for {goal}."
-
-
-def _goal_text(cluster: Cluster, lost: LostMajorities) -> str:
-    """Return a phrase such as "the 4 shards to take writes again"."""
-    if lost.shard_count > 1 and lost.shard_count == len(cluster.statuses.shards):
-        shards = all_of(lost.shard_count, "shards")
-    else:
-        shards = shard_count("the {shards}", lost.shard_count)
-    result = "take writes" if lost.were_led else "have a majority"
-    return f"{shards} to {result} again"
-
-
-def _node_checks(cluster: Cluster, absences: Sequence[Absence]) -> Iterator[Advice]:
-    """Yield where to look for the reason why nodes have failed, and what to do if one does not come back."""
-    failed = [absence for absence in absences if absence.kind != LEFT]
-    if failed:
-        yield _failure_check(cluster, failed)
-    forget_advice = _forget_advice(cluster, absences)
-    if forget_advice is not None:
-        yield forget_advice
-
-
-def _failure_check(cluster: Cluster, absences: Sequence[Absence]) -> Advice:
-    is_network = all(absence.kind == PARTITIONED for absence in absences)
-    text = _logs_text(cluster.members.labels, absences, is_network=is_network)
-    # A watcher that has started later knows only that a port is closed, not when it was closed.
-    were_seen = all(cluster.members.incarnation(absence.node) is not None for absence in absences)
-    if were_seen and all(absence.kind == DEAD and absence.has_been(CLOSED) for absence in absences):
-        hosts = "[It closed its connection, so its host was|They closed their connections, so their hosts were]"
-        text += inflected(f" {hosts} still running then.", len(absences))
-    return Advice(text)
-
-
-def _logs_text(labels: Labels, absences: Sequence[Absence], *, is_network: bool) -> str:
-    """Return which logs to read, and around which times."""
-    kind = PARTITIONED if is_network else UNREACHABLE
-    since = _times_text([absence.failed_ms for absence in absences])
-    template = _RULES_BY_KIND[kind].advice.check.replace("{since}", since)
-    return labels.clause(template, {absence.node for absence in absences})
-
-
-def _forget_advice(cluster: Cluster, absences: Sequence[Absence]) -> Advice | None:
-    """Return how to remove one node from the members, if one may be gone for good."""
-    labels = cluster.members.labels
-    long_gone = [
-        absence
-        for absence in absences
-        if absence.kind in (DEAD, UNREACHABLE) and cluster.time.now_ms - absence.since_ms >= _LONG_ABSENCE_MS
-    ]
-    silent_watched = [
-        absence.node for absence in absences if absence.kind == SILENT and cluster.members.is_watched(absence.node)
-    ]
-    if long_gone:
-        longest = min(long_gone, key=lambda absence: (absence.since_ms, labels[absence.node]))
-        label = labels[longest.node]
-        text = f"If {label} is gone for good, tell the daemon. This does not change the cluster."
-    elif silent_watched:
-        label = labels[min(silent_watched)]
-        text = f"Check that --watch still has an address or a name of {label}. If it is gone for good, tell the daemon."
-    else:
-        return None
-    return Advice(text, shlex.join(["vizctl", "forget", label]))

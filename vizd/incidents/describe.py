@@ -10,11 +10,13 @@ from typing import NamedTuple
 
 from vizd.incidents.absence import EXPIRED, Absence
 from vizd.incidents.advice import past_advice, present_advice
+from vizd.incidents.affected import AffectedShards
 from vizd.incidents.cause import Cause, main_absences, past_cause, present_cause
 from vizd.incidents.changes import current_changes, describe_change
-from vizd.incidents.effects import MAX_NUMBERS, AffectedShards, other_effects
+from vizd.incidents.effects import MAX_NUMBERS, effects_of
 from vizd.incidents.impact import impact_clauses, impact_of
 from vizd.incidents.incident import Advice, Effect, Headline, Impact, Incident
+from vizd.incidents.node_advice import lost_majorities
 from vizd.incidents.problem import CRITICAL, RULES_BY_NAME, cause_of, nodes_of, shards_of, worst
 from vizd.incidents.record import Measured, Record
 from vizd.incidents.steps import steps_of
@@ -147,9 +149,9 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
         text=text,
         headline=Headline(text.title, text.since_ms, severity=severity, stake=affected.stake, hold_ms=hold_ms),
         impact=replace(impact, at_risk_now=at_risk_now),
-        advice=present_advice(cluster, lasting, cause.absences, text.sides, affected.lost_majorities()),
+        advice=present_advice(cluster, lasting, cause.absences, text.sides, lost_majorities(cluster, affected)),
         measured=current_changes(record.measured, cluster),
-        effects=[*affected.effects(), *other_effects(cluster, lasting, text.sides)],
+        effects=effects_of(cluster, affected, lasting, text.sides),
     )
 
 

@@ -10,8 +10,8 @@ from dataclasses import replace
 from vizd.eventlog.window import CLOSED
 from vizd.incidents.absence import Absence
 from vizd.incidents.absences import Absences
+from vizd.incidents.affected import AffectedShards
 from vizd.incidents.describe import describe
-from vizd.incidents.effects import AffectedShards
 from vizd.incidents.grouping import Groups
 from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.problem import Problem

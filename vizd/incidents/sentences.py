@@ -11,11 +11,11 @@ from itertools import pairwise
 from vizd.eventlog.window import CLOSED, SILENT
 from vizd.incidents.absence import BACK, NEW_PROCESS, SUSPECTED, Absence
 from vizd.incidents.problem import Problem, nodes_of, shards_of
-from vizd.verdicts.phrases import Labels, inflected, shards_text
+from vizd.verdicts.phrases import Labels, inflected, joined, shards_text
 from vizd.verdicts.reports import Link, Sides, find_sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
-__all__ = ["absence_clause", "past_kind", "problem_clause", "sides_of"]
+__all__ = ["absence_clause", "past_kind", "problem_clause", "sides_of", "with_times"]
 
 _RESTARTED = "restarted"
 """A kind that an absence has only in retrospect."""
@@ -41,6 +41,8 @@ _OPTIONAL = re.compile(rf"<(?P<with_values>(?:[^<>|\[]|{_FORMS})*)\|(?P<without_
 """Matches ``<in {time}|>``: a text for problems that all have the same values, and one for those that differ."""
 _MAX_CLAUSES = 3
 """A title lists at most this many sides, or groups of broken links."""
+_MAX_TIMES = 3
+"""A sentence lists at most this many times of day."""
 
 
 def problem_clause(template: str, problems: Sequence[Problem], labels: Labels) -> str:
@@ -59,6 +61,14 @@ def problem_clause(template: str, problems: Sequence[Problem], labels: Labels) -
     form = "with_values" if have_same_values else "without_values"
     template = _OPTIONAL.sub(lambda match: match[form], template)
     return inflected(template, count).format_map(values | subjects)
+
+
+def with_times(template: str, times_ms: Collection[int]) -> str:
+    """Replace ``{since}`` with a text such as "14:31:58 and 14:32:23 UTC"; of many times, the first and the last."""
+    seconds = sorted({time_ms // 1_000 for time_ms in times_ms})
+    times = [f"{second // 3_600 % 24:02}:{second // 60 % 60:02}:{second % 60:02}" for second in seconds]
+    text = f"{times[0]} to {times[-1]}" if len(times) > _MAX_TIMES else joined(times)
+    return template.replace("{since}", f"{text} UTC")
 
 
 def past_kind(absence: Absence) -> str:

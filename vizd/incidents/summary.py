@@ -13,7 +13,7 @@ from dataclasses import replace
 from functools import partial
 
 from vizd.eventlog.window import INTERRUPTED
-from vizd.incidents.effects import AT_RISK, STOPPED, risk_clause, stake_of
+from vizd.incidents.affected import AT_RISK, STOPPED, risk_clause, stake_of
 from vizd.incidents.incident import AGE, Incident, Summary
 from vizd.incidents.topics import Topic
 from vizd.insight.finding import SEVERITIES

@@ -11,8 +11,8 @@ from typing import NamedTuple
 from vizd.eventlog.window import CLOSED, SILENT
 from vizd.incidents.absence import EXPIRED, REMOVED, Absence
 from vizd.incidents.absences import current_links
+from vizd.incidents.affected import AffectedShards
 from vizd.incidents.cause import Cause
-from vizd.incidents.effects import AffectedShards
 from vizd.incidents.problem import RULES_BY_NAME, Problem, group_by_rule, start_of
 from vizd.incidents.record import Record
 from vizd.incidents.sentences import absence_clause, past_kind, problem_clause, sides_of
