@@ -4,22 +4,19 @@ An open incident exists in three forms:
 
 - Its *record*, in ``Groups``, has what has happened, without sentences. It follows each window.
 - Its *description*, in ``Descriptions``, is made from the record and the current verdicts when somebody asks.
-- A *version*, in ``IncidentStore``, is a description that was stored. Listeners, WebSocket clients and questions about
-  the past get versions.
+- A *version*, in ``IncidentStore``, is a description that ``VersionWriter`` has stored. Listeners, WebSocket clients
+  and questions about the past get versions.
 
 An *update* makes the versions of all incidents and of the summary together, so that their counts of nodes and shards
 agree. There is about one update a second.
 """
 
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from typing import Literal
 
 from vizd.eventlog.window import Window
 from vizd.incidents.absences import Absences, current_links
 from vizd.incidents.answers import Answers, LiveAnswers, RewoundAnswers, ranked
-from vizd.incidents.describe import describe
 from vizd.incidents.descriptions import Descriptions
 from vizd.incidents.grouping import Groups
 from vizd.incidents.impact import count_outages
@@ -27,11 +24,10 @@ from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.keyframe import IncidentsHeader, StoredIncidents, keyframe_pieces, read_keyframe
 from vizd.incidents.measurements import Measurements
 from vizd.incidents.observation import Observer
-from vizd.incidents.problem import Problem
-from vizd.incidents.record import Record
+from vizd.incidents.rebuild import rebuild_from_findings
 from vizd.incidents.store import IncidentStore
 from vizd.incidents.topics import HeldTopics
-from vizd.insight.finding import Finding
+from vizd.incidents.version_writer import Listener, VersionWriter
 from vizd.insight.fold import Insight
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.reports import Reachability
@@ -43,14 +39,10 @@ CLOSES_AFTER_MS = 30_000
 _UPDATE_MS = 1_000
 """Updates are made once a second. But a change that follows this time without changes gets an update at once."""
 
-_Transition = Literal["opened", "updated", "closed"]
-Listener = Callable[[Incident, _Transition], None]
-
 
 class Incidents:
     """The incidents and the summary of one log. ``insight`` must fold each window first.
 
-    :ivar change_count: the number of versions of incidents so far.
     :ivar update_count: the number of updates since this object was created.
     """
 
@@ -59,13 +51,10 @@ class Incidents:
         :param closes_after_ms: an incident ends when its problems have been over for this time. If one returns
             earlier, the incident continues.
         """
-        self.change_count = 0
         self.update_count = 0
         self._insight = insight
         self._cluster = cluster
         self._time = cluster.time
-        self._closes_after_ms = closes_after_ms
-        self._listeners: list[Listener] = []
 
         # What has happened.
         self._absences = Absences(cluster)
@@ -76,6 +65,7 @@ class Incidents:
         # What was said about it, and what is said now.
         self._store = IncidentStore()
         self._descriptions = Descriptions(cluster, insight, self._absences, self._groups, self._store)
+        self._writer = VersionWriter(cluster, self._store, self._descriptions, self._observer)
         self._answers: Answers = LiveAnswers(cluster, self._store, self._descriptions)
 
     # Folding.
@@ -106,7 +96,7 @@ class Incidents:
     def flush(self) -> None:
         """Make the versions of a change that waits for the next update. Call it if no further window follows."""
         if self._descriptions.changed_ms is not None:
-            self._make_versions(self._time.now_ms)
+            self._writer.write_changes(self._groups.records.values())
 
     def _refresh_records(self) -> None:
         """Bring the records of the open incidents up to date after a change of problems or verdicts."""
@@ -114,37 +104,28 @@ class Incidents:
         self._descriptions.note_change(self._groups.records.values())
         self._groups.adopt_restarts()
         self._groups.adopt_further_failures()
-        self._end_merged(now_ms)
+        for merge in self._groups.take_merges():
+            self._writer.write_merged(merge)
         for record in self._groups.records.values():
             record.update_state(now_ms)
             record.update_links(current_links(self._cluster.members, record.absences), now_ms)
             count_outages(record, self._cluster.statuses, now_ms)
 
-    def _end_merged(self, now_ms: int) -> None:
-        """End the incidents that have become a part of others. One that has no version yet just disappears."""
-        for part_id, whole_id in self._groups.take_merges():
-            self._descriptions.drop_incident(part_id)
-            before = self._store.newest.get(part_id)
-            if before is not None:
-                last = replace(before.as_of(now_ms), open=False, to_ms=now_ms, effects=(), advice=(), part_of=whole_id)
-                self._add_version(last, now_ms)
-
     def _is_update_due(self) -> bool:
         """Return whether a change must not wait: it follows a calm time, or an incident opens, merges or ends."""
+        now_ms = self._time.now_ms
         calm_since_ms = self._store.newest_summary_ms or 0
-        if self._time.now_ms - calm_since_ms >= _UPDATE_MS:
+        if now_ms - calm_since_ms >= _UPDATE_MS:
             return True
-        return any(record.needs_version_now or self._is_over(record) for record in self._groups.records.values())
-
-    def _is_over(self, record: Record) -> bool:
-        return record.quiet_ms is not None and self._time.now_ms - record.quiet_ms >= self._closes_after_ms
+        groups = self._groups
+        return any(record.needs_version_now or groups.is_over(record, now_ms) for record in groups.records.values())
 
     def _update(self) -> None:
         """End the incidents that are over, and make versions of the others and of the summary, all of one instant."""
         now_ms = self._time.now_ms
         self._end_incidents_that_are_over(now_ms)
         self._measure_due(now_ms)
-        self._make_versions(now_ms)
+        self._writer.write_changes(self._groups.records.values())
         self.update_count += 1
 
     def _measure_due(self, now_ms: int) -> None:
@@ -157,62 +138,17 @@ class Incidents:
                 self._measurements.compare(record)
                 self._descriptions.note_change([record])
 
-    def _make_versions(self, now_ms: int) -> None:
-        """Store the descriptions of the incidents that have changed, and of the summary."""
-        descriptions = self._descriptions
-        # The versions hold since the last change, which may have waited for this update.
-        at_ms = descriptions.changed_ms or now_ms
-        for record in self._groups.records.values():
-            if record.changed_ms is not None:
-                self._add_version(descriptions.incident(record), at_ms)
-                record.shown_ms = now_ms
-                record.changed_ms = None
-        descriptions.hold_topics()
-        self._store.add_summary(descriptions.summary(), at_ms)
-        descriptions.changed_ms = None
-
     def _end_incidents_that_are_over(self, now_ms: int) -> None:
         """End the incidents that are over. Their lesser problems that last go on in other incidents."""
-        over = [record for record in self._groups.records.values() if self._is_over(record)]
+        over = [record for record in self._groups.records.values() if self._groups.is_over(record, now_ms)]
         left_over = []
         for record in over:
-            left_over += self._end(record, now_ms)
+            lasting = self._groups.remove_record(record)
+            self._writer.write_ended(record, now_ms, has_left_over=bool(lasting))
+            left_over += lasting
         if left_over:
             self._groups.add_problems(left_over, now_ms, are_left_over=True)
             self._refresh_records()
-
-    def _end(self, record: Record, now_ms: int) -> list[Problem]:
-        """End an incident. Return its problems that last: a critical incident does not wait for lesser ones."""
-        left_over = self._groups.remove_record(record)
-        self._descriptions.drop_incident(record.id)
-        incident = describe(record, self._cluster, is_open=False)
-        # Without this sentence, its end would read as if all were well.
-        if left_over:
-            rest = f"{incident.rest} A lesser problem goes on as another incident."
-            incident = replace(incident, rest=rest.lstrip())
-        self._add_version(self._with_observation(incident), now_ms)
-        return left_over
-
-    def _with_observation(self, incident: Incident) -> Incident:
-        return replace(incident, observation=self._observer.observation(incident.from_ms, incident.to_ms))
-
-    def _add_version(self, incident: Incident, at_ms: int) -> None:
-        """Store a version that has held since ``at_ms``, and call the listeners; unless it is the same as the last."""
-        is_known = incident.id in self._store.newest
-        version = self._store.add(incident, at_ms, change=self.change_count + 1)
-        if version is None:
-            return
-        self.change_count = version.change
-
-        transition: _Transition
-        if not version.open:
-            transition = "closed"
-        elif is_known:
-            transition = "updated"
-        else:
-            transition = "opened"
-        for listener in self._listeners:
-            listener(version, transition)
 
     def trim(self, before_ms: int) -> None:
         """Remove the incidents and versions that ended before the oldest window of the log, at ``before_ms``."""
@@ -254,7 +190,7 @@ class Incidents:
         :raises ValueError: the keyframe can't be read. The state has not changed then.
         """
         pieces = list(pieces)
-        with self._without_listeners():
+        with self._writer.without_listeners():
             if pieces:
                 self._load(read_keyframe(pieces))
                 have_problems_changed = self._groups.reconcile(self._insight.rules)
@@ -263,29 +199,20 @@ class Incidents:
             else:
                 self._load(StoredIncidents())
                 self._absences.start_from_statuses()
-                self._group_findings()
+                rebuild_from_findings(self._insight.findings(), self._groups, self._writer, self._time.now_ms)
                 self._groups.reconcile(self._insight.rules)
                 self._describe_anew()
 
     def restore_converted(self, stored: StoredIncidents) -> None:
         """As ``restore``, for a keyframe that ``vizd.legacy`` has converted. Its open incidents get new sentences."""
-        with self._without_listeners():
+        with self._writer.without_listeners():
             self._load(stored)
             self._groups.reconcile(self._insight.rules)
             self._describe_anew()
 
-    @contextmanager
-    def _without_listeners(self) -> Iterator[None]:
-        listeners = self._listeners
-        self._listeners = []
-        try:
-            yield
-        finally:
-            self._listeners = listeners
-
     def _load(self, stored: StoredIncidents) -> None:
         header = stored.header
-        self.change_count = header.changes
+        self._writer.count = header.changes
         self._store.restore(stored.incidents)
         self._store.newest_summary = header.summary
         self._store.summaries = header.summaries
@@ -302,23 +229,6 @@ class Incidents:
         self._refresh_records()
         self._update()
 
-    def _group_findings(self) -> None:
-        """Make incidents from the findings, in the order in which these have opened."""
-        for finding in sorted(self._insight.findings(), key=_opening_order):
-            self._end_quiet_records(finding.first_ms)
-            self._groups.add_problems([Problem.of_finding(finding)], finding.first_ms)
-        self._end_quiet_records(self._time.now_ms)
-
-    def _end_quiet_records(self, now_ms: int) -> None:
-        """End the incidents that were over at a past instant, which ``_group_findings`` has reached."""
-        for record in list(self._groups.records.values()):
-            if record.lasting_rules:
-                record.quiet_ms = None
-                continue
-            record.quiet_ms = max(problem.to_ms or 0 for problem in record.problems)
-            if now_ms - record.quiet_ms >= self._closes_after_ms:
-                self._end(record, record.quiet_ms)
-
     def rewind(self, at_ms: int) -> None:
         """Make an earlier instant the present, such as the end of an incident file. Rewind ``insight`` first.
 
@@ -330,9 +240,14 @@ class Incidents:
 
     # The newest versions.
 
+    @property
+    def change_count(self) -> int:
+        """The number of versions of incidents so far."""
+        return self._writer.count
+
     def listen(self, listener: Listener) -> None:
         """Call ``listener`` with each new version of an incident, and with ``opened``, ``updated`` or ``closed``."""
-        self._listeners.append(listener)
+        self._writer.listen(listener)
 
     def changed_since(self, change: int) -> Iterator[Incident]:
         """Return the newest version of each incident that has changed after ``change``, in the order of the changes."""
@@ -354,7 +269,8 @@ class Incidents:
         record = self._groups.records.get(incident_id)
         if record is None:
             return self._store.newest.get(incident_id)
-        return self._with_observation(self._descriptions.incident(record).as_of(self._time.now_ms))
+        incident = self._descriptions.incident(record).as_of(self._time.now_ms)
+        return replace(incident, observation=self._observer.observation(incident.from_ms, incident.to_ms))
 
     def open_incidents(self) -> list[Incident]:
         """Return the open incidents: the worst first, and the newest first within a severity."""
@@ -381,8 +297,3 @@ class Incidents:
     def reachability(self, at_ms: int | None = None) -> Reachability:
         """Return who can't reach whom at an instant; ``None``: now."""
         return self._answers.reachability() if at_ms is None else self._answers.reachability_at(at_ms)
-
-
-def _opening_order(finding: Finding) -> tuple[int, str]:
-    """Return the seq of the window in which a finding opened, and its id."""
-    return finding.opened_seq, finding.id

@@ -47,7 +47,8 @@ class Groups:
 
     def __init__(self, cluster: Cluster, absences: Absences, closes_after_ms: int) -> None:
         """
-        :param closes_after_ms: for this time after its end, a problem still brings related ones into its incident.
+        :param closes_after_ms: for this time after its end, a problem keeps its incident open, and brings related
+            problems into it.
         """
         self.records: dict[str, Record] = {}
         self._cluster = cluster
@@ -182,6 +183,10 @@ class Groups:
         """Yield the merges that were not taken yet, in order."""
         while self._merges:
             yield self._merges.popleft()
+
+    def is_over(self, record: Record, now_ms: int) -> bool:
+        """Return whether an incident has been quiet for long enough to end."""
+        return record.quiet_ms is not None and now_ms - record.quiet_ms >= self._closes_after_ms
 
     def remove_record(self, record: Record) -> list[Problem]:
         """Remove an incident that has ended. Return copies of its problems that last, for another incident.
