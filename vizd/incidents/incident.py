@@ -81,7 +81,7 @@ class Impact:
     """What users of the database have noticed.
 
     :ivar no_writes_ms: the time in which at least one shard took no writes, without the time since ``stopped_ms``.
-    :ivar stopped_ms: since when a shard takes no writes; ``None`` if none does.
+    :ivar stopped_ms: since when a shard takes no writes; ``None`` if no shard is stopped now.
     :ivar unknown_ms: as ``no_writes_ms``, for the shards at risk and ``at_risk_ms``.
     :ivar at_risk_ms: since when a shard is at risk; ``None`` if none is.
     :ivar stopped_now: the number of shards that take no writes at this instant.
@@ -114,7 +114,7 @@ class Headline:
     :ivar lasted_ms: how long the problem in the title lasted; 0 if it has no single duration.
     :ivar is_notable: the summary repeats ``Incident.rest`` when it names this as the last incident.
     :ivar severity: that of the problems that last.
-    :ivar stake: how bad it is for writes: 2 if shards take none; 1 if they probably take none; else 0.
+    :ivar stake: how bad it is for writes, see ``stake_of`` in ``vizd.incidents.affected``.
     :ivar hold_ms: for how long the summary keeps these sentences, so that they can be read; 0: it follows each change.
     :ivar has_timed_out: it has ended because a node was away for too long, and not by a recovery.
     """

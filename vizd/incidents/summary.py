@@ -278,9 +278,9 @@ def _share_clause(statuses: Statuses, template: str, count: int) -> str:
 
 def _stake_clauses(statuses: Statuses) -> Iterator[str]:
     """Yield how many shards take no writes, and how many probably none."""
-    stopped_count = statuses.count_shards("no")
-    if stopped_count:
-        yield _share_clause(statuses, "{shards} [takes|take] no writes", stopped_count)
+    without_writes = statuses.count_shards("no")
+    if without_writes:
+        yield _share_clause(statuses, "{shards} [takes|take] no writes", without_writes)
     if statuses.shards_at_risk:
         yield risk_clause(statuses, statuses.shards_at_risk, fill_in=partial(_share_clause, statuses))
 

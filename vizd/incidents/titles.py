@@ -94,10 +94,11 @@ def _failures_clause(
 
 
 def _has_several_clauses(title: str) -> bool:
+    """Return whether a title lists several facts. Only these lists have a semicolon: no label of a node has one."""
     return ";" in title
 
 
-def _new_leaders_clause(cluster: Cluster, absences: Sequence[Absence], *, is_past: bool = False) -> str:
+def _new_leaders_clause(cluster: Cluster, absences: Sequence[Absence], *, is_past: bool) -> str:
     """Return how many shards have elected other leaders in place of these nodes; an empty string if none has."""
     count = len({shard for absence in absences for shard in absence.new_leaders})
     if not count:
@@ -169,7 +170,7 @@ def _shards_clause(
         return affected.clause()
     if affected.unseen and _are_still_reached(cluster, absences) and not _are_unwatched(cluster, absences):
         return shard_count("{shards} that the daemon can't see probably [takes|take] writes", len(affected.unseen))
-    clause = affected.clause() or _new_leaders_clause(cluster, absences)
+    clause = affected.clause() or _new_leaders_clause(cluster, absences, is_past=False)
     # Nodes that only seem partitioned may be frozen, and their shards about to notice it.
     if not clause and not links and _do_all_shards_take_writes(cluster):
         return "all shards take writes"
