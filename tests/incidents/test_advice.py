@@ -7,9 +7,11 @@ import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
+from tests.support.folds.windows import mark
 from vizd.cli.main import vizctl
 from vizd.eventlog.window import START
-from vizd.incidents.advice import present_advice
+from vizd.events.watchers import STAND_IN
+from vizd.incidents.advice import past_advice, present_advice
 from vizd.incidents.incident import Advice, Incident
 from vizd.incidents.node_advice import LostMajorities
 from vizd.incidents.problem import Problem
@@ -134,3 +136,22 @@ class RuleTests(SynchronousTestCase):
                 " --from 2025-12-06T05:46:10Z --to 2025-12-06T05:47:10Z",
             ),
         )
+
+
+class WatchedClusterTests(SynchronousTestCase):
+    def checks(self, rule: str) -> list[str]:
+        """Return where to look for the cause while a problem lasts, and after its end."""
+        scripted = ScriptedCluster(nodes=0, shards=0)
+        scripted.send(marks=[mark(1, STAND_IN + 1, connected=True)])
+        cluster = scripted.folds.cluster
+        problems = [Problem(rule, key="", node=None, shard=7, from_ms=1_765_000_000_000, position=START)]
+        _, present = present_advice(cluster, problems, [], (), LostMajorities(0, set()))
+        return [present.text, past_advice(cluster, rule, problems, []).text]
+
+    def test_the_terms_replace_the_votes_that_a_watcher_does_not_see(self) -> None:
+        terms = "Look at the terms of shard 7 around 05:46:40 UTC. They rise while elections fail."
+        self.assertEqual(self.checks("shard-without-leader"), [terms, terms])
+
+    def test_the_check_for_a_loss_of_data_stays(self) -> None:
+        for text in self.checks("two-leaders"):
+            self.assertIn("Check whether a replica of shard 7 lost its data", text)

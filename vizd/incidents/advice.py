@@ -13,7 +13,7 @@ from vizd.incidents.node_advice import LostMajorities, logs_text, node_actions, 
 from vizd.incidents.problem import RULES_BY_NAME, Problem, group_by_rule, nodes_of, shards_of, start_of
 from vizd.incidents.report import iso_time
 from vizd.incidents.sentences import past_kind, problem_clause, with_times
-from vizd.insight.rule import Guidance
+from vizd.insight.rule import Guidance, Rule
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.phrases import MAX_LISTED, Labels
 from vizd.verdicts.reports import Sides
@@ -28,7 +28,7 @@ _AROUND_MS = 30_000
 _TERMS_GUIDANCE = Guidance(
     action="", check="Look at the terms of {shard} around {since}. They rise while elections fail.", event_types="watch"
 )
-"""Replaces the advice to look at Raft events if all nodes are only watched. A watcher sees nothing but the terms."""
+"""Replaces the advice to look at Raft events if all nodes are only watched. A watcher sees terms, but no votes."""
 
 
 def present_advice(
@@ -60,7 +60,7 @@ def present_advice(
     return tuple(without_repeats)[:_MAX_ADVICE]
 
 
-def past_advice(labels: Labels, cause: str, problems: Sequence[Problem], absences: Sequence[Absence]) -> Advice:
+def past_advice(cluster: Cluster, cause: str, problems: Sequence[Problem], absences: Sequence[Absence]) -> Advice:
     """Return where to look for the cause after all problems have ended.
 
     :param cause: the name of a rule.
@@ -68,9 +68,9 @@ def past_advice(labels: Labels, cause: str, problems: Sequence[Problem], absence
     """
     if absences:
         is_network = all(past_kind(absence) == PARTITIONED for absence in absences)
-        return Advice(logs_text(labels, absences, is_network=is_network))
+        return Advice(logs_text(cluster.members.labels, absences, is_network=is_network))
     causes = [problem for problem in problems if problem.rule == cause]
-    return _rule_check(RULES_BY_NAME[cause].advice, causes, labels)
+    return _rule_check(cluster, RULES_BY_NAME[cause], causes)
 
 
 # The advice of rules.
@@ -93,7 +93,7 @@ def _advice_of_rules(cluster: Cluster, problems: Iterable[Problem]) -> _RuleAdvi
         if current:
             actions = advice.against_data_loss if rule.may_lose_data else advice.actions
             actions.append(Advice(_fill_in(rule.advice.action, current, labels)))
-        advice.checks.append(_rule_check(_usable_guidance(cluster, rule.advice), of_rule, labels))
+        advice.checks.append(_rule_check(cluster, rule, of_rule))
     return advice
 
 
@@ -128,12 +128,13 @@ def _is_current(cluster: Cluster, problem: Problem) -> bool:
     return not problem.has_ceased
 
 
-def _usable_guidance(cluster: Cluster, guidance: Guidance) -> Guidance:
+def _usable_guidance(cluster: Cluster, rule: type[Rule]) -> Guidance:
     """Return the guidance of a rule, or a substitute if it refers to events that no node of this cluster sends."""
-    if guidance.event_types != "raft":
-        return guidance
+    # The substitute is about failed elections. It must not replace the check for a loss of data.
+    if rule.advice.event_types != "raft" or rule.may_lose_data:
+        return rule.advice
     are_all_watched = all(cluster.members[node].is_seen_from_outside for node in cluster.statuses.nodes)
-    return _TERMS_GUIDANCE if are_all_watched else guidance
+    return _TERMS_GUIDANCE if are_all_watched else rule.advice
 
 
 def _fill_in(template: str, problems: Sequence[Problem], labels: Labels) -> str:
@@ -141,8 +142,10 @@ def _fill_in(template: str, problems: Sequence[Problem], labels: Labels) -> str:
     return problem_clause(with_times(template, [start_of(problems)]), problems, labels)
 
 
-def _rule_check(guidance: Guidance, problems: Sequence[Problem], labels: Labels) -> Advice:
+def _rule_check(cluster: Cluster, rule: type[Rule], problems: Sequence[Problem]) -> Advice:
     """Return where to look for the cause of some problems of one rule."""
+    labels = cluster.members.labels
+    guidance = _usable_guidance(cluster, rule)
     text = _fill_in(guidance.check, problems, labels)
     if not guidance.event_types:
         return Advice(text)

@@ -226,7 +226,7 @@ def _past_parts(cluster: Cluster, record: Record, cause: Cause) -> _Parts:
         is_notable=text.is_notable,
         has_timed_out=any(absence.has_ended_as(EXPIRED) for absence in record.absences),
     )
-    advice = past_advice(cluster.members.labels, cause.rule, cause.problems, text.absences)
+    advice = past_advice(cluster, cause.rule, cause.problems, text.absences)
     return _Parts(
         cause=cause.rule, text=text, headline=headline, impact=impact, advice=(advice,), measured=record.peaks
     )
