@@ -8,13 +8,15 @@ A watcher sees only that a node claims a shard. A former leader goes on claiming
 counts.
 """
 
+from collections.abc import Mapping
+
 import msgspec
 
 from vizd.verdicts.event import Event
 from vizd.verdicts.event_time import event_time_ms
 from vizd.verdicts.members import Members
 
-__all__ = ["ENDED_PROCESS", "Election", "RaftEvidence", "read_claim", "read_election"]
+__all__ = ["ENDED_PROCESS", "Election", "RaftEvidence", "may_be_reset", "may_have_ended", "read_claim", "read_election"]
 
 _MAX_CANDIDATES = 8
 """A shard keeps at most this many candidates. Raft groups have up to seven replicas."""
@@ -22,6 +24,34 @@ _MAX_EARLIER_CLAIMS = _MAX_CANDIDATES
 """A shard keeps at most this many claims beside the newest one, for the same reason."""
 ENDED_PROCESS = -1
 """Stands for the incarnation of a process that a newer one has replaced. It equals no real incarnation."""
+
+
+def may_have_ended(members: Members, processes: Mapping[int, int | None]) -> bool:
+    """Return whether none of these processes is talking. They may have ended, so their terms prove nothing.
+
+    :param processes: the incarnation of each process, by node.
+    """
+    for node, incarnation in processes.items():
+        if members.is_talking(node) and members.incarnation(node) == incarnation:
+            return False
+    return True
+
+
+def may_be_reset(members: Members, processes: Mapping[int, int | None], reported_ms: int, reporter: int) -> bool:
+    """Return whether the terms of a shard may have started again since some processes reported one.
+
+    :param processes: the incarnation of each process, by node.
+    :param reported_ms: when they reported the term.
+    :param reporter: the node that now contradicts them.
+    """
+    member = members.get(reporter)
+    # A reporter that has started since may belong to a new cluster, unless one of the old processes still runs.
+    if member is not None and member.process_ms > reported_ms:
+        return may_have_ended(members, processes)
+    # Otherwise each of the old processes must be known to be replaced.
+    return all(
+        incarnation is not None and incarnation != members.incarnation(node) for node, incarnation in processes.items()
+    )
 
 
 class Election(msgspec.Struct, array_like=True, frozen=True):
@@ -48,7 +78,7 @@ class Election(msgspec.Struct, array_like=True, frozen=True):
 
     def is_process_absent(self, members: Members) -> bool:
         """Return whether the process that has won or stepped down is not talking, and so may have ended."""
-        return members.may_have_ended({self.node: self.incarnation})
+        return may_have_ended(members, {self.node: self.incarnation})
 
 
 def read_election(event: Event, members: Members, now_ms: int, known: Election | None) -> Election:

@@ -5,7 +5,7 @@ end, ``settle`` has the nodes judged whose evidence has changed.
 """
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 
 from msgspec.structs import replace
 
@@ -162,32 +162,6 @@ class Members:
     def talking_since_ms(self, nodes: Iterable[int]) -> list[int]:
         """Return when each of these nodes last started talking, without those that are not talking now."""
         return [self.evidence[node].stream_ms for node in nodes if self.is_talking(node)]
-
-    def may_have_ended(self, processes: Mapping[int, int | None]) -> bool:
-        """Return whether none of these processes is talking. They may have ended, so their terms prove nothing.
-
-        :param processes: the incarnation of each process, by node.
-        """
-        for node, incarnation in processes.items():
-            if self.is_talking(node) and self.incarnation(node) == incarnation:
-                return False
-        return True
-
-    def may_be_reset(self, processes: Mapping[int, int | None], reported_ms: int, reporter: int) -> bool:
-        """Return whether the terms of a shard may have started again since some processes reported one.
-
-        :param processes: the incarnation of each process, by node.
-        :param reported_ms: when they reported the term.
-        :param reporter: the node that now contradicts them.
-        """
-        member = self.evidence.get(reporter)
-        # A reporter that has started since may belong to a new cluster, unless one of the old processes still runs.
-        if member is not None and member.process_ms > reported_ms:
-            return self.may_have_ended(processes)
-        # Otherwise each of the old processes must be known to be replaced.
-        return all(
-            incarnation is not None and incarnation != self.incarnation(node) for node, incarnation in processes.items()
-        )
 
     def reachability(self, at_ms: int | None = None) -> Reachability:
         """Return who can't reach whom at an instant, by default now. Nodes that have left are omitted."""

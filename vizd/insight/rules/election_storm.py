@@ -11,6 +11,7 @@ from vizd.eventlog.window import Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording
 from vizd.state.rounding import divide_up
 from vizd.verdicts.event import Event
+from vizd.verdicts.leaders import may_have_ended
 from vizd.verdicts.phrases import duration_text
 
 __all__ = ["ElectionStorm"]
@@ -86,7 +87,7 @@ class ElectionStorm(Rule):
         history = self._histories.get(event.shard)
         # A lower term is usually just a late report. But if the reporters of the highest term may have ended, the
         # cluster may have been wiped, and its terms may have started again.
-        if history is None or (term < history.highest_term and members.may_have_ended(history.reporters)):
+        if history is None or (term < history.highest_term and may_have_ended(members, history.reporters)):
             history = _History()
         self._histories.set_newest(event.shard, history)
         if term > history.highest_term:

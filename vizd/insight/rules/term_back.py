@@ -8,6 +8,7 @@ import msgspec
 from vizd.eventlog.window import Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording
 from vizd.verdicts.event import Event
+from vizd.verdicts.leaders import may_be_reset
 from vizd.verdicts.phrases import duration_text
 
 __all__ = ["TermBack"]
@@ -181,7 +182,7 @@ class TermBack(Rule):
         """Return whether the cluster may have been wiped between the newest election and an event."""
         reporters = {node: report.incarnation for node, report in shard.elections.items()}
         reported_ms = min((report.at_ms for report in shard.elections.values()), default=0)
-        return self.cluster.members.may_be_reset(reporters, reported_ms, event.node)
+        return may_be_reset(self.cluster.members, reporters, reported_ms, event.node)
 
     def _is_long_ago(self, report: _Report) -> bool:
         """Return whether a report is at least ``late_s`` old, so that earlier events should have arrived by now."""

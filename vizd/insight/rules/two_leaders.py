@@ -8,6 +8,7 @@ import msgspec
 from vizd.eventlog.window import Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Wording
 from vizd.verdicts.event import Event
+from vizd.verdicts.leaders import may_be_reset
 from vizd.verdicts.phrases import duration_text
 
 __all__ = ["TwoLeaders"]
@@ -90,7 +91,7 @@ class TwoLeaders(Rule):
             self._add_election(event, elections)
         elif first.leader == event.data["node"]:
             self._add_reporter(first, event.node)
-        elif self.cluster.members.may_be_reset(first.reporters, first.at_ms, event.node):
+        elif may_be_reset(self.cluster.members, first.reporters, first.at_ms, event.node):
             # A cluster that was wiped goes through the same terms again.
             self._add_election(event, elections)
         # A restated election is ignored, because it is old and could be from before a wipe.
