@@ -13,7 +13,7 @@ from vizd.monitoring.metric_definitions import METRICS
 from vizd.schema import daemon_stats
 from vizd.schema.messages import schema_of
 from vizd.schema.schema import Schema
-from vizd.verdicts.phrases import Labels
+from vizd.verdicts.labels import Labels
 
 __all__ = ["TABLES", "markdown"]
 

@@ -15,6 +15,6 @@
 earlier, and ``answers`` reads the present and the past. ``keyframe`` saves the state for a restart. If that is lost,
 ``rebuild`` makes the incidents from the findings.
 
-Sentences are made from templates such as ``{node} [is|are] back``. ``vizd.verdicts.phrases`` fills in the subject, and
+Sentences are made from templates such as ``{node} [is|are] back``. ``vizd.verdicts.labels`` fills in the subject, and
 chooses the form for one subject or for several.
 """

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from vizd.incidents.incident import Change
 from vizd.incidents.record import Measured
 from vizd.verdicts.cluster import Cluster
-from vizd.verdicts.phrases import Labels
+from vizd.verdicts.labels import Labels
 
 __all__ = [
     "ELECTIONS",

@@ -15,8 +15,9 @@ from vizd.incidents.incident import Advice
 from vizd.incidents.problem import CAUSES, RULES_BY_NAME
 from vizd.incidents.sentences import with_times
 from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.labels import Labels
 from vizd.verdicts.members import GONE
-from vizd.verdicts.phrases import MAX_LISTED, Labels, all_of, inflected, joined, shard_count
+from vizd.verdicts.phrases import MAX_LISTED, all_of, inflected, joined, shard_count
 from vizd.verdicts.reports import Sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 

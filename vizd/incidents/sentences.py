@@ -11,7 +11,8 @@ from itertools import pairwise
 from vizd.eventlog.window import CLOSED, SILENT
 from vizd.incidents.absence import BACK, NEW_PROCESS, SUSPECTED, Absence
 from vizd.incidents.problem import Problem, nodes_of, shards_of
-from vizd.verdicts.phrases import Labels, inflected, joined, shards_text
+from vizd.verdicts.labels import Labels
+from vizd.verdicts.phrases import inflected, joined, shards_text
 from vizd.verdicts.reports import Link, Sides, find_sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 

@@ -15,7 +15,8 @@ from vizd.incidents.record import Record
 from vizd.incidents.sentences import problem_clause
 from vizd.incidents.spans import overlap
 from vizd.insight.cases import LAPSED, OVER
-from vizd.verdicts.phrases import Labels, shards_text
+from vizd.verdicts.labels import Labels
+from vizd.verdicts.phrases import shards_text
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
 __all__ = ["MAX_STEPS", "steps_of"]

@@ -20,8 +20,9 @@ from vizd.insight.finding import SEVERITIES
 from vizd.state.rounding import round_down
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.disks import IDLE, QUIET
+from vizd.verdicts.labels import Labels
 from vizd.verdicts.members import SEEN, VOUCHED
-from vizd.verdicts.phrases import Labels, all_of, duration_text, inflected
+from vizd.verdicts.phrases import all_of, duration_text, inflected
 from vizd.verdicts.status import LEFT, TALKING, UNOPENED_REASONS, UP, NodeStatus, ShardStatus, Statuses, SubjectStatus
 
 __all__ = ["summarize", "summarize_stored"]

@@ -18,7 +18,8 @@ from vizd.incidents.record import Record
 from vizd.incidents.sentences import absence_clause, past_kind, problem_clause, sides_of
 from vizd.insight.rule import Rule
 from vizd.verdicts.cluster import Cluster
-from vizd.verdicts.phrases import Labels, duration_text, inflected, shard_count
+from vizd.verdicts.labels import Labels
+from vizd.verdicts.phrases import duration_text, inflected, shard_count
 from vizd.verdicts.reports import Link, Sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNOPENED_REASONS, UNREACHABLE
 

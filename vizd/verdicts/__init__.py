@@ -10,6 +10,7 @@ judged, in this order:
   and ``client_writes``. ``quorum`` counts the replicas of a shard. ``shard_verdict``, ``shard_writes`` and
   ``shard_risk`` judge the shards.
 - ``status`` stores the verdicts and their history.
+- ``labels`` names the nodes in sentences, and ``phrases`` has other parts of sentences.
 
 ``docs/reference/verdicts.md`` has the tables of all verdicts, and the reasons for them.
 """

@@ -12,9 +12,9 @@ from msgspec.structs import replace
 from vizd.eventlog.window import CLOSED, SILENT, PublisherId
 from vizd.verdicts.absent_nodes import AbsentNodes
 from vizd.verdicts.event import NEVER_MS, LogTime
+from vizd.verdicts.labels import Labels
 from vizd.verdicts.node_evidence import FormerMember, Member
 from vizd.verdicts.node_verdict import NodeJudge
-from vizd.verdicts.phrases import Labels
 from vizd.verdicts.reports import Reachability, Reports, find_reachability
 from vizd.verdicts.status import DEAD, LEFT, TALKING, UP, NodeStatus, Statuses
 

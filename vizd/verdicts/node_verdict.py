@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from vizd.eventlog.window import CLOSED, FORGOTTEN
 from vizd.verdicts.event import LogTime
+from vizd.verdicts.labels import Labels
 from vizd.verdicts.node_evidence import Member
-from vizd.verdicts.phrases import Labels
 from vizd.verdicts.reports import CONFIRMED, Reports, find_isolated
 from vizd.verdicts.status import (
     DEAD,
