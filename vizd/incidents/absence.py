@@ -14,7 +14,7 @@ import msgspec
 
 from vizd.eventlog.window import CLOSED, Position
 from vizd.incidents.spans import Span
-from vizd.verdicts.reports import Link
+from vizd.verdicts.partitions import Link
 from vizd.verdicts.status import (
     PARTITIONED,
 )

@@ -22,7 +22,8 @@ from vizd.incidents.absence import (
 from vizd.incidents.handovers import Handover, Handovers
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.members import GONE, Members
-from vizd.verdicts.reports import CONFIRMED, Link, Report
+from vizd.verdicts.partitions import Link
+from vizd.verdicts.reports import CONFIRMED, Report
 from vizd.verdicts.status import (
     DEAD,
     FORGOTTEN,

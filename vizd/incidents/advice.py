@@ -16,8 +16,8 @@ from vizd.incidents.sentences import past_kind, problem_clause, with_times
 from vizd.insight.rule import Guidance, Rule
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.labels import Labels
+from vizd.verdicts.partitions import Sides
 from vizd.verdicts.phrases import MAX_LISTED
-from vizd.verdicts.reports import Sides
 from vizd.verdicts.status import LEFT, PARTITIONED
 
 __all__ = ["past_advice", "present_advice"]

@@ -12,8 +12,8 @@ from vizd.incidents.affected import AffectedShards, risk_clause
 from vizd.incidents.incident import Effect
 from vizd.incidents.problem import Problem
 from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.partitions import Sides
 from vizd.verdicts.phrases import MAX_LISTED, shard_count, shards_text
-from vizd.verdicts.reports import Sides
 from vizd.verdicts.status import UNREACHABLE
 
 __all__ = ["MAX_NUMBERS", "effects_of"]

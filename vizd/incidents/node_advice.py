@@ -17,8 +17,8 @@ from vizd.incidents.sentences import with_times
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.labels import Labels
 from vizd.verdicts.members import GONE
+from vizd.verdicts.partitions import Sides
 from vizd.verdicts.phrases import MAX_LISTED, all_of, inflected, joined, shard_count
-from vizd.verdicts.reports import Sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
 __all__ = ["LostMajorities", "logs_text", "lost_majorities", "node_actions", "node_checks"]

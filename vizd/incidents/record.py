@@ -14,7 +14,7 @@ from vizd.incidents.incident import Step
 from vizd.incidents.problem import CRITICAL, Problem, worst
 from vizd.incidents.spans import Span, Stopwatch, join_spans, overlap
 from vizd.insight.finding import SEVERITIES
-from vizd.verdicts.reports import Link
+from vizd.verdicts.partitions import Link
 
 __all__ = ["Measured", "Record"]
 

@@ -12,8 +12,8 @@ from vizd.eventlog.window import CLOSED, SILENT
 from vizd.incidents.absence import BACK, NEW_PROCESS, SUSPECTED, Absence
 from vizd.incidents.problem import Problem, nodes_of, shards_of
 from vizd.verdicts.labels import Labels
+from vizd.verdicts.partitions import Link, Sides, find_sides
 from vizd.verdicts.phrases import inflected, joined, shards_text
-from vizd.verdicts.reports import Link, Sides, find_sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
 __all__ = ["absence_clause", "past_kind", "problem_clause", "sides_of", "with_times"]

@@ -19,8 +19,8 @@ from vizd.incidents.sentences import absence_clause, past_kind, problem_clause, 
 from vizd.insight.rule import Rule
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.labels import Labels
+from vizd.verdicts.partitions import Link, Sides
 from vizd.verdicts.phrases import duration_text, inflected, shard_count
-from vizd.verdicts.reports import Link, Sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNOPENED_REASONS, UNREACHABLE
 
 __all__ = ["Text", "past_text", "present_text", "recovery_text"]

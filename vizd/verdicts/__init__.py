@@ -5,7 +5,7 @@ judged, in this order:
 
 - ``members`` keeps the evidence about nodes, which comes from ``stream_marks``, ``swim_events``, ``watch_events`` and
   ``node_timeouts``. ``node_verdict`` and ``absent_nodes`` judge the nodes, and ``daemon_load`` whether the daemon keeps
-  up with them.
+  up with them. ``reports`` stores which nodes can't reach each other, and ``partitions`` finds the sides.
 - ``shards`` keeps the evidence about shards, with the help of ``leaders``, ``replicas``, ``replica_fsyncs``, ``disks``
   and ``client_writes``. ``quorum`` counts the replicas of a shard. ``shard_verdict``, ``shard_writes`` and
   ``shard_risk`` judge the shards.

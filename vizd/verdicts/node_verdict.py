@@ -13,7 +13,8 @@ from vizd.eventlog.window import CLOSED, FORGOTTEN
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.labels import Labels
 from vizd.verdicts.node_evidence import Member
-from vizd.verdicts.reports import CONFIRMED, Reports, find_isolated
+from vizd.verdicts.partitions import find_isolated
+from vizd.verdicts.reports import CONFIRMED, Reports
 from vizd.verdicts.status import (
     DEAD,
     ENDED,
