@@ -3,13 +3,11 @@
 These counters are the best evidence of what users notice, so they outrank a node's claim to lead a shard. They do not
 say to which shards the writes went.
 
-A watcher reads the counters and publishes them as Requests events. In this module, a *report* is the content of one
-such event, and has nothing to do with Swim. A report with unsuccessful writes starts a series of ``Failures``. A node
-is *failing* if such a series lasts for several seconds.
+A watcher reads the counters and publishes them as Requests events. In this module, a *report* is the ``WriteReport``
+of one such event. A node is *failing* if its reports form a lasting series of ``write_failures``.
 """
 
 from collections.abc import Iterable
-from itertools import pairwise
 
 import msgspec
 from msgspec.structs import replace
@@ -18,119 +16,19 @@ from vizd.eventlog.window import INTERRUPTED
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.members import GONE, Members
 from vizd.verdicts.status import TALKING
+from vizd.verdicts.write_failures import MAX_REPORTS, NOT_LEADER, RECOVERED_MS, Failures, WriteReport, continue_series
 
-__all__ = ["FAILED", "NOT_LEADER", "UNANSWERED", "ClientWrites", "Failures", "NodeWrites", "has_operations"]
+__all__ = ["ClientWrites", "NodeWrites", "has_operations"]
 
-# The outcomes of a write that has not succeeded.
-FAILED = "failed"
-UNANSWERED = "unanswered"
-NOT_LEADER = "not-leader"
-
-_FAILING_PERCENT = 10
-"""A series starts only if at least this share of the writes fails. The limit is low because a client sends nothing
-while it waits for a timeout: in a recording, only 20 % of the writes failed while half of the shards took none."""
-_STRAY_FAILURE_RATIO = 100
-"""The failures in a report are stray ones if it has more than this many successes for each of them."""
-_MIN_REPORTS = 3
-"""A series counts as lasting only with this many reports of failures, however far apart they are."""
-_MIN_DURATION_MS = 5_000
-"""A series counts as lasting only after this time. An ordinary election can cause a shorter one."""
-_RECOVERED_MS = 7_000
-"""A series ends after only successes for this time. A client with a timeout of 5 s would have failed again by then."""
-_MIN_RECOVERED_MS = 3_000
-"""A series whose failures have followed each other closely ends sooner, but not before this time."""
 _MOVED_MS = 12_000
-"""A series also ends if the node has no write for this time, while others have. Timeouts of 10 s are usual."""
+"""A series of failures ends if the node has no write for this time, while others have. Timeouts of 10 s are usual."""
 _IDLE_MS = 60_000
 """Replaces ``_MOVED_MS`` if no other node has successful writes, because then the clients may not have moved on."""
-_KEPT_MS = 20_000
-"""A series keeps its reports for this time. The share of unsuccessful writes is computed from them."""
-_MAX_REPORTS = 40
-"""At most this many reports are kept beside the newest. A watcher, which sends one a second, stays below that."""
 _SETTLING_MS = 3_000
 """The answer "not leader" is judged after this time. By then the other nodes have reported the repeated request, and
 the node has reported a shard that the request has opened."""
 _SERVED_MS = 2 * _SETTLING_MS
 """Successes of other nodes in a period of this length may be the repeated requests. The answer is in its middle."""
-
-
-class _Report(msgspec.Struct, array_like=True, frozen=True):
-    """The numbers of writes in one Requests event, by outcome. ``at_ms`` is when the event reached the log."""
-
-    at_ms: int
-    succeeded: int
-    failed: int
-    unanswered: int
-    not_leader: int
-
-    @property
-    def unsuccessful(self) -> int:
-        """The number of writes that have not succeeded."""
-        return self.failed + self.unanswered + self.not_leader
-
-
-class Failures(msgspec.Struct, array_like=True, frozen=True):
-    """A series of reports with failed writes.
-
-    :ivar since_ms: the time of the first report with failures.
-    :ivar last_ms: the time of the last report with failures.
-    :ivar count: the number of reports with failures.
-    :ivar succeeding_ms: since when writes have only succeeded; ``None`` if none has since the last failure.
-    :ivar reports: the reports of the last ``_KEPT_MS``, also those without failures. Their ``not_leader`` counts only
-        the writes that no other node can have served.
-    """
-
-    since_ms: int
-    last_ms: int
-    count: int = 0
-    succeeding_ms: int | None = None
-    reports: tuple[_Report, ...] = ()
-
-    @property
-    def duration_ms(self) -> int:
-        """The time from the first failure to the last one."""
-        return self.last_ms - self.since_ms
-
-    @property
-    def percent(self) -> int:
-        """The share of the writes in ``reports`` that have not succeeded."""
-        return self._percent_of(sum(report.unsuccessful for report in self.reports))
-
-    @property
-    def outcome(self) -> str:
-        """The most common outcome of the unsuccessful writes: ``FAILED``, ``UNANSWERED`` or ``NOT_LEADER``."""
-        counts = self._count_outcomes()
-        return max(counts, key=lambda outcome: counts[outcome])
-
-    @property
-    def outcome_percent(self) -> int:
-        """The share of the writes in ``reports`` that had this ``outcome``."""
-        return self._percent_of(max(self._count_outcomes().values()))
-
-    def _percent_of(self, write_count: int) -> int:
-        total = sum(report.unsuccessful + report.succeeded for report in self.reports)
-        return 100 * write_count // max(1, total)
-
-    def _count_outcomes(self) -> dict[str, int]:
-        return {
-            FAILED: sum(report.failed for report in self.reports),
-            UNANSWERED: sum(report.unanswered for report in self.reports),
-            NOT_LEADER: sum(report.not_leader for report in self.reports),
-        }
-
-    @property
-    def recovery_ms(self) -> int:
-        """For how long writes must succeed to end the series: twice its longest pause, within fixed limits."""
-        times_ms = [report.at_ms for report in self.reports if report.unsuccessful]
-        if not self.is_lasting or len(times_ms) < _MIN_REPORTS:
-            return _RECOVERED_MS
-        longest_ms = max(later_ms - earlier_ms for earlier_ms, later_ms in pairwise(times_ms))
-        return min(max(_MIN_RECOVERED_MS, 2 * longest_ms), _RECOVERED_MS)
-
-    @property
-    def is_lasting(self) -> bool:
-        """Whether the series is too long for an election, and has more than a few stray failures."""
-        return self.count >= _MIN_REPORTS and self.duration_ms >= _MIN_DURATION_MS
 
 
 class NodeWrites(msgspec.Struct, array_like=True):
@@ -142,8 +40,8 @@ class NodeWrites(msgspec.Struct, array_like=True):
     :ivar failures: the current series; ``None`` if there is none.
     """
 
-    recent: tuple[_Report, ...] = ()
-    waiting: tuple[_Report, ...] = ()
+    recent: tuple[WriteReport, ...] = ()
+    waiting: tuple[WriteReport, ...] = ()
     changed_ms: int = 0
     failures: Failures | None = None
 
@@ -173,7 +71,7 @@ class ClientWrites:
         """Store the report in a Requests event, if its node is talking and the event counts writes separately."""
         if not self._members.is_talking(event.subject_node) or not has_operations(event):
             return
-        report = _Report(
+        report = WriteReport(
             at_ms=self._time.now_ms,
             succeeded=event.data["writes_succeeded"],
             failed=event.data["writes_failed"],
@@ -181,8 +79,8 @@ class ClientWrites:
             not_leader=event.data["writes_not_leader"],
         )
         writes = self._nodes.setdefault(event.subject_node, NodeWrites())
-        writes.recent = (*writes.recent[-_MAX_REPORTS:], report)
-        writes.waiting = (*writes.waiting[-_MAX_REPORTS:], report)
+        writes.recent = (*writes.recent[-MAX_REPORTS:], report)
+        writes.waiting = (*writes.waiting[-MAX_REPORTS:], report)
 
     def process_role_change(self, node: int) -> None:
         """Process that a node has opened a shard, or has started or ceased to lead one."""
@@ -256,7 +154,7 @@ class ClientWrites:
                 break
             writes.waiting = writes.waiting[1:]
             unserved = _count_unserved(writes, report, served_by_others)
-            writes.failures = _continue_series(writes.failures, replace(report, not_leader=unserved))
+            writes.failures = continue_series(writes.failures, replace(report, not_leader=unserved))
             if writes.failures is None and node in self.failing:
                 self.recovered.add(node)
 
@@ -269,7 +167,7 @@ class ClientWrites:
             limit_ms = _IDLE_MS
         elif failures.outcome == NOT_LEADER:
             # The answer "not leader" comes at once, so no client is still waiting for a timeout.
-            limit_ms = _RECOVERED_MS
+            limit_ms = RECOVERED_MS
         else:
             limit_ms = _MOVED_MS
         idle_since_ms = max(failures.reports[-1].at_ms, self._time.listening_ms)
@@ -298,7 +196,7 @@ def has_operations(event: Event) -> bool:
     return all(data[outcome] == data[f"writes_{outcome}"] + data[f"reads_{outcome}"] for outcome in outcomes)
 
 
-def _count_unserved(writes: NodeWrites, report: _Report, served_by_others: int | None) -> int:
+def _count_unserved(writes: NodeWrites, report: WriteReport, served_by_others: int | None) -> int:
     """Return how many of the answers "not leader" in a report count as failures.
 
     A client that gets this answer asks the leader instead. So a write has failed only if no other node can have served
@@ -314,43 +212,3 @@ def _count_unserved(writes: NodeWrites, report: _Report, served_by_others: int |
     if writes.changed_ms >= report.at_ms - _SETTLING_MS:
         return 0
     return max(0, report.not_leader - served_by_others)
-
-
-def _continue_series(failures: Failures | None, report: _Report) -> Failures | None:
-    """Return a series of failures after the next report; ``None`` if there is none, or it has ended."""
-    # A report without writes shows nothing.
-    if not report.unsuccessful and not report.succeeded:
-        return failures
-    if failures is None:
-        if not report.unsuccessful:
-            return None
-        failures = Failures(since_ms=report.at_ms, last_ms=report.at_ms)
-    continued = _with_report(failures, report)
-    return None if _has_ended(continued, was_lasting=failures.is_lasting) else continued
-
-
-def _with_report(failures: Failures, report: _Report) -> Failures:
-    """Return a series with one more report, and without those that are too old."""
-    kept = [earlier for earlier in failures.reports[-_MAX_REPORTS:] if report.at_ms - earlier.at_ms < _KEPT_MS]
-    reports = (*kept, report)
-    if report.unsuccessful:
-        return replace(failures, reports=reports, last_ms=report.at_ms, count=failures.count + 1, succeeding_ms=None)
-    if failures.succeeding_ms is None:
-        return replace(failures, reports=reports, succeeding_ms=report.at_ms)
-    return replace(failures, reports=reports)
-
-
-def _has_ended(failures: Failures, *, was_lasting: bool) -> bool:
-    """Return whether the newest report of a series ends it.
-
-    :param was_lasting: ``Failures.is_lasting`` before that report.
-    """
-    report = failures.reports[-1]
-    if failures.succeeding_ms is not None and report.at_ms - failures.succeeding_ms >= failures.recovery_ms:
-        return True
-    if report.unsuccessful and not was_lasting:
-        # Stray failures must not prolong a series that a short burst has started.
-        are_stray = _STRAY_FAILURE_RATIO * report.unsuccessful < report.succeeded
-        return are_stray or failures.percent < _FAILING_PERCENT
-    # Half the limit, so that a series does not end and start again and again at a share near it.
-    return failures.percent < _FAILING_PERCENT // 2

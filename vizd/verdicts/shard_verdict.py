@@ -9,7 +9,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from vizd.eventlog.window import Position
-from vizd.verdicts.client_writes import NOT_LEADER, ClientWrites
+from vizd.verdicts.client_writes import ClientWrites
 from vizd.verdicts.disks import Disks
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.leaders import Election
@@ -19,6 +19,7 @@ from vizd.verdicts.shard_evidence import Shard
 from vizd.verdicts.shard_risk import RiskJudge
 from vizd.verdicts.shard_writes import Writes, WritesJudge, majority_lost_ms
 from vizd.verdicts.status import WRITES_REASONS, ShardStatus, Statuses
+from vizd.verdicts.write_failures import NOT_LEADER
 
 __all__ = ["ShardJudge"]
 

@@ -7,9 +7,10 @@ from typing import Literal, NamedTuple
 
 from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wording, after_s
 from vizd.state.rounding import round_down
-from vizd.verdicts.client_writes import FAILED, NOT_LEADER, UNANSWERED, Failures, has_operations
+from vizd.verdicts.client_writes import has_operations
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
+from vizd.verdicts.write_failures import FAILED, NOT_LEADER, UNANSWERED, Failures
 
 __all__ = ["WritesFailing", "RequestsFailing"]
 
@@ -109,7 +110,8 @@ class _Shares:
 class WritesFailing(Rule):
     """Many writes to a node fail.
 
-    ``verdicts.client_writes`` finds these nodes, and defines the figures that ``opens_when`` and ``closes_when`` quote.
+    ``verdicts.client_writes`` finds these nodes. It and ``verdicts.write_failures`` define the figures that
+    ``opens_when`` and ``closes_when`` quote.
     The rule itself only waits until the failures have lasted for ``for_s``.
     """
 
