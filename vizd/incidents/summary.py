@@ -299,7 +299,7 @@ def _doubt_clauses(statuses: Statuses) -> Iterator[str]:
 
 def _quiet_clauses(cluster: Cluster) -> Iterator[str]:
     """Yield that nodes which used to write steadily have stopped, if no failure explains it."""
-    disks = cluster.shards.disks
+    disks = cluster.shards.disks.evidence
     paused = {node: disk for node, disk in disks.items() if disk.pause in (QUIET, IDLE)}
     if not paused:
         return

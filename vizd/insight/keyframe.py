@@ -169,7 +169,7 @@ def _evidence_contents(cluster: Cluster) -> Iterator[_Rows]:
     tables: dict[str, Iterable[Any]] = {
         "members": cluster.members.rows(),
         "former": list(cluster.members.former.items()),
-        "disks": [(node, copy(disk)) for node, disk in cluster.shards.disks.items()],
+        "disks": [(node, copy(disk)) for node, disk in cluster.shards.disks.evidence.items()],
         "client_writes": cluster.client_writes.rows(),
         "reports": reports,
         "ended_reports": ended_reports,

@@ -75,7 +75,7 @@ class ReplicaFsyncs:
         opened = []
         overdue = []
         for node, replica in group.replicas.items():
-            if node == leader or node not in self._disks or not members.is_up(node):
+            if node == leader or node not in self._disks.evidence or not members.is_up(node):
                 continue
             if not self._disks.can_compare(leader, node):
                 continue

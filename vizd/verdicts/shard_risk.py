@@ -142,7 +142,7 @@ class RiskJudge:
         now_ms = self._time.now_ms
         failing = self._client_writes.failing
         causes_ms = [quorum.away_ms]
-        causes_ms += [self._disks[node].fsync_ms for node in quorum.stalled if self._disks.has_stopped(node)]
+        causes_ms += [self._disks.evidence[node].fsync_ms for node in quorum.stalled if self._disks.has_stopped(node)]
         causes_ms += [failing[node].since_ms for node in quorum.voters if node in failing]
         recent_ms = [cause_ms for cause_ms in causes_ms if now_ms - cause_ms < _RECENT_CAUSE_MS]
         return max(recent_ms, default=now_ms)

@@ -208,7 +208,8 @@ class WritesJudge:
             return True
         # The first period does not count: after a freeze, a node first reports fsyncs from before the freeze.
         from_ms = recovery.since_ms + _COUNTING_MS
-        storing = [node for node in quorum.voters if node in self._disks and self._disks[node].fsync_ms >= from_ms]
+        disks = self._disks.evidence
+        storing = [node for node in quorum.voters if node in disks and disks[node].fsync_ms >= from_ms]
         return quorum.is_majority(storing)
 
     # Without a leader.

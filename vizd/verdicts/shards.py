@@ -17,6 +17,7 @@ from vizd.state.snapshots import CopiedDict
 from vizd.state.timeline.fold import Timeline
 from vizd.verdicts.client_writes import ClientWrites
 from vizd.verdicts.departures import Departures, last_reports_s
+from vizd.verdicts.disk_pauses import PauseJudge
 from vizd.verdicts.disks import Disks, NodeFsyncs
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.event_time import event_time_ms
@@ -66,7 +67,7 @@ class Shards:
         :param election_ms: a shard that has had no leader for this time takes no writes.
         """
         self.evidence: CopiedDict[int, Shard] = CopiedDict(tuple[int, Shard])
-        self.disks = Disks(time, statuses, members, timeline)
+        self.disks = Disks(time, members)
         self.quorums = Quorums(members, self.disks, replication_factor)
         self._time = time
         self._statuses = statuses
@@ -96,6 +97,7 @@ class Shards:
             index=self._index,
             to_judge=self._to_judge,
         )
+        self._pause_judge = PauseJudge(time, statuses, members, self.disks, timeline)
         self._departures = Departures(time, statuses, members)
 
     @property
@@ -391,7 +393,7 @@ class Shards:
     def _process_second(self) -> None:
         # In an oversized group, time alone can show which replica was replaced.
         self._to_judge |= self._index.oversized
-        for node in self.disks.judge_pauses(self._fsyncs.peers):
+        for node in self._pause_judge.judge_pauses(self._fsyncs.peers):
             self.reconsider_node(node)
         if self._is_new_interval(_REFRESH_S):
             self._refresh_watched()
@@ -429,7 +431,7 @@ class Shards:
     def restore(self, evidence: Iterable[tuple[int, Shard]], disks: Iterable[tuple[int, NodeFsyncs]]) -> None:
         """Restore the shards from a keyframe, after the members."""
         self.evidence.update(evidence)
-        self.disks.update(disks)
+        self.disks.evidence.update(disks)
         for number, shard in self.evidence.items():
             self._index.place(number, shard)
         self._update_usual_size()

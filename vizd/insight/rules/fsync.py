@@ -58,7 +58,7 @@ class FsyncStopped(NodeRule):
     def process_second(self) -> None:
         cluster = self.cluster
         do_others_write = bool(cluster.shards.disks.writing_nodes())
-        for node, disk in cluster.shards.disks.items():
+        for node, disk in cluster.shards.disks.evidence.items():
             subject = {"node": node}
             if self._has_stopped(node, do_others_write=do_others_write):
                 detail = f"{cluster.node_text(node)} reports no fsyncs, while other nodes do."
