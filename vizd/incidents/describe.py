@@ -23,7 +23,7 @@ from vizd.incidents.steps import steps_of
 from vizd.incidents.titles import Text, past_text, present_text, recovery_text
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.labels import Labels
-from vizd.verdicts.shard_writes import MAX_RECOVERY_MS
+from vizd.verdicts.shard_recovery import MAX_RECOVERY_MS
 from vizd.verdicts.status import LEFT, PARTITIONED
 
 __all__ = ["describe"]

@@ -11,7 +11,8 @@ from vizd.verdicts.event import LogTime
 from vizd.verdicts.members import Members
 from vizd.verdicts.quorum import Quorum
 from vizd.verdicts.shard_evidence import Shard
-from vizd.verdicts.shard_writes import MAX_RECOVERY_MS, WRITING_CHECK_MS, writing_replicas
+from vizd.verdicts.shard_recovery import MAX_RECOVERY_MS
+from vizd.verdicts.shard_writes import WRITING_CHECK_MS, writing_replicas
 from vizd.verdicts.status import UNOPENED_REASONS, WRITES_REASONS, ShardStatus
 
 __all__ = ["RiskJudge"]

@@ -1,10 +1,8 @@
 """The status of one shard: who leads it, whether it takes writes, and whether it is at risk if that is not known.
 
-Each of the three answers builds on the one before. This module finds the leader, and asks ``shard_writes`` and
-``shard_risk`` for the other two. ``docs/reference/verdicts.md`` has the tables of verdicts, and the reasons for them.
+Each of the three answers builds on the one before. They come from ``shard_leader``, ``shard_writes`` and
+``shard_risk``. ``docs/reference/verdicts.md`` has the tables of verdicts, and the reasons for them.
 """
-
-from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -12,29 +10,15 @@ from vizd.eventlog.window import Position
 from vizd.verdicts.client_writes import ClientWrites
 from vizd.verdicts.disks import Disks
 from vizd.verdicts.event import LogTime
-from vizd.verdicts.leaders import Election
-from vizd.verdicts.members import GONE, VOUCHED, Members
-from vizd.verdicts.quorum import Quorum, Quorums
+from vizd.verdicts.members import Members
+from vizd.verdicts.quorum import Quorums
 from vizd.verdicts.shard_evidence import Shard
+from vizd.verdicts.shard_leader import LeaderJudge
 from vizd.verdicts.shard_risk import RiskJudge
-from vizd.verdicts.shard_writes import Writes, WritesJudge, majority_lost_ms
+from vizd.verdicts.shard_writes import WritesJudge, majority_lost_ms
 from vizd.verdicts.status import WRITES_REASONS, ShardStatus, Statuses
-from vizd.verdicts.write_failures import NOT_LEADER
 
 __all__ = ["ShardJudge"]
-
-_UNKNOWN_LEADER_REASONS = ("restarted", "disconnected", "unreported")
-"""The only reasons that the API has for the state ``unknown``. Any other becomes ``disconnected``."""
-
-
-class _LeaderStatus(NamedTuple):
-    """The fields of ``ShardStatus`` about the leader. ``_add_history`` sets ``last_leader`` and ``since_ms``."""
-
-    state: str
-    reason: str
-    leader: int | None = None
-    last_leader: int | None = None
-    since_ms: int = 0
 
 
 class ShardJudge:
@@ -56,9 +40,9 @@ class ShardJudge:
         self._time = time
         self._statuses = statuses
         self._members = members
-        self._client_writes = client_writes
         self._quorums = quorums
-        self._writes_judge = WritesJudge(time, statuses, members, disks, election_ms)
+        self._leader_judge = LeaderJudge(time, statuses, members)
+        self._writes_judge = WritesJudge(time, statuses, members, client_writes, disks, election_ms)
         self._risk_judge = RiskJudge(time, members, client_writes, disks)
 
     def clear_caches(self) -> None:
@@ -84,12 +68,13 @@ class ShardJudge:
         if shard.group.forgotten:
             self._drop_removed_replicas(shard)
         quorum = self._quorums.of(shard)
-        leader_status = self._judge_leadership(shard, election, quorum)
-        writes = self._judge_writes(shard, quorum, leader_status, before)
+        leader_state = self._leader_judge.judge_leader(shard, quorum)
+        has_outage = self._risk_judge.has_outage(shard)
+        writes = self._writes_judge.judge_writes(shard, quorum, leader_state, before, has_outage=has_outage)
         # An election that does not come is evidence that there is no leader.
         if writes.reason == "no-leader":
-            leader_status = leader_status._replace(state="none")
-        leader_status = self._add_history(leader_status, election, before, is_new_election=is_new_election)
+            leader_state = leader_state._replace(state="none")
+        leader_status = self._leader_judge.with_history(leader_state, election, before, is_new_election=is_new_election)
         is_at_risk = self._risk_judge.judge_risk(shard, quorum, leader_status.leader, writes.reason)
 
         term = election.term if election else None
@@ -124,118 +109,7 @@ class ShardJudge:
             group.size = len(group.replicas)
             group.forgotten = 0
 
-    # The leader.
-
-    def is_led(self, shard: Shard) -> bool:
-        """Return whether the winner of the last election still leads a shard."""
-        return self._after_election(shard.leadership.election).leader is not None
-
-    def _after_election(self, election: Election | None) -> _LeaderStatus:
-        """Return what has become of the node of the last election. The first case that applies decides."""
-        if election is None:
-            return _LeaderStatus("unknown", "unreported")
-        members = self._members
-        node = election.node
-        member = members.get(node)
-        # An election that was reported before its node published has no incarnation, and can't show a restart.
-        if member is not None and election.incarnation not in (None, member.incarnation):
-            return _LeaderStatus("unknown", "restarted")
-        if election.is_step_down:
-            return _LeaderStatus("none", "stepped-down")
-        if members.is_talking(node) or members.liveness(node) == VOUCHED:
-            return _LeaderStatus("led", "elected", leader=node)
-        if member is None or member.has_left:
-            return _LeaderStatus("none", "left")
-        status = self._statuses.nodes.get(node)
-        if status is not None and status.state == "dead":
-            return _LeaderStatus("none", "dead")
-        if members.liveness(node) == GONE:
-            return _LeaderStatus("none", "disconnected")
-        return _LeaderStatus("unknown", "disconnected")
-
-    def _judge_leadership(self, shard: Shard, election: Election | None, quorum: Quorum) -> _LeaderStatus:
-        """Return who leads a shard, or why no leader is known. If it has a leader, also forget its candidates."""
-        leader_status = self._after_election(election)
-        if leader_status.leader is not None:
-            # Votes are evidence of a lost leader only until there is one again.
-            shard.leadership.candidates = frozenset()
-            return leader_status
-        # The loss of the last leader proves that the shard has none only if the daemon would see the next election.
-        has_lost_leader = leader_status.state == "none" or bool(shard.leadership.candidates)
-        if has_lost_leader and not quorum.may_have_unseen_leader:
-            return leader_status._replace(state="none")
-        if leader_status.reason in _UNKNOWN_LEADER_REASONS:
-            return _LeaderStatus("unknown", leader_status.reason)
-        return _LeaderStatus("unknown", "disconnected")
-
-    def _add_history(
-        self,
-        leader_status: _LeaderStatus,
-        election: Election | None,
-        before: ShardStatus | None,
-        *,
-        is_new_election: bool,
-    ) -> _LeaderStatus:
-        """Return ``leader_status`` with the time since which it holds, and with the node that led before."""
-        leader = leader_status.leader
-        is_unchanged = before is not None and before.state == leader_status.state and before.leader == leader
-        # A leader that is elected again has led all the time.
-        if before is not None and is_unchanged and leader is not None:
-            return leader_status._replace(
-                reason=before.reason, last_leader=before.last_leader, since_ms=before.since_ms
-            )
-
-        # An election can be reported late, but a state does not start before the previous one.
-        earliest_ms = before.since_ms if before else 0
-        if election is not None and is_new_election:
-            since_ms = max(election.at_ms, earliest_ms)
-        elif is_unchanged:
-            since_ms = earliest_ms
-        else:
-            since_ms = max(self._time.now_ms, earliest_ms)
-
-        reason = leader_status.reason
-        last_leader = before.latest_leader if before else None
-        if leader is None:
-            if election is not None:
-                last_leader = election.node
-        elif leader == last_leader and not is_new_election:
-            # The same process leads again without an election, so it was only out of sight.
-            reason = "returned"
-        return leader_status._replace(reason=reason, last_leader=last_leader, since_ms=since_ms)
-
-    # Writes.
-
-    def _judge_writes(
-        self, shard: Shard, quorum: Quorum, leader_status: _LeaderStatus, before: ShardStatus | None
-    ) -> Writes:
-        """Return whether a shard takes writes, and update its ``leaderless`` and ``recovery``."""
-        # The waits for a leader and for a recovery end here, unless the new verdict continues one and stores it again.
-        leaderless = shard.leaderless
-        recovery = shard.recovery
-        shard.leaderless = None
-        shard.recovery = None
-
-        if not quorum.is_possible:
-            return self._writes_judge.without_majority(shard, quorum)
-        if leader_status.leader is None:
-            return self._writes_judge.without_leader(shard, quorum, leader_status.state, leaderless, before)
-        writes = self._writes_judge.with_leader(shard, quorum, leader_status.leader)
-        failing_nodes = self._failing_nodes(shard, leader_status.leader)
-        if failing_nodes and _do_failures_outrank(writes, quorum):
-            return self._writes_judge.failing(failing_nodes)
-        if writes.reason == "majority" and self._risk_judge.has_outage(shard):
-            return self._writes_judge.after_outage(shard, quorum, leader_status.leader, recovery)
-        return writes
-
-    def _failing_nodes(self, shard: Shard, leader: int) -> tuple[int, ...]:
-        """Return the nodes of a shard on which writes fail that may have been meant for this shard."""
-        failing = self._client_writes.failing
-        if not failing:
-            return ()
-        nodes = sorted(shard.nodes.intersection(failing))
-        # Only the leader can fail to store a write, but each replica can answer "not leader".
-        return tuple(node for node in nodes if node == leader or failing[node].outcome == NOT_LEADER)
+    # When writes have stopped.
 
     def stopped_since(self, status: ShardStatus, shard: Shard) -> tuple[int, Position]:
         """Return since when a shard has taken no writes, and the position after the first window that shows it.
@@ -262,11 +136,3 @@ class ShardJudge:
         if leaderless.end_ms:
             return min(status.since_ms, leaderless.end_ms)
         return status.since_ms
-
-
-def _do_failures_outrank(writes: Writes, quorum: Quorum) -> bool:
-    """Return whether failing writes of clients turn this verdict about a shard into ``failing``."""
-    # If the shard has probably lost its majority, that is the better explanation.
-    if writes.reason == "majority-unseen":
-        return quorum.probable >= quorum.needed
-    return writes.reason in ("majority", "quiet")

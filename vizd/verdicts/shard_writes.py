@@ -1,20 +1,24 @@
 """Whether a shard takes writes, and why.
 
-``shard_verdict`` decides whether the shard has enough replicas and a leader, and calls the method of ``WritesJudge``
-for that situation. ``docs/reference/verdicts.md`` has the table of reasons.
+The answer depends first on whether the shard has enough replicas, and then on whether it has a leader.
+``docs/reference/verdicts.md`` has the table of reasons.
 """
 
 from typing import NamedTuple
 
 from vizd.eventlog.window import Position
+from vizd.verdicts.client_writes import ClientWrites
 from vizd.verdicts.disks import Disks
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.members import SEEN, Members
 from vizd.verdicts.quorum import Quorum
-from vizd.verdicts.shard_evidence import Recovery, Shard
+from vizd.verdicts.shard_evidence import Shard
+from vizd.verdicts.shard_leader import LeaderState
+from vizd.verdicts.shard_recovery import RecoveryJudge
 from vizd.verdicts.status import LEFT, ShardStatus, Statuses
+from vizd.verdicts.write_failures import NOT_LEADER
 
-__all__ = ["MAX_RECOVERY_MS", "WRITING_CHECK_MS", "Writes", "WritesJudge", "majority_lost_ms", "writing_replicas"]
+__all__ = ["WRITING_CHECK_MS", "Writes", "WritesJudge", "majority_lost_ms", "writing_replicas"]
 
 _FIRST_ELECTION_MS = 15_000
 """The time for the first election of a shard. Its nodes may start in turn, or may be about to report an old one."""
@@ -33,19 +37,6 @@ _OPENING_S = 5
 """For this time after an engine has opened, its fsyncs may come from its startup and not from writes."""
 _VOTE_DELAY_MS = 2_000
 """A node can still have voted in an election that is reported up to this long after the node went away."""
-_COUNTING_MS = 2_000
-"""The fsyncs of a recovering shard are counted in periods of this length. A shorter period could be misled by a leader
-that was frozen: after it continues, it still claims its shards for up to this time."""
-_UNUSED_MS = 6_000
-"""If no replica of a recovering shard has an fsync after this time, the shard may just have no clients."""
-MAX_RECOVERY_MS = 60_000
-"""A shard is ``recovering`` for at most this time. After it, unequal fsyncs are taken to be usual for its replicas."""
-_IDLE_BEFORE_OUTAGE_MS = 60_000
-"""A shard that had no fsync for this time before its outage had no clients."""
-_CATCHING_UP_FACTOR = 2
-"""A follower is still catching up if it has more than this many times the fsyncs of its leader."""
-_EXTRA_FSYNCS = 3
-"""A follower may have this many fsyncs beyond that factor, so that small counts do not decide by chance."""
 
 
 class Writes(NamedTuple):
@@ -61,25 +52,64 @@ _MAJORITY = Writes("majority")
 class WritesJudge:
     """Decides whether shards take writes.
 
-    Some verdicts wait for something. The methods that make them also record that in the ``Shard``: they set its
-    ``leaderless`` or its ``recovery``, and call its ``judge_again`` with the time at which the verdict expires.
+    Some verdicts wait for something. That is recorded in the ``Shard``: in its ``leaderless`` or its ``recovery``,
+    and by a call of its ``judge_again`` with the time at which the verdict expires.
     """
 
-    def __init__(self, time: LogTime, statuses: Statuses, members: Members, disks: Disks, election_ms: int) -> None:
+    def __init__(
+        self,
+        time: LogTime,
+        statuses: Statuses,
+        members: Members,
+        client_writes: ClientWrites,
+        disks: Disks,
+        election_ms: int,
+    ) -> None:
         """
         :param election_ms: a shard that has had no leader for this time takes no writes.
         """
         self._time = time
         self._statuses = statuses
         self._members = members
+        self._client_writes = client_writes
         self._disks = disks
         self._election_ms = election_ms
+        self._recovery_judge = RecoveryJudge(time, disks)
         self._details: dict[tuple[str, tuple[int, ...]], str] = {}
         """The sentences made so far, by their template and their nodes."""
 
     def clear_cache(self) -> None:
         """Forget the sentences, which contain the labels of nodes. Call it when evidence about a node has changed."""
         self._details.clear()
+
+    def judge_writes(
+        self, shard: Shard, quorum: Quorum, leader_state: LeaderState, before: ShardStatus | None, *, has_outage: bool
+    ) -> Writes:
+        """Return whether a shard takes writes, and update its ``leaderless`` and ``recovery``.
+
+        :param before: its last status.
+        :param has_outage: it has been in trouble for so long that it has to show its recovery.
+        """
+        # The waits for a leader and for a recovery end here, unless the new verdict continues one and stores it again.
+        leaderless = shard.leaderless
+        recovery = shard.recovery
+        shard.leaderless = None
+        shard.recovery = None
+
+        if not quorum.is_possible:
+            return self._without_majority(shard, quorum)
+        leader = leader_state.leader
+        if leader is None:
+            return self._without_leader(shard, quorum, leader_state.state, leaderless, before)
+        writes = self._with_leader(shard, quorum, leader)
+        failing = self._failing_nodes(shard, leader)
+        if failing and _do_failures_outrank(writes, quorum):
+            return self._verdict("failing", "many writes to {node} fail, and it is not known for which shards", failing)
+        if writes.reason == "majority" and has_outage:
+            shard.recovery = self._recovery_judge.continue_recovery(shard, quorum, leader, recovery)
+            if shard.recovery is not None:
+                return self._verdict("recovering", "it has a leader again, but its replicas may still be catching up")
+        return writes
 
     def _verdict(self, reason: str, template: str, nodes: tuple[int, ...] = ()) -> Writes:
         """Return a reason with its sentence. All shards with the same sentence share one string.
@@ -94,7 +124,7 @@ class WritesJudge:
 
     # Too few replicas.
 
-    def without_majority(self, shard: Shard, quorum: Quorum) -> Writes:
+    def _without_majority(self, shard: Shard, quorum: Quorum) -> Writes:
         """Judge a shard of which too few replicas are left, even if all that can't be seen are alive."""
         if self.was_elected_without(shard, quorum):
             return self._verdict("majority-unseen", "it has elected a leader, but too few replicas can be seen")
@@ -121,7 +151,7 @@ class WritesJudge:
 
     # With a leader.
 
-    def with_leader(self, shard: Shard, quorum: Quorum, leader: int) -> Writes:
+    def _with_leader(self, shard: Shard, quorum: Quorum, leader: int) -> Writes:
         """Judge a shard whose last elected leader still leads it."""
         if self._members.liveness(leader) != SEEN:
             return self._verdict("leader-unseen", "its leader, {node}, sends no data", (leader,))
@@ -144,10 +174,6 @@ class WritesJudge:
             return self._verdict("majority-unseen", template, quorum.unseen)
         return self._verdict("majority-unseen", "its leader, {node}, may not reach a majority", (leader,))
 
-    def failing(self, nodes: tuple[int, ...]) -> Writes:
-        """Judge a shard that has a leader, while many writes to some of its nodes do not succeed."""
-        return self._verdict("failing", "many writes to {node} fail, and it is not known for which shards", nodes)
-
     def _with_majority(self, shard: Shard, quorum: Quorum, leader: int) -> Writes:
         """Judge a shard whose leader and majority talk to the daemon. They can still store nothing."""
         quiet = {node for node, replica in shard.group.replicas.items() if self._disks.is_quiet(node, replica.fsync_s)}
@@ -167,54 +193,18 @@ class WritesJudge:
             return False
         return quorum.is_majority(quorum.working | writing.difference(quorum.stalled))
 
-    # After an outage.
-
-    def after_outage(self, shard: Shard, quorum: Quorum, leader: int, recovery: Recovery | None) -> Writes:
-        """Judge a shard that has a leader and a majority again. Its replicas first have to store the same writes.
-
-        :param recovery: what was counted up to the last verdict; ``None``: the recovery starts now.
-        """
-        now_ms = self._time.now_ms
-        # If its nodes report no fsyncs, no better evidence will come.
-        if not shard.group.last_fsync_s:
-            return _MAJORITY
-        if recovery is None:
-            recovery = Recovery(since_ms=now_ms, counting_ms=now_ms)
-        if now_ms - recovery.counting_ms >= _COUNTING_MS:
-            if self._has_recovered(shard, recovery, quorum, leader):
-                return _MAJORITY
-            # Count from zero, so that the fsyncs of a follower that has caught up by now do not count against it.
-            recovery = Recovery(since_ms=recovery.since_ms, counting_ms=now_ms)
-        shard.recovery = recovery
-        shard.judge_again(recovery.counting_ms + _COUNTING_MS)
-        return self._verdict("recovering", "it has a leader again, but its replicas may still be catching up")
-
-    def _has_recovered(self, shard: Shard, recovery: Recovery, quorum: Quorum, leader: int) -> bool:
-        """Return whether a recovery is over: a majority has caught up, the shard is unused, or the time is up."""
-        waited_ms = self._time.now_ms - recovery.since_ms
-        if waited_ms >= MAX_RECOVERY_MS:
-            return True
-        if not recovery.fsyncs:
-            return waited_ms >= _UNUSED_MS and self._is_unused(shard, recovery, quorum)
-        leader_fsyncs = recovery.fsyncs.get(leader, 0)
-        max_fsyncs = _CATCHING_UP_FACTOR * leader_fsyncs + _EXTRA_FSYNCS
-        caught_up = [node for node, fsyncs in recovery.fsyncs.items() if fsyncs <= max_fsyncs]
-        return leader_fsyncs > 0 and quorum.is_majority(caught_up)
-
-    def _is_unused(self, shard: Shard, recovery: Recovery, quorum: Quorum) -> bool:
-        """Return whether a shard only lacks clients: it had none before, or its disks store other writes."""
-        idle_before_outage_ms = (shard.trouble_ms or 0) - shard.group.last_fsync_s * 1_000
-        if idle_before_outage_ms > _IDLE_BEFORE_OUTAGE_MS:
-            return True
-        # The first period does not count: after a freeze, a node first reports fsyncs from before the freeze.
-        from_ms = recovery.since_ms + _COUNTING_MS
-        disks = self._disks.evidence
-        storing = [node for node in quorum.voters if node in disks and disks[node].fsync_ms >= from_ms]
-        return quorum.is_majority(storing)
+    def _failing_nodes(self, shard: Shard, leader: int) -> tuple[int, ...]:
+        """Return the nodes of a shard on which writes fail that may have been meant for this shard."""
+        failing = self._client_writes.failing
+        if not failing:
+            return ()
+        nodes = sorted(shard.nodes.intersection(failing))
+        # Only the leader can fail to store a write, but each replica can answer "not leader".
+        return tuple(node for node in nodes if node == leader or failing[node].outcome == NOT_LEADER)
 
     # Without a leader.
 
-    def without_leader(
+    def _without_leader(
         self, shard: Shard, quorum: Quorum, state: str, leaderless: Position | None, before: ShardStatus | None
     ) -> Writes:
         """Judge a shard without a known leader.
@@ -274,6 +264,14 @@ class WritesJudge:
         # An election may have been lost with other events, or have happened while the daemon did not run.
         from_ms = max(leaderless.end_ms or 0, lost_ms, self._time.listening_ms)
         return from_ms + wait_ms + min(lag_ms, _MAX_ELECTION_LAG_MS)
+
+
+def _do_failures_outrank(writes: Writes, quorum: Quorum) -> bool:
+    """Return whether failing writes of clients turn this verdict about a shard into ``failing``."""
+    # If the shard has probably lost its majority, that is the better explanation.
+    if writes.reason == "majority-unseen":
+        return quorum.probable >= quorum.needed
+    return writes.reason in ("majority", "quiet")
 
 
 def writing_replicas(shard: Shard, time: LogTime) -> set[int]:

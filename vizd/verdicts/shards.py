@@ -28,6 +28,7 @@ from vizd.verdicts.replica_fsyncs import FSYNC, ReplicaFsyncs
 from vizd.verdicts.replicas import Group
 from vizd.verdicts.shard_evidence import Shard
 from vizd.verdicts.shard_index import ShardIndex
+from vizd.verdicts.shard_leader import LeaderJudge
 from vizd.verdicts.shard_verdict import ShardJudge
 from vizd.verdicts.status import FORGOTTEN, ShardStatus, Statuses
 
@@ -97,6 +98,7 @@ class Shards:
             index=self._index,
             to_judge=self._to_judge,
         )
+        self._leader_judge = LeaderJudge(time, statuses, members)
         self._pause_judge = PauseJudge(time, statuses, members, self.disks, timeline)
         self._departures = Departures(time, statuses, members)
 
@@ -229,7 +231,7 @@ class Shards:
             return
         candidate = event.data["from"] if event.kind == "VoteReq" else event.node
         at_ms = event_time_ms(event, self._members, self._time.now_ms)
-        shard.leadership.add_vote(candidate, at_ms, is_led=self._judge.is_led(shard))
+        shard.leadership.add_vote(candidate, at_ms, is_led=self._leader_judge.is_led(shard))
 
     def _process_election(self, number: int, shard: Shard, event: Event) -> None:
         election = read_election(event, self._members, self._time.now_ms, known=shard.leadership.election)
