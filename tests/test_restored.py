@@ -25,7 +25,7 @@ from vizd.state import snapshots as copied_dict
 from vizd.state.stored_publishers import StoredPublishers
 from vizd.state.timeline import keyframe as timeline_keyframe
 from vizd.verdicts.members import Members
-from vizd.verdicts.shards import Shards
+from vizd.verdicts.shard_store import ShardStore
 from vizd.verdicts.status import Statuses
 
 
@@ -92,7 +92,7 @@ class AnyLogTests(SynchronousTestCase):
         for owner, name, bound in (
             (Cases, "MAX_OPEN", 2), (Cases, "MAX_SUBJECTS", 3), (FindingStore, "MAX_CLOSED", 4), (Subjects, "MAX", 3),
             (Members, "MAX_MEMBERS", 2), (StoredPublishers, "MAX_KNOWN", 3),
-            (Shards, "MAX_SHARDS", 2), (Statuses, "MAX_CHANGES", 3),
+            (ShardStore, "MAX_SHARDS", 2), (Statuses, "MAX_CHANGES", 3),
         ):  # fmt: skip
             self.patch(owner, name, bound)
         self.check(spiced(WindowWriter().windows(log), spices), kept_ms, seed)

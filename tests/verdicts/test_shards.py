@@ -6,7 +6,7 @@ By default, a cluster has three nodes and 12 shards. Node 1 leads shard 0, node 
 from tests.support.folds.restored import Keyframes, fold
 from tests.support.folds.scripted_cluster import HOUR_MS, ScriptedCluster, ScriptedTests
 from vizd.insight.thresholds import Thresholds, parse_thresholds
-from vizd.verdicts.shards import Shards
+from vizd.verdicts.shard_store import ShardStore
 
 
 class ShardTests(ScriptedTests):
@@ -94,7 +94,7 @@ class LeaderTests(ShardTests):
 
     def test_shards_beyond_the_limit_are_ignored_and_the_findings_count_as_truncated(self) -> None:
         self.assertFalse(self.cluster.folds.insight.truncated)
-        self.patch(Shards, "MAX_SHARDS", 12)
+        self.patch(ShardStore, "MAX_SHARDS", 12)
         self.cluster.open_shards(1, shards=[99])
         self.assertEqual((len(self.cluster.statuses.shards), self.cluster.folds.insight.truncated), (12, True))
 

@@ -23,7 +23,7 @@ _CLOSED_NOTICED_MS = 1_000
 _ELECTION_MS = 10_000
 """Elections this long after a restart still replace the old process."""
 _MAX_WAITING = 65_536
-"""Enough for one election in each shard of the largest cluster, ``Shards.MAX_SHARDS``."""
+"""Enough for one election in each shard of the largest cluster, ``ShardStore.MAX_SHARDS``."""
 
 
 class Handover(NamedTuple):

@@ -6,9 +6,11 @@ judged, in this order:
 - ``members`` keeps the evidence about nodes, which comes from ``stream_marks``, ``swim_events``, ``watch_events`` and
   ``node_timeouts``. ``node_verdict`` and ``absent_nodes`` judge the nodes, and ``daemon_load`` whether the daemon keeps
   up with them. ``reports`` stores which nodes can't reach each other, and ``partitions`` finds the sides.
-- ``shards`` keeps the evidence about shards, with the help of ``leaders``, ``replicas``, ``replica_fsyncs``, ``disks``
-  and ``client_writes``. ``quorum`` counts the replicas of a shard. ``shard_verdict``, ``shard_writes`` and
-  ``shard_risk`` judge the shards.
+- ``client_writes`` finds the nodes on which the writes of clients fail, with the help of ``write_failures``.
+- ``shard_store`` keeps the evidence about shards. ``shard_events`` collects it, with the help of ``leaders``,
+  ``replicas``, ``replica_fsyncs`` and ``disks``. ``disk_pauses`` judges the disks that have no fsyncs.
+- ``shards`` decides which shards need a new verdict, and ``quorum`` counts their replicas. ``shard_verdict`` makes the
+  verdict from the answers of ``shard_leader``, ``shard_writes`` with ``shard_recovery``, and ``shard_risk``.
 - ``status`` stores the verdicts and their history.
 - ``labels`` names the nodes in sentences, and ``phrases`` has other parts of sentences.
 

@@ -97,7 +97,7 @@ class Cluster:
                 event = read_event(window, index, mark, is_replaced=is_replaced)
                 self.events[index] = event
                 self._process_event(event)
-        self.shards.process_facets(window.facets)
+        self.shards.events.process_facets(window.facets)
         self.settle()
 
     def _process_mark(self, mark_index: int, mark: PublisherMark) -> None:
@@ -114,7 +114,7 @@ class Cluster:
         if type_name == "Swim":
             self._swim_events.process_event(event)
         elif type_name == "Raft":
-            self.shards.process_raft_event(event)
+            self.shards.events.process_raft_event(event)
         # Requests and Watch events say what a process does now, which is no longer true of a replaced one.
         elif event.is_from_replaced_process:
             return
@@ -122,7 +122,7 @@ class Cluster:
             self.client_writes.process_requests(event)
         else:
             self._watch_events.process_event(event)
-            self.shards.process_watch_event(event)
+            self.shards.events.process_watch_event(event)
         if event.kind in _ROLE_CHANGES:
             self.client_writes.process_role_change(event.node)
 

@@ -21,7 +21,7 @@ from vizd.verdicts.shard_evidence import Shard
 __all__ = ["Quorum", "Quorums"]
 
 _MAX_CACHED = 65_536
-"""The most quorums in the cache. It equals ``Shards.MAX_SHARDS``, so it is enough even if no two shards share one."""
+"""The most quorums in the cache. It equals ``ShardStore.MAX_SHARDS``: enough even if no two shards share one."""
 
 
 @dataclass(frozen=True, slots=True)

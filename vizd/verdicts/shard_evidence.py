@@ -1,4 +1,4 @@
-"""What is stored about one shard between two verdicts. ``shards`` keeps it up to date.
+"""What is stored about one shard between two verdicts. ``shard_store`` holds it for all shards.
 
 Keyframes store the fields by position, so a new field goes at the end and needs a default.
 """

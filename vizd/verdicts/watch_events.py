@@ -1,4 +1,4 @@
-"""Turns Watch events into evidence about nodes. What they say about shards is processed in ``shards``.
+"""Turns Watch events into evidence about nodes. What they say about shards is processed in ``shard_events``.
 
 A watcher asks unmodified nodes from outside, and publishes the answers in their names. Its events show where a node
 is, which other nodes it lists, and whether its port is closed.
