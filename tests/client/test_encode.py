@@ -6,7 +6,7 @@ from twisted.trial.unittest import TestCase
 from tests.support.search import given
 from vizd.client.encode import ENVELOPE_BYTES, event_class_of, events_message, framed_event, hello_message
 from vizd.events.catalogue import KINDS, EventClass, Kind
-from vizd.events.decode import kind_of
+from vizd.events.proto_kinds import kind_of
 from vizd.wire.vizd_pb2 import CacheEvt, Events, Hello, PublishRequest, ShardKind, SwimKind, VizEvent, WalEvt
 
 U64 = st.integers(0, 2**64 - 1)

@@ -13,9 +13,10 @@ from tests.support.events.strategies import NEWER, REJECTED, UNKNOWN, Sent, bad,
 from tests.support.search import examples, given
 from tools.samples import sample
 from vizd.events.catalogue import KINDS, OWNER_SHARD
-from vizd.events.decode import Decoded, Decoder, Rejection, kind_of
+from vizd.events.decode import Decoded, Decoder, Rejection
 from vizd.events.facet import Facet, Facets
 from vizd.events.fsync_templates import FsyncTemplates
+from vizd.events.proto_kinds import kind_of
 from vizd.wire.vizd_pb2 import Events, VizEvent
 
 NOW_MS = 1_764_547_999_999

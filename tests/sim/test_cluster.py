@@ -10,8 +10,9 @@ from tests.support.events.kinds import RELEASED_KINDS
 from tests.support.search import examples, given
 from tests.support.sim.event_record import History, history_of
 from tests.support.sim.recording_context import START_MS
-from vizd.events.decode import Decoder, kind_of
+from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
+from vizd.events.proto_kinds import kind_of
 from vizd.sim.cluster import MAX_STEP_MS, SimulatedCluster
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SWIM_KIND_CONFIRM, SWIM_KIND_LEAVE
 

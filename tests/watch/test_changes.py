@@ -3,7 +3,7 @@
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.watch.views import view_of
-from vizd.events.decode import kind_of
+from vizd.events.proto_kinds import kind_of
 from vizd.watch.answers import Health, ShardSample, View
 from vizd.watch.changes import Changes
 from vizd.wire.vizd_pb2 import VizEvent

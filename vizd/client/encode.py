@@ -10,7 +10,7 @@ its length, both as varints.
 from collections.abc import Iterable
 
 from vizd.events.catalogue import EventClass
-from vizd.events.decode import kind_of
+from vizd.events.proto_kinds import kind_of
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, VizEvent
 
 __all__ = [

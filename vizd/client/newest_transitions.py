@@ -11,7 +11,7 @@ from typing import Any
 from google.protobuf.message import DecodeError
 
 from vizd.events.catalogue import OWNER_SHARD, EventClass, Kind
-from vizd.events.decode import kind_of
+from vizd.events.proto_kinds import kind_of
 from vizd.wire.vizd_pb2 import Events, VizEvent
 
 __all__ = ["MAX_EVENT_BYTES", "MAX_KEYS", "NewestTransitions"]

@@ -9,11 +9,8 @@ This is the hottest code of the daemon. Its loops avoid calls, and keep what the
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Any
 
-from google.protobuf.unknown_fields import UnknownFieldSet
-
-from vizd.events.catalogue import KINDS, TYPES, EventType, Kind
+from vizd.events.catalogue import KINDS, Kind
 from vizd.events.facet import Facet, Facets
 from vizd.events.fsync_templates import (
     DURATION_BYTE,
@@ -23,23 +20,14 @@ from vizd.events.fsync_templates import (
     FsyncTemplates,
     serialize_events,
 )
+from vizd.events.proto_kinds import KIND_FINDERS, missing_event_error
 from vizd.events.to_json import InvalidEvent, UnknownEvent, compile_writer
 from vizd.wire.vizd_pb2 import Events, VizEvent
 
-__all__ = ["Decoded", "Decoder", "Rejection", "enum_kinds", "kind_of"]
+__all__ = ["Decoded", "Decoder", "Rejection"]
 
-
-def enum_kinds(event_type: EventType) -> dict[int, Kind]:
-    """Return the kinds of ``event_type`` by their numbers in its enum.
-
-    :raises LookupError: the enum has no value for a kind.
-    """
-    message: Any = getattr(VizEvent(), event_type.oneof_field)
-    values = message.DESCRIPTOR.fields_by_name["kind"].enum_type.values
-    # The first value, such as SWIM_KIND_UNSPECIFIED, shows the prefix that all have.
-    prefix = values[0].name.removesuffix("UNSPECIFIED")
-    numbers = {value.name: value.number for value in values}
-    return {numbers[f"{prefix}{kind.proto_name.upper()}"]: kind for kind in event_type.kinds}
+_WRITER_FACTORIES = {kind: compile_writer(kind) for kind in KINDS}
+_FSYNC = next(kind for kind in KINDS if str(kind) == "Wal.Fsync")
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,63 +58,6 @@ class Decoded:
     fragments: list[bytes] = field(default_factory=list)
     rejections: list[Rejection] = field(default_factory=list)
     unknown: int = 0
-
-
-class _KindFinder:
-    """Finds the kinds of the events of one type.
-
-    :ivar name: the field of the type in ``VizEvent``.
-    :ivar has_enum_kind: the kind is an enum.
-    :ivar only_kind: the kind of a type without named kinds.
-    :ivar kinds: the kinds by oneof field or enum number.
-    """
-
-    __slots__ = ("has_enum_kind", "kinds", "name", "only_kind")
-
-    def __init__(self, event_type: EventType) -> None:
-        self.name = event_type.oneof_field
-        self.has_enum_kind = event_type.has_enum_kind
-        self.only_kind: Kind | None = None
-        self.kinds: dict[Any, Kind] = {}
-        if event_type.has_enum_kind:
-            self.kinds = enum_kinds(event_type)
-        elif event_type.has_named_kinds:
-            self.kinds = {kind.proto_name: kind for kind in event_type.kinds}
-        else:
-            [self.only_kind] = event_type.kinds
-
-    def kind_of(self, message: Any) -> Kind | None:
-        """Return the kind of a message, or ``None`` if it is not set or not known."""
-        if self.only_kind is not None:
-            return self.only_kind
-        if self.has_enum_kind:
-            return self.kinds.get(message.kind)
-        return self.kinds.get(message.WhichOneof("kind"))
-
-    def missing_kind_error(self, message: Any) -> Exception:
-        """Return the error for a message for which ``kind_of`` is ``None``."""
-        if self.has_enum_kind:
-            # 0 means "unspecified". Any other number is from a newer proto file.
-            if message.kind != 0:
-                return UnknownEvent()
-            return InvalidEvent(f"{self.name}.kind", "unspecified: a kind is needed")
-        # A kind from a newer proto file arrives as an unknown field.
-        if message.WhichOneof("kind") is None and not UnknownFieldSet(message):
-            return InvalidEvent(f"{self.name}.kind", "not set: one kind is needed")
-        return UnknownEvent()
-
-
-_KIND_FINDERS = {event_type.oneof_field: _KindFinder(event_type) for event_type in TYPES}
-_WRITER_FACTORIES = {kind: compile_writer(kind) for kind in KINDS}
-_FSYNC = next(kind for kind in KINDS if str(kind) == "Wal.Fsync")
-
-
-def kind_of(event: VizEvent) -> Kind | None:
-    """Return the kind of ``event``, or ``None`` if it is not set or this version does not know it."""
-    name = event.WhichOneof("event")
-    if name is None:
-        return None
-    return _KIND_FINDERS[name].kind_of(getattr(event, name))
 
 
 class Decoder:
@@ -219,11 +150,11 @@ class Decoder:
         try:
             name = event.WhichOneof("event")
             if name is None:
-                raise _missing_event_error(event)
+                raise missing_event_error(event)
             message = getattr(event, name)
-            kind = _KIND_FINDERS[name].kind_of(message)
+            kind = KIND_FINDERS[name].kind_of(message)
             if kind is None:
-                raise _KIND_FINDERS[name].missing_kind_error(message)
+                raise KIND_FINDERS[name].missing_kind_error(message)
             # The writer appends the facet itself, which saves a tuple for each event.
             text = self._writers[kind](event, message, now_ms, decoded.facets)
             decoded.fragments.append(text.encode())
@@ -235,10 +166,3 @@ class Decoder:
         else:
             return kind
         return None
-
-
-def _missing_event_error(event: VizEvent) -> Exception:
-    # A type from a newer proto file arrives as an unknown field.
-    if UnknownFieldSet(event):
-        return UnknownEvent()
-    return InvalidEvent("event", "not set: one event is needed")

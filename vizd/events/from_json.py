@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from vizd.events.catalogue import KINDS, TYPES, Field, Kind
-from vizd.events.decode import enum_kinds
+from vizd.events.proto_kinds import enum_kinds
 from vizd.events.to_json import FLUSH_REASONS
 from vizd.wire.vizd_pb2 import VizEvent
 

@@ -8,7 +8,7 @@ from twisted.trial.unittest import TestCase
 
 from tests.support.sim.recording_context import START_MS, RecordingContext
 from vizd.client.encode import event_class_of
-from vizd.events.decode import kind_of
+from vizd.events.proto_kinds import kind_of
 from vizd.sim.model.encoded import EncodedEvent, decode_event
 from vizd.sim.model.engine import StorageEngine
 from vizd.sim.model.readings import Readings, ReadingSource

@@ -7,7 +7,7 @@ from functools import cache
 from math import inf
 
 from tests.support.sim.recording_context import START_MS
-from vizd.events.decode import kind_of
+from vizd.events.proto_kinds import kind_of
 from vizd.sim.cluster import SimulatedCluster
 from vizd.wire.vizd_pb2 import VizEvent
 

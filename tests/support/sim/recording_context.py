@@ -2,7 +2,7 @@
 
 from random import Random
 
-from vizd.events.decode import kind_of
+from vizd.events.proto_kinds import kind_of
 from vizd.sim.model.context import Pace, Scheduler, SimulationContext
 from vizd.wire.vizd_pb2 import VizEvent
 
