@@ -3,7 +3,8 @@
 The events of a node go to a *stand-in*: a stream to the daemon that has the node's name and number.
 
 - ``address`` parses the entries of ``--watch``. ``watcher`` resolves them to IP addresses.
-- ``address_watcher`` watches one IP address, and decides which node is there. ``restarts`` recognizes a new process.
+- ``address_watcher`` watches one IP address, and decides which node is there.
+- ``watched_node`` follows that node through its silences and restarts. ``restarts`` recognizes a new process.
 - ``node_check`` recognizes a load balancer and, with ``clusters``, a node of another cluster.
 - ``probe`` sends the questions, ``port_loop`` sets their pace, and ``answers`` parses what comes back.
 - ``changes`` and ``request_counter`` turn the answers into events. ``node_number`` gives each node its number in them.

@@ -1,17 +1,14 @@
-"""Watches the node at one IP address: asks its two ports, and decides which node and which process answers there.
+"""Watches the node at one IP address: asks its two ports, and decides which node answers there.
 
 The gRPC port answers with the node's *view* of the cluster, which shows which node is there, and whether it has
 restarted. While that port answers, the HTTP port is asked for Raft terms and for counts of requests. Each port has a
-``PortLoop`` of its own, and a ``NodeReporter`` publishes the answers on the node's *stand-in*: a stream to the daemon
-with the node's name and number.
+``PortLoop`` of its own. The answers go to a ``WatchedNode``, which has them published.
 
 A node is accepted at an address only if it passes the checks of ``vizd.watch.node_check``, and does not answer at
 another address. The ``Roster`` records which address has which node.
 """
 
 import asyncio
-import logging
-import time
 from collections.abc import Iterable
 from dataclasses import replace
 
@@ -20,26 +17,16 @@ from vizd.watch.address import NodeAddress
 from vizd.watch.answers import View, WrongAnswer
 from vizd.watch.daemon_link import DaemonLink
 from vizd.watch.node_check import NodeCheck, check_cluster
-from vizd.watch.node_reporter import NodeReporter
 from vizd.watch.port_loop import INTERVAL_S, PortLoop, WatchedElsewhere
 from vizd.watch.probe import NoAnswer, Probe, Refused
 from vizd.watch.restarts import Process
 from vizd.watch.trouble import TroubleReporter
+from vizd.watch.watched_node import WatchedNode, monotonic_ms
 
 __all__ = ["CONNECTED_CHECK_S", "AddressWatcher", "Roster"]
 
 CONNECTED_CHECK_S = 0.1
 """How often a watcher checks whether its stream to the daemon is open again."""
-_SETTLED_EPOCH = 60
-"""A process with this epoch has run for about a minute, and the verdicts no longer doubt it because of its start."""
-_SILENT_S = 3.0
-"""After a silence of this length, Swim may have suspected the node, so its next answer is published as ``Alive``."""
-
-_log = logging.getLogger("vizd.watch")
-
-
-def _monotonic_ms() -> int:
-    return time.monotonic_ns() // 1_000_000
 
 
 class Roster:
@@ -65,7 +52,7 @@ class Roster:
         if owner is None or owner is watcher:
             return
         # A node that no longer answers at its other address has moved.
-        if not owner.is_answering:
+        if not owner.node.is_answering:
             return
         if owner.entry == watcher.entry:
             raise WatchedElsewhere
@@ -88,7 +75,7 @@ class Roster:
 
     def are_settled(self, names: Iterable[str]) -> bool:
         """Return whether all these nodes are watched and answer, and none has started recently."""
-        return all(name in self._owners and self._owners[name].is_settled for name in names)
+        return all(name in self._owners and self._owners[name].node.is_settled for name in names)
 
     def locate_absent_peers(self, view: View) -> dict[str, str]:
         """Return the peers that belong to a watched address at which no node has answered: their addresses by name.
@@ -117,7 +104,7 @@ class AddressWatcher:
     :ivar is_listed: whether the entry still resolves to this address. If not, no new node is accepted here.
     :ivar is_spare: whether this is the unused IPv6 address of an entry that also has one of IPv4. Both are shown as the
         entry, so only the other one reports troubles.
-    :ivar answered_at_s: when its node last answered, by ``time.monotonic``; at first, when the watch started.
+    :ivar node: the accepted node, if there is one.
     :ivar node_check: asks this address for its views. The other watchers compare their new nodes with what it finds.
     """
 
@@ -131,19 +118,11 @@ class AddressWatcher:
         self.shown_address = entry
         self.is_listed = True
         self.is_spare = False
-        self.answered_at_s = time.monotonic()
+        self.node = WatchedNode(link, own_stream=stream)
         self._stream = stream
         self._roster = roster
         self._probe = Probe(self.address, host_name=entry.host)
         self.node_check = NodeCheck(self._probe)
-        self._answering = asyncio.Event()
-        """Set while the gRPC port answers. Otherwise the stand-in sends nothing, not even heartbeats."""
-
-        # The accepted node.
-        self._process: Process | None = None
-        self._reporter = NodeReporter(link, own_stream=stream, wait_until_answering=self._answering.wait)
-        self._is_known_to_daemon = False
-        """Whether the daemon knows that the node has answered. A later silence then shows in the node's stream."""
         self._former_name: str | None = None
         """The name of the last node that was accepted, also if it has moved."""
         self._view_at_health: View | None = None
@@ -152,17 +131,7 @@ class AddressWatcher:
     @property
     def has_node(self) -> bool:
         """Whether a node has answered here, and no other address has taken it over since."""
-        return self._process is not None
-
-    @property
-    def is_answering(self) -> bool:
-        """Whether the accepted node answers on its gRPC port, and its answer is not late."""
-        return self._answering.is_set()
-
-    @property
-    def is_settled(self) -> bool:
-        """Whether the node answers, and has not started recently."""
-        return self.is_answering and self._process is not None and self._process.view.epoch >= _SETTLED_EPOCH
+        return self.node.process is not None
 
     async def run(self) -> None:
         """Watch until the task is cancelled."""
@@ -175,7 +144,7 @@ class AddressWatcher:
         )
         http_loop = PortLoop(
             TroubleReporter(self._stream),
-            wait=self._answering.wait,
+            wait=self.node.wait_until_answering,
             ask=self._ask_http,
             shown_address=lambda: self.shown_address.http,
             reports_trouble=self._reports_trouble,
@@ -188,12 +157,9 @@ class AddressWatcher:
 
     def forget_node(self) -> None:
         """Give up the accepted node: it has moved, another one has its address, or the watch ends."""
-        if self._process is not None:
-            self._roster.remove(self._process.view.name)
-        self._answering.clear()
-        self._reporter.forget_node()
-        self._is_known_to_daemon = False
-        self._process = None
+        if self.node.process is not None:
+            self._roster.remove(self.node.process.view.name)
+        self.node.forget()
 
     def _reports_trouble(self) -> bool:
         return self.is_listed and not self.is_spare
@@ -206,9 +172,7 @@ class AddressWatcher:
         While that stream is closed, another watcher may be in charge of the node.
         """
         while not self._stream.connected:
-            self._answering.clear()
-            self._is_known_to_daemon = False
-            self._reporter.cancel_stand_in()
+            self.node.suspend()
             await asyncio.sleep(CONNECTED_CHECK_S)
 
     async def _ask_grpc(self) -> bool:
@@ -216,17 +180,26 @@ class AddressWatcher:
         try:
             view = await self._identify_node()
         except (WrongAnswer, WatchedElsewhere):
-            self._answering.clear()
+            self.node.mark_silent()
             raise
         except NoAnswer as error:
-            self._answering.clear()
-            if isinstance(error, Refused) and self._process is not None:
-                await self._record_refusal(self._process)
+            self.node.mark_silent()
+            if isinstance(error, Refused) and self.node.process is not None:
+                self._roster.refusing.add(self.node.process.view.name)
+                await self.node.record_refusal()
             # The silence of a known node is not reported as a trouble, because the daemon's verdict already shows it.
-            if self._is_known_to_daemon:
+            if self.node.is_known_to_daemon:
                 return False
             raise
-        await self._accept_view(view)
+        self._roster.refusing.discard(view.name)
+        is_back = await self.node.accept_view(view, self.shown_address.grpc)
+        self.node.reporter.publish_view(
+            view,
+            address=self.shown_address.grpc,
+            peer_addresses=self._roster.locate_absent_peers(view),
+            refusing=self._roster.refusing,
+            is_back=is_back,
+        )
         return True
 
     # Which node is at this address.
@@ -237,10 +210,11 @@ class AddressWatcher:
         :raises NoAnswer, WrongAnswer, WatchedElsewhere: as ``NodeCheck.ask_view`` and ``_check_new_node``.
         """
         # The stand-in falls silent as soon as an answer is late, and not only when the question times out.
-        overdue = asyncio.get_running_loop().call_later(INTERVAL_S, self._answering.clear)
+        overdue = asyncio.get_running_loop().call_later(INTERVAL_S, self.node.mark_silent)
         try:
             view = await self.node_check.ask_view()
-            is_known_node = self._process is not None and self._process.view.name == view.name
+            process = self.node.process
+            is_known_node = process is not None and process.view.name == view.name
             # Behind a load balancer, the known node is only one of several that answer.
             if not is_known_node or self.node_check.is_load_balancer:
                 await self._check_new_node(view)
@@ -265,70 +239,23 @@ class AddressWatcher:
         # Another address can have taken the name during the waits.
         self._roster.check_name_is_free(view.name, self)
 
-    # What the answers of the gRPC port mean for the node.
-
-    async def _record_refusal(self, process: Process) -> None:
-        """Tell the daemon and the other addresses that the node's port is closed, as after the end of its process."""
-        process.has_refused = True
-        self._roster.refusing.add(process.view.name)
-        await self._reporter.close_stand_in()
-
-    async def _accept_view(self, view: View) -> None:
-        """Notice a restart, open the stand-in if it is needed, and publish what has changed."""
-        was_silent = time.monotonic() - self.answered_at_s >= _SILENT_S
-        self.answered_at_s = time.monotonic()
-        self._roster.refusing.discard(view.name)
-        await self._follow_process(view)
-        self._reporter.cancel_failed_stand_in()
-        self._answering.set()
-        had_stand_in = self._reporter.has_stand_in
-        if not had_stand_in:
-            await self._open_stand_in(view)
-        self._is_known_to_daemon = True
-        self._reporter.publish_view(
-            view,
-            address=self.shown_address.grpc,
-            peer_addresses=self._roster.locate_absent_peers(view),
-            refusing=self._roster.refusing,
-            is_back=was_silent or not had_stand_in,
-        )
-
-    async def _follow_process(self, view: View) -> None:
-        """Record which process has sent ``view``: the node's first one here, the same one, or one after a restart."""
-        now_ms = _monotonic_ms()
-        if self._process is None:
-            _log.info("watching %a at %s", view.name, self.shown_address.grpc)
-            self._process = Process(view, now_ms)
-        elif self._process.is_source_of(view, now_ms):
-            self._process.update(view, now_ms)
-        else:
-            self._process = Process(view, now_ms)
-            await self._reporter.follow_restart()
-
-    async def _open_stand_in(self, view: View) -> None:
-        try:
-            await self._reporter.open_stand_in(view)
-        except NoAnswer:
-            self._answering.clear()
-            raise
-
     # The HTTP port.
 
     async def _ask_http(self) -> bool:
         """Ask for the node's health and requests, and publish them. ``PortLoop`` explains the result and the errors."""
-        process = self._process
+        process = self.node.process
         try:
             if process is not None:
                 await self._ask_health_if_needed(process)
             totals = await self._probe.requests()
         except NoAnswer:
             # This is a trouble of the HTTP port only while the gRPC port answers.
-            if self.is_answering:
+            if self.node.is_answering:
                 raise
             return False
         # The node can have restarted during the questions.
-        if process is self._process:
-            self._reporter.publish_requests(totals, _monotonic_ms())
+        if process is self.node.process:
+            self.node.reporter.publish_requests(totals, monotonic_ms())
         return True
 
     async def _ask_health_if_needed(self, process: Process) -> None:
@@ -344,9 +271,9 @@ class AddressWatcher:
         if health.node_id != process.view.name:
             raise WrongAnswer(f"is the HTTP port of another node than {self.shown_address.grpc}: check the ports")
         # The node can have restarted during the question.
-        if process is self._process:
+        if process is self.node.process:
             self._view_at_health = process.view
-            self._reporter.publish_health(health)
+            self.node.reporter.publish_health(health)
 
     def _is_quiet(self, previous: View, view: View) -> bool:
         """Return whether the node has kept its roles in all shards, and all nodes of its cluster are settled."""

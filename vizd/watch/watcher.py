@@ -142,14 +142,14 @@ class _EntryAddresses:
         watchers = self._watchers.values()
         if not watchers:
             return False
-        return all(watcher.has_node and watcher.answered_at_s >= recent_from_s for watcher in watchers)
+        return all(watcher.has_node and watcher.node.answered_at_s >= recent_from_s for watcher in watchers)
 
     def update(self, resolved: Collection[str]) -> None:
         """Adapt to the IP addresses that the entry has now: watch the new ones, and end those that are gone."""
         wanted = self._select_family(resolved)
         for ip, watcher in list(self._watchers.items()):
             watcher.is_listed = ip in wanted
-            has_lost_node = not watcher.has_node or time.monotonic() - watcher.answered_at_s >= _UNLISTED_S
+            has_lost_node = not watcher.has_node or time.monotonic() - watcher.node.answered_at_s >= _UNLISTED_S
             if not watcher.is_listed and has_lost_node:
                 self._end_watch(ip)
         new_ips = sorted(wanted - self._watchers.keys())
