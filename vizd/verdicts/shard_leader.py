@@ -97,7 +97,7 @@ class LeaderJudge:
         """Return ``current`` with the time since which it holds, and with the node that led before.
 
         :param before: the previous status of the shard.
-        :param is_new_election: ``election`` has not counted for that status.
+        :param is_new_election: ``election`` was reported, or has started to count, since that status.
         """
         leader = current.leader
         is_unchanged = before is not None and before.state == current.state and before.leader == leader

@@ -1,6 +1,7 @@
 """Holds the evidence about all shards, and which of them need a new verdict. A ``number`` is the number of a shard.
 
-During a window, ``shard_events`` and ``replica_fsyncs`` change the evidence. At its end, ``shards`` has them judged.
+During a window, ``shard_events`` and ``replica_fsyncs`` change the evidence. At its end, ``shards`` has the changed
+shards judged.
 """
 
 from vizd.state.snapshots import CopiedDict

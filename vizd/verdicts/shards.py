@@ -130,7 +130,7 @@ class Shards:
             shard.stalled |= {node}
         else:
             shard.stalled -= {node}
-        # A keyframe may be made before the next window. It stores ``due_ms``, but would lose ``_to_judge``.
+        # A keyframe may be made before the next window. It stores ``due_ms``, but would lose ``to_judge``.
         shard.due_ms = self._time.now_ms
         self._store.index.classify(number, shard, self.quorums.size_of(shard.group))
 

@@ -104,7 +104,7 @@ class AddressWatcher:
     :ivar is_listed: whether the entry still resolves to this address. If not, no new node is accepted here.
     :ivar is_spare: whether this is the unused IPv6 address of an entry that also has one of IPv4. Both are shown as the
         entry, so only the other one reports troubles.
-    :ivar node: the accepted node, if there is one.
+    :ivar node: follows the node that is accepted here.
     :ivar node_check: asks this address for its views. The other watchers compare their new nodes with what it finds.
     """
 
