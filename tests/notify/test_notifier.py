@@ -8,8 +8,10 @@ from tests.support.folds.scripted_cluster import START_MS, ScriptedCluster
 from tests.support.notifications import ThreadsClock, without_new_threads
 from tests.support.web.webhook import Webhook
 from vizd.eventlog.window import SilenceRequest
+from vizd.notify.attempt import Attempt
 from vizd.notify.inputs import Settings
-from vizd.notify.receivers import read_receivers
+from vizd.notify.notice import Message
+from vizd.notify.receivers import Receiver, read_receivers
 from vizd.notify.schedule import GIVE_UP_S
 from vizd.notify.service import Notifier
 from vizd.notify.stores import MemoryStore, Sender, Store, StoreUnavailable
@@ -32,6 +34,17 @@ class Faulty(MemoryStore):
         if self.is_faulty:
             raise ZeroDivisionError
         return await super().load()
+
+
+class FaultyReceiver(Receiver):
+    """A receiver with an error that nobody expects."""
+
+    is_faulty = True
+
+    def attempt(self, message: Message) -> Attempt:
+        if self.is_faulty:
+            raise ZeroDivisionError
+        return super().attempt(message)
 
 
 class HeldByFailingDaemon(MemoryStore):
@@ -97,6 +110,16 @@ class NotifierTests(SynchronousTestCase):
         self.assertEqual(len(self.flushLoggedErrors(ZeroDivisionError)), 1)
         store.is_faulty = False
         self.assertEqual((self.kinds(20), notifier.problem()), (["failure"], None))
+
+    def test_a_message_is_tried_again_after_an_unexpected_error(self) -> None:
+        receiver = FaultyReceiver(self.webhook.url, 1, "")
+        self.receivers = [receiver]
+        notifier = self.start()
+        self.kill(2)
+        self.assertEqual((self.kinds(5), notifier.problem()), ([], "no receiver accepts notifications"))
+        self.assertTrue(self.flushLoggedErrors(ZeroDivisionError))
+        receiver.is_faulty = False
+        self.assertEqual((self.kinds(10), notifier.problem()), (["failure"], None))
 
     def test_a_death_a_stop_of_writes_and_their_return_are_three_messages(self) -> None:
         self.start()

@@ -80,7 +80,7 @@ class Dispatcher(Generic[R]):
         """
         :param incidents: returns the newest version of each incident. Later versions are passed to ``observe``.
         :param situation: returns what else the schedule needs at each tick.
-        :param send: sends a message. It reports a failure in its result, and does not raise it.
+        :param send: sends a message, and reports a failure in its result.
         :param on_start: called with the loaded schedule when this daemon becomes the sender.
         :param on_drop: called with a receiver and the number of incidents that it will never be told about.
         """
@@ -193,7 +193,12 @@ class Dispatcher(Generic[R]):
 
     async def _deliver(self, schedule: Schedule, receiver: R, message: Message) -> None:
         await self._wait_for(_start(self._save()), _SAVE_FIRST_S)
-        attempt = await self._send(receiver, message)
+        try:
+            attempt = await self._send(receiver, message)
+        except Exception:
+            # The schedule needs a result. Until it has one, the receiver gets no further message.
+            _logger.failure("a notification has failed")
+            attempt = Attempt("an unexpected error")
         # One recipient is enough. Another attempt would also go to those that have the message, and so flood them.
         schedule.finish(receiver.key, is_sent=attempt.has_arrived, retry_after_s=attempt.retry_after_s)
         self._start_saving()
