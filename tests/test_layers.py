@@ -32,7 +32,7 @@ ALLOWED_PACKAGES = {
     "availability": ("messages", "eventlog.window", "state.codec", "verdicts.status", "incidents.incident",
                      "util.time_units"),
     "legacy": ("eventlog.window", "state", "verdicts", "insight", "incidents", "client", "incident_file.chunks",
-               "incident_file.content", "incident_file.writer", "notify.notice", "notify.stake"),
+               "incident_file.content", "incident_file.writer", "notify.message", "notify.notice", "notify.stake"),
     "stream": ("events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "util.bounded"),
     "schema": ("events", "messages", "state", "verdicts", "insight", "stream"),
     "access": ("util",),
@@ -53,7 +53,7 @@ ALLOWED_PACKAGES = {
     "sim": ("client", "events", "wire"),
     "watch": ("client", "events", "wire"),
     "incident_file": ("client", "events", "wire", "eventlog", "state", "folds", "legacy.export"),
-    "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "notify.notice", "notify.receivers",
+    "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "notify.message", "notify.receivers",
             "daemon.loaded_file", "daemon.opened_file", "incidents.report", "util.time_units"),
 }  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has

@@ -10,7 +10,7 @@ import requests
 from requests.adapters import HTTPAdapter
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.notify.notice import Message
+from vizd.notify.message import Message
 from vizd.notify.pagers import PAGERS
 from vizd.notify.receivers import Receiver, read_receivers
 

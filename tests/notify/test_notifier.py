@@ -10,7 +10,7 @@ from tests.support.web.webhook import Webhook
 from vizd.eventlog.window import SilenceRequest
 from vizd.notify.attempt import Attempt
 from vizd.notify.inputs import Settings
-from vizd.notify.notice import Message
+from vizd.notify.message import Message
 from vizd.notify.receivers import Receiver, read_receivers
 from vizd.notify.schedule import GIVE_UP_S
 from vizd.notify.service import Notifier

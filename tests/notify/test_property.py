@@ -17,7 +17,7 @@ from vizd.incidents.incident import Incident
 from vizd.notify.attempt import Attempt
 from vizd.notify.dispatcher import Dispatcher
 from vizd.notify.inputs import Settings, Situation
-from vizd.notify.notice import Message
+from vizd.notify.message import Message
 from vizd.notify.stores import LEASE_MS, Sender, Store
 
 RUNS = round(8 * SEARCH)

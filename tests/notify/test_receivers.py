@@ -18,7 +18,7 @@ from tests.support.processes import preloaded
 from tests.support.processes.daemon import TIMEOUT_S, environment
 from tests.support.web.webhook import SECRET, Webhook
 from vizd.notify.attempt import Attempt
-from vizd.notify.notice import Message
+from vizd.notify.message import Message
 from vizd.notify.receivers import read_receivers
 
 REDIRECTED = "it redirected the message to another page, such as a login; use the final address"

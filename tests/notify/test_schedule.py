@@ -9,7 +9,7 @@ from tests.support.folds.scripted_cluster import ScriptedCluster
 from tests.support.notifications import FakeReceiver, ended, opened, recovered
 from vizd.incidents.incident import Headline, Impact, Incident
 from vizd.notify.inputs import Settings, Situation
-from vizd.notify.notice import Message
+from vizd.notify.message import Message
 from vizd.notify.pace import MAX_RETRY_AFTER_S, MAX_RETRY_S
 from vizd.notify.schedule import GIVE_UP_S, Schedule
 

@@ -11,7 +11,8 @@ from typing import Any, Protocol
 
 import msgspec
 
-from vizd.notify.notice import Knowledge, News, Notice, compose
+from vizd.notify.message import News, compose
+from vizd.notify.notice import Knowledge, Notice
 from vizd.notify.stake import CRITICAL, ENDED, Outage, Stake
 
 __all__ = ["OldReceiver", "OldState", "old_alert_key"]

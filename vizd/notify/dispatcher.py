@@ -18,7 +18,7 @@ from twisted.logger import Logger
 from vizd.incidents.incident import Incident
 from vizd.notify.attempt import Attempt
 from vizd.notify.inputs import Settings, Situation
-from vizd.notify.notice import Message
+from vizd.notify.message import Message
 from vizd.notify.schedule import Schedule
 from vizd.notify.state import Addressee
 from vizd.notify.stores import Store, StoreUnavailable

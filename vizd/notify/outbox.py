@@ -12,7 +12,8 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from vizd.notify.inputs import Settings, Situation
-from vizd.notify.notice import Knowledge, Message, News, Notice, compose
+from vizd.notify.message import Message, News, compose
+from vizd.notify.notice import Knowledge, Notice
 from vizd.notify.pace import Pace, Urgency
 from vizd.notify.stake import CRITICAL, ENDED, NOTHING
 from vizd.notify.state import Addressee

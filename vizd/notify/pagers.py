@@ -11,7 +11,7 @@ from urllib.parse import quote
 
 import requests
 
-from vizd.notify.notice import Message
+from vizd.notify.message import Message
 
 __all__ = ["PAGERS", "Pager"]
 

@@ -19,7 +19,7 @@ import apprise
 from vizd.legacy.notifications_v1 import old_alert_key
 from vizd.notify.attempt import Attempt, observe_attempt, watch_libraries
 from vizd.notify.connection_errors import NO_ANSWER
-from vizd.notify.notice import Message
+from vizd.notify.message import Message
 from vizd.notify.pagers import PAGERS
 from vizd.util.text_file import to_utf8
 

@@ -13,7 +13,8 @@ import msgspec
 
 from vizd.incidents.incident import Incident
 from vizd.notify.inputs import Settings, Situation
-from vizd.notify.notice import Message, Notice
+from vizd.notify.message import Message
+from vizd.notify.notice import Notice
 from vizd.notify.outbox import Outbox
 from vizd.notify.pace import Pace
 from vizd.notify.stake import ENDED, level_of

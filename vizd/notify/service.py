@@ -20,7 +20,7 @@ from vizd.folds import Folds
 from vizd.notify.attempt import Attempt
 from vizd.notify.dispatcher import Dispatcher
 from vizd.notify.inputs import Settings, Situation
-from vizd.notify.notice import Message
+from vizd.notify.message import Message
 from vizd.notify.receivers import Receiver
 from vizd.notify.schedule import Schedule
 from vizd.notify.stake import level_of

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 from vizd.folds import Folds
 from vizd.notify.inputs import Settings, Situation
-from vizd.notify.notice import Message
+from vizd.notify.message import Message
 from vizd.notify.schedule import Schedule
 
 

@@ -24,7 +24,7 @@ def notify_test(options: CommonOptions, file: str) -> None:
 
     It is sent from this machine, and needs no daemon. A pager rings.
     """
-    from vizd.notify.notice import Message  # Imported here because Apprise is slow to load.
+    from vizd.notify.message import Message  # Imported here because Apprise is slow to load.
     from vizd.notify.receivers import read_receivers
 
     try:
