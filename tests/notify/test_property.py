@@ -5,6 +5,7 @@ The receivers know only what they can read in their messages.
 
 import random
 import re
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
 from twisted.internet.defer import Deferred, ensureDeferred
@@ -15,7 +16,7 @@ from tests.support.notifications import FakeReceiver, ended, opened, recovered
 from tests.support.search import SEARCH
 from vizd.incidents.incident import Incident
 from vizd.notify.attempt import Attempt
-from vizd.notify.dispatcher import Dispatcher
+from vizd.notify.dispatcher import Clocks, Dispatcher
 from vizd.notify.inputs import Settings, Situation
 from vizd.notify.message import Message
 from vizd.notify.stores import LEASE_MS, Sender, Store
@@ -93,6 +94,31 @@ class LeasedStore(Store):
             self._lease.until_s = 0
 
 
+@dataclass
+class Surroundings:
+    """The source and the transport of one daemon."""
+
+    night: "Night"
+    store: LeasedStore
+    receivers: Sequence[FakeReceiver] = RECEIVERS
+
+    def incidents(self) -> Iterable[Incident]:
+        return self.night.incidents.values()
+
+    def situation(self) -> Situation:
+        return self.night.situation
+
+    async def send(self, receiver: FakeReceiver, message: Message) -> Attempt:
+        if self.store.has_crashed:
+            await Deferred()
+        attempt = self.night.receive(receiver, message)
+        await deferLater(self.night.clock, self.night.random.choice([0.1, 0.1, 2]))
+        return attempt
+
+    def report_dropped(self, receiver: FakeReceiver, count: int) -> None:
+        pass
+
+
 class Night:
     """One run. Its checks raise ``AssertionError``."""
 
@@ -117,26 +143,14 @@ class Night:
 
     def start_daemon(self) -> tuple[Dispatcher[FakeReceiver], LeasedStore]:
         store = LeasedStore(self.lease, self.clock)
-
-        async def send(receiver: FakeReceiver, message: Message) -> Attempt:
-            if store.has_crashed:
-                await Deferred()
-            attempt = self.receive(receiver, message)
-            await deferLater(self.clock, self.random.choice([0.1, 0.1, 2]))
-            return attempt
-
+        surroundings = Surroundings(self, store)
         dispatcher = Dispatcher(
-            Settings(repeat_s=600),
-            RECEIVERS,
-            store,
-            incidents=self.incidents.values,
-            situation=lambda: self.situation,
-            send=send,
+            settings=Settings(repeat_s=600),
+            source=surroundings,
+            store=store,
+            transport=surroundings,
+            clocks=Clocks(self.clock, self.clock.seconds, lambda: round(self.clock.seconds() * 1_000)),
             on_start=lambda schedule: None,
-            on_drop=lambda receiver, count: None,
-            reactor=self.clock,
-            monotonic=self.clock.seconds,
-            wall_ms=lambda: round(self.clock.seconds() * 1_000),
         )
         return dispatcher, store
 

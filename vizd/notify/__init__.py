@@ -9,7 +9,8 @@ These modules decide what is sent, and when. They have no clock and no I/O.
 
 These modules send the messages.
 
-- ``service`` is the Twisted service. ``dispatcher`` runs a schedule for it.
+- ``service`` is the Twisted service. ``dispatcher`` runs a schedule for it, with the incidents of ``sources``.
+- ``transport`` takes the messages of the dispatchers, and counts the results.
 - ``state`` defines what a restart needs, and ``stores`` keeps that in memory, in a file or in Redis.
 - ``receivers`` and ``pagers`` send one message with Apprise. ``thread`` keeps that off the reactor.
 - ``attempt`` and ``connection_errors`` find out why a message has failed.

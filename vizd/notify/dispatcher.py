@@ -5,10 +5,10 @@ the sender, advances the schedule, and starts a delivery to each receiver for wh
 independently, so a slow receiver delays no other.
 """
 
-from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
+from collections.abc import Callable, Coroutine, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, NamedTuple, Protocol, TypeVar
 
 from twisted.internet.defer import Deferred, DeferredList, DeferredLock, ensureDeferred
 from twisted.internet.defer import TimeoutError as TimedOut
@@ -23,7 +23,7 @@ from vizd.notify.schedule import Schedule
 from vizd.notify.state import Addressee
 from vizd.notify.stores import Store, StoreUnavailable
 
-__all__ = ["Dispatcher"]
+__all__ = ["Clocks", "Dispatcher", "Source", "Transport"]
 
 _logger = Logger("vizd.notify")
 
@@ -38,6 +38,41 @@ _CATCH_UP_S = 10
 """A daemon that takes over has this time to read the incidents of the former sender from the log."""
 
 R = TypeVar("R", bound=Addressee)
+
+
+class Source(Protocol):
+    """The incidents that a dispatcher reports."""
+
+    def incidents(self) -> Iterable[Incident]:
+        """Return the newest version of each incident. Later versions are passed to ``Dispatcher.observe``."""
+
+    def situation(self) -> Situation:
+        """Return what else the schedule needs at each tick."""
+
+
+class Transport(Protocol[R]):
+    """Takes the messages of a dispatcher to the receivers."""
+
+    receivers: Sequence[R]
+
+    async def send(self, receiver: R, message: Message) -> Attempt:
+        """Send a message. A failure is reported in the result."""
+
+    def report_dropped(self, receiver: R, count: int) -> None:
+        """Process the number of incidents that a receiver will never be told about."""
+
+
+class Clocks(NamedTuple):
+    """The clocks of the daemon.
+
+    :ivar reactor: runs the timeouts.
+    :ivar monotonic: returns seconds, and does not jump.
+    :ivar wall_ms: returns the time since the Unix epoch.
+    """
+
+    reactor: IReactorTime
+    monotonic: Callable[[], float]
+    wall_ms: Callable[[], int]
 
 
 @dataclass(slots=True)
@@ -64,39 +99,23 @@ class Dispatcher(Generic[R]):
 
     def __init__(
         self,
-        settings: Settings,
-        receivers: Sequence[R],
-        store: Store,
         *,
-        incidents: Callable[[], Iterable[Incident]],
-        situation: Callable[[], Situation],
-        send: Callable[[R, Message], Awaitable[Attempt]],
+        settings: Settings,
+        source: Source,
+        store: Store,
+        transport: Transport[R],
+        clocks: Clocks,
         on_start: Callable[[Schedule], object],
-        on_drop: Callable[[R, int], object],
-        reactor: IReactorTime,
-        monotonic: Callable[[], float],
-        wall_ms: Callable[[], int],
     ) -> None:
-        """
-        :param incidents: returns the newest version of each incident. Later versions are passed to ``observe``.
-        :param situation: returns what else the schedule needs at each tick.
-        :param send: sends a message, and reports a failure in its result.
-        :param on_start: called with the loaded schedule when this daemon becomes the sender.
-        :param on_drop: called with a receiver and the number of incidents that it will never be told about.
-        """
+        """:param on_start: called with the loaded schedule when this daemon becomes the sender."""
         self.is_failing = False
         self.ticked_s: float | None = None
         self._settings = settings
-        self._receivers = receivers
+        self._source = source
         self._store = store
-        self._incidents = incidents
-        self._situation = situation
-        self._send = send
+        self._transport = transport
+        self._clocks = clocks
         self._on_start = on_start
-        self._on_drop = on_drop
-        self._reactor = reactor
-        self._monotonic = monotonic
-        self._wall_ms = wall_ms
         self._term: _Term | None = None
         self._last_warning = ""
         """The text that ``_warn_once`` has logged last. A successful save clears it."""
@@ -130,16 +149,16 @@ class Dispatcher(Generic[R]):
             self._has_tick_failed = True
         else:
             self._has_tick_failed = False
-            self.ticked_s = self._monotonic()
+            self.ticked_s = self._clocks.monotonic()
 
     def _send_due(self) -> None:
         term = self._term
         if term is None or self._is_stopped:
             return
-        situation = self._situation()
+        situation = self._source.situation()
         self._end_lost(term, situation)
-        term.schedule.advance(self._monotonic() + term.offset_s, situation)
-        for receiver in self._receivers:
+        term.schedule.advance(self._clocks.monotonic() + term.offset_s, situation)
+        for receiver in self._transport.receivers:
             self._serve(term.schedule, receiver)
         self._start_saving()
 
@@ -147,7 +166,7 @@ class Dispatcher(Generic[R]):
         """Report the incidents that were given up for a receiver, and start to send what is due for it."""
         dropped_count = schedule.dropped.pop(receiver.key, 0)
         if dropped_count:
-            self._on_drop(receiver, dropped_count)
+            self._transport.report_dropped(receiver, dropped_count)
         message = schedule.take(receiver.key)
         if message is not None:
             self._deliveries[receiver.key] = _start(self._deliver(schedule, receiver, message))
@@ -161,7 +180,7 @@ class Dispatcher(Generic[R]):
             self._term = None
         if self._term is None and sender.term is not None:
             schedule = await self._load()
-            now_s = self._monotonic()
+            now_s = self._clocks.monotonic()
             self._term = _Term(
                 number=sender.term,
                 schedule=schedule,
@@ -172,7 +191,8 @@ class Dispatcher(Generic[R]):
 
     async def _load(self) -> Schedule:
         def create(stored: bytes) -> Schedule:
-            return Schedule(self._settings, self._receivers, stored, self._incidents(), self._wall_ms() / 1_000)
+            now_s = self._clocks.wall_ms() / 1_000
+            return Schedule(self._settings, self._transport.receivers, stored, self._source.incidents(), now_s)
 
         try:
             return create(await self._store.load())
@@ -186,15 +206,15 @@ class Dispatcher(Generic[R]):
             return
         if situation.caveat:
             # While the log stores nothing, this daemon may be unable to read it, too. So the wait starts again.
-            term.end_lost_at_s = self._monotonic() + _CATCH_UP_S
-        elif self._monotonic() >= term.end_lost_at_s:
-            term.schedule.end_lost({incident.id for incident in self._incidents()})
+            term.end_lost_at_s = self._clocks.monotonic() + _CATCH_UP_S
+        elif self._clocks.monotonic() >= term.end_lost_at_s:
+            term.schedule.end_lost({incident.id for incident in self._source.incidents()})
             term.end_lost_at_s = None
 
     async def _deliver(self, schedule: Schedule, receiver: R, message: Message) -> None:
         await self._wait_for(_start(self._save()), _SAVE_FIRST_S)
         try:
-            attempt = await self._send(receiver, message)
+            attempt = await self._transport.send(receiver, message)
         except Exception:
             # The schedule needs a result. Until it has one, the receiver gets no further message.
             _logger.failure("a notification has failed")
@@ -213,7 +233,7 @@ class Dispatcher(Generic[R]):
 
         job.addCallback(end_waiting)
         with suppress(TimedOut):
-            await waiting.addTimeout(timeout_s, self._reactor)
+            await waiting.addTimeout(timeout_s, self._clocks.reactor)
 
     def _start_saving(self) -> None:
         """Start a save, unless one is running. The caller does not wait for it."""
