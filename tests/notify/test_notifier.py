@@ -63,8 +63,11 @@ class NotifierTests(SynchronousTestCase):
         self.cluster = ScriptedCluster()
         self.stale_since_s: float | None = None
         self.stale_store = MemoryStore()
+        self.is_staleness_faulty = False
 
     def staleness(self) -> Staleness | None:
+        if self.is_staleness_faulty:
+            raise ZeroDivisionError
         if self.stale_since_s is None:
             return None
         duration_ms = round((self.clock.seconds() - self.stale_since_s) * 1_000)
@@ -110,6 +113,20 @@ class NotifierTests(SynchronousTestCase):
         self.assertEqual(len(self.flushLoggedErrors(ZeroDivisionError)), 1)
         store.is_faulty = False
         self.assertEqual((self.kinds(20), notifier.problem()), (["failure"], None))
+
+    def test_the_staleness_is_still_sent_after_an_unexpected_error(self) -> None:
+        self.start()
+        self.is_staleness_faulty = True
+        self.kinds(1)
+        self.assertTrue(self.flushLoggedErrors(ZeroDivisionError))
+        self.is_staleness_faulty = False
+        self.stale_since_s = self.clock.seconds()
+        self.assertEqual(self.kinds(20), ["failure"])
+
+    def test_there_is_a_problem_while_the_staleness_could_not_be_sent(self) -> None:
+        self.stale_store = Faulty()
+        self.assertEqual(self.start().problem(), "notifications are not being sent")
+        self.assertEqual(len(self.flushLoggedErrors(ZeroDivisionError)), 1)
 
     def test_a_message_is_tried_again_after_an_unexpected_error(self) -> None:
         receiver = FaultyReceiver(self.webhook.url, 1, "")

@@ -105,6 +105,9 @@ class Surroundings:
     def incidents(self) -> Iterable[Incident]:
         return self.night.incidents.values()
 
+    def poll(self) -> None:
+        pass
+
     def situation(self) -> Situation:
         return self.night.situation
 

@@ -44,7 +44,10 @@ class Source(Protocol):
     """The incidents that a dispatcher reports."""
 
     def incidents(self) -> Iterable[Incident]:
-        """Return the newest version of each incident. Later versions are passed to ``Dispatcher.observe``."""
+        """Return the newest version of each incident. Later ones come from ``poll``, or ``Dispatcher.observe``."""
+
+    def poll(self) -> Incident | None:
+        """Return a new version of an incident; or ``None``. It is called at each tick after the schedule is loaded."""
 
     def situation(self) -> Situation:
         """Return what else the schedule needs at each tick."""
@@ -125,11 +128,6 @@ class Dispatcher(Generic[R]):
         """The newest delivery to each receiver, by its key."""
         self._save_lock = DeferredLock()
 
-    @property
-    def is_sender(self) -> bool:
-        """Whether this daemon sends, and has loaded its schedule."""
-        return self._term is not None
-
     def observe(self, incident: Incident) -> None:
         """Process a new version of an incident."""
         if self._term is not None:
@@ -138,6 +136,7 @@ class Dispatcher(Generic[R]):
     async def tick(self) -> None:
         """Start to send what is due. An error is logged, so that the next tick can try again."""
         try:
+            self._poll()
             await self._acquire()
             self._send_due()
         except StoreUnavailable as error:
@@ -150,6 +149,14 @@ class Dispatcher(Generic[R]):
         else:
             self._has_tick_failed = False
             self.ticked_s = self._clocks.monotonic()
+
+    def _poll(self) -> None:
+        # The source waits for ``on_start``, because the loaded schedule may have an incident that it must continue.
+        if self._term is None:
+            return
+        version = self._source.poll()
+        if version is not None:
+            self._term.schedule.observe(version)
 
     def _send_due(self) -> None:
         term = self._term

@@ -27,7 +27,7 @@ _logger = Logger("vizd.notify")
 TICK_S = 0.5
 """The dispatchers look this often for what is due. Incidents that start between two ticks are one message."""
 _MAX_TICK_AGE_S = 10
-"""Notifications count as stopped if the store has not been reached for this time."""
+"""Notifications count as stopped if no tick of a dispatcher has succeeded for this time."""
 
 
 class Notifier(Service):
@@ -57,10 +57,10 @@ class Notifier(Service):
         """:param stale_store: for the messages about the staleness. It must not depend on the log."""
         transport = ThreadTransport(receivers, reactor)
         alarm = StaleAlarm(socket.gethostname())
-        self._stale_source = StalenessSource(folds, staleness, alarm, severity=settings.severity, wall_ms=wall_ms)
+        stale_source = StalenessSource(folds, staleness, alarm, severity=settings.severity, wall_ms=wall_ms)
         self.counts = transport.counts
         self._clocks = Clocks(reactor, monotonic, wall_ms)
-        self._incident_dispatcher = Dispatcher(
+        log_dispatcher = Dispatcher(
             settings=settings,
             source=LogSource(folds, staleness, alarm),
             store=store,
@@ -68,28 +68,27 @@ class Notifier(Service):
             clocks=self._clocks,
             on_start=lambda _: _report_start(receivers),
         )
-        self._stale_dispatcher = Dispatcher(
+        stale_dispatcher = Dispatcher(
             # These messages have no link, because the page has no such incident.
             settings=replace(settings, public_url=None),
-            source=self._stale_source,
+            source=stale_source,
             store=stale_store,
             transport=transport,
             clocks=self._clocks,
-            on_start=self._stale_source.resume,
+            on_start=stale_source.resume,
         )
+        self._dispatchers = (log_dispatcher, stale_dispatcher)
         # Two loops, because a tick of the first waits for Redis.
-        self._loops = [
-            LoopingCall(lambda: ensureDeferred(self._incident_dispatcher.tick())),
-            LoopingCall(lambda: ensureDeferred(self._tick_staleness())),
-        ]
-        folds.incidents.listen(lambda incident, _: self._incident_dispatcher.observe(incident))
+        self._loops = [LoopingCall(_tick, dispatcher) for dispatcher in self._dispatchers]
+        folds.incidents.listen(lambda incident, _: log_dispatcher.observe(incident))
 
     def startService(self) -> None:
         """Start to send."""
         super().startService()
         for loop in self._loops:
             loop.clock = self._clocks.reactor
-            loop.start(TICK_S).addErrback(lambda failure: _logger.failure("notifications have stopped", failure))
+            # A tick logs its errors and raises none, so only ``stopService`` ends the loop.
+            loop.start(TICK_S)
 
     def stopService(self) -> Deferred[Any]:
         """Store what has been sent. A receiver that does not answer delays this only for a moment."""
@@ -97,25 +96,21 @@ class Notifier(Service):
         for loop in self._loops:
             if loop.running:
                 loop.stop()
-        dispatchers = (self._incident_dispatcher, self._stale_dispatcher)
-        return DeferredList([ensureDeferred(dispatcher.stop()) for dispatcher in dispatchers])
+        return DeferredList([ensureDeferred(dispatcher.stop()) for dispatcher in self._dispatchers])
 
     def problem(self) -> str | None:
         """Return why nobody would be told about an incident, as a clause; ``None`` if somebody would."""
-        ticked_s = self._incident_dispatcher.ticked_s
-        if ticked_s is None or self._clocks.monotonic() - ticked_s > _MAX_TICK_AGE_S:
-            return "notifications are not being sent"
-        if self._incident_dispatcher.is_failing or self._stale_dispatcher.is_failing:
+        now_s = self._clocks.monotonic()
+        for dispatcher in self._dispatchers:
+            if dispatcher.ticked_s is None or now_s - dispatcher.ticked_s > _MAX_TICK_AGE_S:
+                return "notifications are not being sent"
+        if any(dispatcher.is_failing for dispatcher in self._dispatchers):
             return "no receiver accepts notifications"
         return None
 
-    async def _tick_staleness(self) -> None:
-        # The alarm waits until the first tick has loaded the schedule, which may have one to resume.
-        if self._stale_dispatcher.is_sender:
-            version = self._stale_source.poll()
-            if version is not None:
-                self._stale_dispatcher.observe(version)
-        await self._stale_dispatcher.tick()
+
+def _tick(dispatcher: Dispatcher[Receiver]) -> Deferred[None]:
+    return ensureDeferred(dispatcher.tick())
 
 
 def _report_start(receivers: Sequence[Receiver]) -> None:

@@ -29,6 +29,9 @@ class LogSource:
     def incidents(self) -> Iterable[Incident]:
         return self._folds.incidents.changed_since(0)
 
+    def poll(self) -> None:
+        """Return nothing, because the fold passes each new version to the dispatcher."""
+
     def situation(self) -> Situation:
         staleness = self._staleness()
         silences = _current_silences(self._folds, staleness)
