@@ -18,7 +18,7 @@ from vizd.incidents.problem import Problem
 from vizd.incidents.record import Record
 from vizd.incidents.related import IncidentIndex
 from vizd.incidents.suspects import Suspects
-from vizd.insight.cases import CaseChange
+from vizd.insight.case import CaseChange
 from vizd.insight.rule import Rule
 from vizd.verdicts.cluster import Cluster
 

@@ -11,7 +11,7 @@ import msgspec
 
 from vizd.eventlog.window import START, Position
 from vizd.incidents.spans import Span
-from vizd.insight.cases import Case
+from vizd.insight.case import Case
 from vizd.insight.finding import SEVERITIES, Finding
 from vizd.insight.rule import Rule
 from vizd.insight.rules import RULES

@@ -14,7 +14,7 @@ from vizd.incidents.problem import Problem, nodes_of, shards_of
 from vizd.incidents.record import Record
 from vizd.incidents.sentences import problem_clause
 from vizd.incidents.spans import overlap
-from vizd.insight.cases import LAPSED, OVER
+from vizd.insight.case import LAPSED, OVER
 from vizd.verdicts.labels import Labels
 from vizd.verdicts.phrases import shards_text
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE

@@ -1,117 +1,32 @@
 """The cases of one rule: the subjects for which its condition holds, and the findings about them.
 
-A *subject* is what a condition is about, such as ``{"node": 2, "shard": 7}``. A *case* starts when the rule reports the
-condition for a subject. When that has held long enough, the case is a *problem*, and gets a finding. The finding closes
-after the condition has not held for some time.
+A ``Case`` starts when the rule reports the condition for a subject. It is then in one of three states:
+
+- *Pending*: the condition has not held long enough yet.
+- *Waiting*: it has, but the rule has too many open findings.
+- *Open*: the case has a finding.
+
+A waiting or open case is a *problem*. A case is removed when its condition ends or lapses, or the rule closes it. After
+the end of its condition, an open case first stays for ``closes_after_ms``, and continues if the condition returns.
 
 Findings open only in ``Cases.update_findings``, at the end of a window. A subject therefore never gets two findings in
 one window, and the sequence number of the window makes the id of a finding unique.
 """
 
 from collections.abc import Iterable, Mapping
-from typing import Any, NamedTuple
-
-import msgspec
+from typing import Any
 
 from vizd.eventlog.window import Position
+from vizd.insight.case import LAPSED, OVER, SETTLING_MS, Case, CaseChange
 from vizd.insight.finding import Finding, FindingStore
 from vizd.insight.schedule import Schedule
 from vizd.state.snapshots import CopiedDict
 from vizd.verdicts.cluster import Cluster
 
-__all__ = ["LAPSED", "OVER", "Case", "CaseChange", "Cases"]
-
-# How a problem has ended.
-OVER = "over"
-"""The rule has reported that the condition no longer holds."""
-LAPSED = "lapsed"
-"""The rule has not reported the condition again in time."""
+__all__ = ["Cases"]
 
 _UPDATE_INTERVAL_MS = 1_000
 """A finding changes at most this often, although a rule may report a new value in each window."""
-_MAX_POSITIONS = 4
-"""As its evidence, a case keeps this many of the first positions that show it in the log, and as many of the last."""
-_SETTLING_MS = 5_000
-"""Incidents treat a problem as past when its condition has not held for this long, even if its finding is still open.
-They do not do so at once, because a value near its limit crosses it often."""
-
-
-class Case(msgspec.Struct, array_like=True, eq=False):
-    """A subject for which the condition of a rule holds, or held until recently.
-
-    Keyframes store it as an array, so the fields must keep their order.
-
-    :ivar key: identifies the subject within its rule, such as ``node-2/shard-7``.
-    :ivar subject: what the condition is about.
-    :ivar since_ms: when the condition started to hold.
-    :ivar witnessed_from_ms: the finding is conclusive only if the log has all events of the witnesses from then on.
-    :ivar seen_ms: when the rule last reported that the condition holds.
-    :ivar detail: the text of the finding.
-    :ivar conclusive: no missing events could contradict the finding. Once this is false, it stays false.
-    :ivar witnesses: nodes whose events could contradict the finding.
-    :ivar lapses_ms: the case ends at this time, unless the rule reports the condition again; ``None``: no limit.
-    :ivar ceased_ms: when the condition ceased to hold; ``None``: it holds.
-    :ivar first: the positions in the log after the first windows that show the condition.
-    :ivar last: the positions after the last such windows; empty until ``first`` is full.
-    :ivar finding: the newest version of the case's finding; ``None``: no finding is open yet.
-    :ivar finding_changed_ms: when that version was made.
-    :ivar due_ms: when the case has to be checked again; ``None``: only when the rule reports a change.
-    :ivar turn: the place of the case among those that are due at the same time.
-    :ivar values: the texts for the placeholders in the ``Wording`` of the rule.
-    """
-
-    key: str
-    subject: dict[str, Any]
-    since_ms: int
-    witnessed_from_ms: int
-    seen_ms: int
-    detail: str = ""
-    conclusive: bool = True
-    witnesses: frozenset[int] = frozenset()
-    lapses_ms: int | None = None
-    ceased_ms: int | None = None
-    first: list[Position] = []
-    last: list[Position] = []
-    finding: Finding | None = None
-    finding_changed_ms: int = 0
-    due_ms: int | None = None
-    turn: int = 0
-    values: dict[str, str] = {}
-
-    @property
-    def finding_id(self) -> str | None:
-        """The id of its finding; ``None`` if it has none yet."""
-        return self.finding.id if self.finding else None
-
-    def has_ceased(self, now_ms: int) -> bool:
-        """Return whether the condition has ceased for good, as incidents see it: at least ``_SETTLING_MS`` ago."""
-        return self.ceased_ms is not None and now_ms >= self.ceased_ms + _SETTLING_MS
-
-    def add_evidence(self, position: Position) -> None:
-        """Add a position to the evidence, unless it is the newest one already."""
-        newest_positions = self.last or self.first
-        if newest_positions and newest_positions[-1] == position:
-            return
-        if len(self.first) < _MAX_POSITIONS:
-            self.first.append(position)
-        else:
-            self.last.append(position)
-            # Only the newest ones stay.
-            del self.last[:-_MAX_POSITIONS]
-
-
-class CaseChange(NamedTuple):
-    """A problem has started, changed or ended. Incidents are made from these changes.
-
-    :ivar case: the case of the problem. It is no copy, and so shows its newest state.
-    :ivar ended_ms: when the problem ended; ``None``: it lasts.
-    :ivar end: ``OVER`` or ``LAPSED``. It is empty while the problem lasts, and if the case was closed without a
-        recovery, as when its node dies.
-    """
-
-    case: Case
-    ended_ms: int | None = None
-    end: str = ""
 
 
 class Cases:
@@ -153,9 +68,9 @@ class Cases:
         """All cases by key. A case must be looked up by its key before it changes: that saves its old content for a
         keyframe that is being written."""
         self._open: dict[str, Case] = {}
-        """The problems with an open finding."""
+        """The open cases. Those that are neither here nor in ``_waiting`` are pending."""
         self._waiting: dict[str, Case] = {}
-        """The problems that wait for a finding, because ``MAX_OPEN`` are open."""
+        """The cases that wait for a finding, because ``MAX_OPEN`` are open."""
         self._changed: dict[str, Case] = {}
         """The cases that ``update_findings`` has to check at the end of this window."""
         # The look-up by key is what ``_cases`` requires before a case changes.
@@ -256,7 +171,7 @@ class Cases:
     def restart_condition(self, subject: Mapping[str, Any], detail: str, *, witnesses: Iterable[int] = ()) -> None:
         """As ``report_condition``, but the earlier time does not count: a problem ends, and the case starts again."""
         case = self._cases.get(_key(subject))
-        if case is not None and (case.key in self._open or case.key in self._waiting):
+        if case is not None and self.is_problem(subject):
             self._remove_case(case, self._cluster.time.now_ms, OVER)
         elif case is not None:
             case.since_ms = self._cluster.time.now_ms
@@ -366,7 +281,7 @@ class Cases:
             self.of_window.append(CaseChange(case))
             self._schedule_check(case, closes_ms)
         else:
-            self._schedule_check(case, min(closes_ms, ceased_ms + _SETTLING_MS))
+            self._schedule_check(case, min(closes_ms, ceased_ms + SETTLING_MS))
 
     def _open_if_due(self, case: Case, now_ms: int) -> None:
         """Open the finding of a case if its condition has held for long enough, or else schedule a check."""

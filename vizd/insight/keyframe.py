@@ -17,7 +17,7 @@ from typing import Any
 
 import msgspec
 
-from vizd.insight.cases import Case
+from vizd.insight.case import Case
 from vizd.insight.finding import Finding, FindingStore
 from vizd.insight.rule import Rule
 from vizd.state.codec import KeyframeCodec, batched
