@@ -76,7 +76,7 @@ class _Outages:
     def __init__(self, record: Record, now_ms: int) -> None:
         spans = record.outages
         if not spans:
-            spans = join_spans(problem.span for problem in record.problems if problem.traits.severity == CRITICAL)
+            spans = join_spans(problem.span for problem in record.problems if problem.rule_class.severity == CRITICAL)
         self._whole: list[Span] = []
         self._before_recovery: list[Span] = []
         for from_ms, to_ms in spans:
@@ -87,10 +87,10 @@ class _Outages:
 
     def may_follow_from_problem(self, problem: Problem) -> bool:
         """Return whether a problem can have caused one of the outages."""
-        rule = problem.traits
+        rule = problem.rule_class
         # The time of these problems does not matter. A loss of data is worse than any outage. And a problem that
         # explains absences, such as a restart loop, is found only after the first of them.
-        if rule.may_lose_data or rule.explains_absence:
+        if rule.may_lose_data or rule.traits.explains_absence:
             return True
         return self._overlaps(problem.span, is_severe=rule.severity == CRITICAL)
 
@@ -110,7 +110,7 @@ def present_cause(record: Record, absences: Sequence[Absence], now_ms: int) -> C
     """
     problems = record.lasting
     has_lesser_problem = record.severity == CRITICAL and any(
-        problem.traits.severity != CRITICAL for problem in problems
+        problem.rule_class.severity != CRITICAL for problem in problems
     )
     if has_lesser_problem:
         problems = _possible_causes(record, original=past_cause(record, absences, now_ms))
@@ -132,5 +132,5 @@ def _possible_causes(record: Record, original: Cause) -> list[Problem]:
 
 def _is_failure(problem: Problem) -> bool:
     """Return whether a problem is critical, or a failure of a node, which can stop writes."""
-    rule = problem.traits
-    return rule.severity == CRITICAL or rule.is_absence or rule.explains_absence or rule.stops_node
+    rule = problem.rule_class
+    return rule.severity == CRITICAL or rule.traits.is_absence or rule.traits.explains_absence or rule.traits.stops_node

@@ -159,7 +159,7 @@ def _present_rule_and_text(
     cluster: Cluster, record: Record, cause: Cause, absences: Sequence[Absence], affected: AffectedShards
 ) -> tuple[str, Text]:
     """Return the rule after which the incident is named now, and its sentences."""
-    if not RULES_BY_NAME[cause.rule].is_outage:
+    if not RULES_BY_NAME[cause.rule].traits.is_outage:
         return cause.rule, present_text(cluster, cause, affected)
 
     rule = _current_outage_rule(cluster, cause, affected)
@@ -214,7 +214,7 @@ def _hold_ms(absences: Sequence[Absence]) -> int:
 
 def _past_parts(cluster: Cluster, record: Record, cause: Cause) -> _Parts:
     # A lesser problem that has ended later does not make the incident longer.
-    worst_problems = [problem for problem in record.problems if problem.traits.severity == record.severity]
+    worst_problems = [problem for problem in record.problems if problem.rule_class.severity == record.severity]
     ended_ms = max(problem.to_ms or 0 for problem in (*cause.problems, *worst_problems))
     impact = impact_of(record, cluster.statuses)
     text = past_text(cluster, record, cause, impact=list(impact_clauses(impact)), ended_ms=ended_ms)

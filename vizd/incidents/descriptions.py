@@ -129,7 +129,7 @@ class Descriptions:
         """
         for rule in self._insight.rules:
             # The rule about disconnected nodes stands for all that are away, so none is named if it is disabled.
-            if CLOSED in rule.absence_kinds:
+            if CLOSED in rule.traits.absence_kinds:
                 yield from self._early_absence_topic(rule)
             elif rule.named_after_ms is not None:
                 problems = list(_early_problems(rule, rule.named_after_ms))

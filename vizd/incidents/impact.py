@@ -70,7 +70,7 @@ def impact_of(record: Record, statuses: Statuses) -> Impact:
         stopped_now=sum(status.is_stopped for status in status_by_shard.values()),
         at_risk_now=sum(status.at_risk for status in status_by_shard.values()),
         outages=tuple(record.outages),
-        has_failed_writes=any(rule.fails_writes for rule in rules),
+        has_failed_writes=any(rule.traits.fails_writes for rule in rules),
     )
 
 

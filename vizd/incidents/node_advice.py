@@ -25,7 +25,7 @@ __all__ = ["LostMajorities", "logs_text", "lost_majorities", "node_actions", "no
 
 _LONG_ABSENCE_MS = 240_000
 """Before this, a node is more likely to come back than to be gone for good. A host needs minutes to restart."""
-_RULES_BY_KIND = {kind: RULES_BY_NAME[name] for name in CAUSES for kind in RULES_BY_NAME[name].absence_kinds}
+_RULES_BY_KIND = {kind: RULES_BY_NAME[name] for name in CAUSES for kind in RULES_BY_NAME[name].traits.absence_kinds}
 """The rule whose advice fits a node that may be running, by the kind of its absence; the worst first."""
 
 
@@ -86,10 +86,10 @@ def node_actions(cluster: Cluster, absences: Sequence[Absence], sides: Sides, lo
         yield Advice(_start_text(cluster, needed, lost))
     # The other nodes may be running. Several kinds of absence share a rule, which gives its advice once.
     for rule in dict.fromkeys(_RULES_BY_KIND.values()):
-        nodes = {absence.node for absence in absences if absence.kind in rule.absence_kinds} - ended - unwatched
+        nodes = {absence.node for absence in absences if absence.kind in rule.traits.absence_kinds} - ended - unwatched
         if not nodes:
             continue
-        if PARTITIONED in rule.absence_kinds and sides:
+        if PARTITIONED in rule.traits.absence_kinds and sides:
             yield Advice(_network_text(sides, labels))
         else:
             yield Advice(labels.clause(rule.advice.action, nodes))

@@ -15,6 +15,7 @@ from vizd.insight.case import Case
 from vizd.insight.finding import SEVERITIES, Finding
 from vizd.insight.rule import Rule
 from vizd.insight.rules import RULES
+from vizd.insight.traits import Traits
 
 __all__ = [
     "CAUSES",
@@ -32,7 +33,7 @@ __all__ = [
 
 CRITICAL = SEVERITIES[0]
 RULES_BY_NAME = {rule.name: rule for rule in RULES}
-CAUSES = tuple(rule.name for rule in sorted(RULES, key=lambda rule: rule.precedence))
+CAUSES = tuple(rule.name for rule in sorted(RULES, key=lambda rule: rule.traits.precedence))
 """The names of all rules. The problems of a rule can explain those of the rules after it."""
 
 
@@ -70,9 +71,14 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
     end_position: Position | None = None
 
     @property
-    def traits(self) -> type[Rule]:
-        """The class of its rule, whose attributes say what such a problem means, such as ``is_outage``."""
+    def rule_class(self) -> type[Rule]:
+        """The class of its rule."""
         return RULES_BY_NAME[self.rule]
+
+    @property
+    def traits(self) -> Traits:
+        """What such a problem means, such as ``is_outage``."""
+        return RULES_BY_NAME[self.rule].traits
 
     @property
     def span(self) -> Span:

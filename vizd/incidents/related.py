@@ -148,7 +148,7 @@ def _fitting(related: Sequence[Record], problem: Problem, absences: Sequence[Abs
     related = [record for record in related if _can_continue(record, problem, absences)]
     oldest_ms = problem.from_ms - _LONG_WARNING_MS
     long_warnings = [record for record in related if record.severity != CRITICAL and record.from_ms < oldest_ms]
-    if problem.traits.severity == CRITICAL or any(record.severity == CRITICAL for record in related):
+    if problem.rule_class.severity == CRITICAL or any(record.severity == CRITICAL for record in related):
         # The warning about a node that is away becomes critical with it, however long it has lasted.
         getting_worse = {absence.incident for absence in absences}
         left_out = [record for record in long_warnings if record.id not in getting_worse]
@@ -167,7 +167,7 @@ def _can_continue(record: Record, problem: Problem, absences: Sequence[Absence])
     """
     if record.severity != CRITICAL or record.quiet_ms is None or record.has_worst_problem:
         return True
-    if problem.traits.severity != CRITICAL:
+    if problem.rule_class.severity != CRITICAL:
         # If another warning becomes critical in time, its incident is merged with this one then.
         return _is_part_of_loop(record, problem)
     is_part_of_recovery = problem.from_ms <= record.quiet_ms + NOTICED_LATE_MS

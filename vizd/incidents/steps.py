@@ -235,7 +235,7 @@ def _problem_steps(problems: Sequence[Problem], labels: Labels) -> Iterator[Step
     starts_by_template: dict[str, list[Problem]] = {}
     ends_by_template: dict[str, list[Problem]] = {}
     for problem in problems:
-        wording = problem.traits.wording
+        wording = problem.rule_class.wording
         starts_by_template.setdefault(wording.began or wording.ended, []).append(problem)
         end_template = {OVER: wording.over, LAPSED: wording.lapsed}.get(problem.end)
         if end_template:

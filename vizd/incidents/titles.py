@@ -64,10 +64,10 @@ class Text(NamedTuple):
 def _is_about_absences(cause: Cause, absences: Sequence[Absence], sides: Sides) -> bool:
     """Return whether the title names the absences, and not the rule that is the cause."""
     rule = RULES_BY_NAME[cause.rule]
-    if rule.explains_absence:
+    if rule.traits.explains_absence:
         return bool(_unexplained(absences, cause.problems))
-    follows_from_partition = rule.is_sign_of_partition and bool(sides)
-    follows_from_absences = rule.is_absence or rule.is_outage or follows_from_partition
+    follows_from_partition = rule.traits.is_sign_of_partition and bool(sides)
+    follows_from_absences = rule.traits.is_absence or rule.traits.is_outage or follows_from_partition
     return bool(absences) and follows_from_absences
 
 
@@ -128,7 +128,7 @@ def present_text(cluster: Cluster, cause: Cause, affected: AffectedShards) -> Te
         return _present_absences(cluster, cause, _unexplained(absences, cause.problems), links, affected)
     rule = RULES_BY_NAME[cause.rule]
     problems = [problem for problem in cause.problems if problem.rule == cause.rule]
-    if rule.is_outage:
+    if rule.traits.is_outage:
         return _present_outage(cluster, rule, problems, affected)
     return _present_problems(cluster.members.labels, rule, problems, affected)
 
@@ -204,7 +204,7 @@ def _doubt_clause(absences: Sequence[Absence]) -> str:
 def _present_outage(cluster: Cluster, rule: type[Rule], problems: Sequence[Problem], affected: AffectedShards) -> Text:
     """Return the sentences about shards without writes, for which no cause is known."""
     labels = cluster.members.labels
-    shards = set(affected.stopped) if rule.writes_reason else set(affected.at_risk)
+    shards = set(affected.stopped) if rule.traits.writes_reason else set(affected.at_risk)
     current = [problem for problem in problems if problem.shard in shards]
     rest = affected.clause()
     if not current:
@@ -212,11 +212,11 @@ def _present_outage(cluster: Cluster, rule: type[Rule], problems: Sequence[Probl
         return Text(problem_clause(rule.wording.ended, problems, labels), [rest], start_of(problems))
 
     template = rule.wording.title
-    if rule.writes_reason == "no-leader" and _is_no_shard_led(cluster):
+    if rule.traits.writes_reason == "no-leader" and _is_no_shard_led(cluster):
         template = "no shard has a leader"
     elif len(current) == len(affected.stopped) + len(affected.at_risk):
         # The title has counted all affected shards.
-        rest = inflected("[it takes|they take] no writes", len(current)) if rule.writes_reason else ""
+        rest = inflected("[it takes|they take] no writes", len(current)) if rule.traits.writes_reason else ""
     return Text(problem_clause(template, current, labels), [rest], start_of(current))
 
 

@@ -12,6 +12,7 @@ from typing import Any, ClassVar, TypeVar
 from vizd.eventlog.window import PublisherMark
 from vizd.insight.cases import Cases
 from vizd.insight.finding import FindingStore
+from vizd.insight.traits import Traits
 from vizd.state.snapshots import CopiedDict
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.event import Event
@@ -119,6 +120,7 @@ class Rule:
     :cvar name: the name of the rule in findings, in answers and in the file of thresholds.
     :cvar severity: one of ``finding.SEVERITIES``.
     :cvar symbol: one of the symbols in ``vizd/page/index.html``, such as ``noleader``, ``suspect`` or ``limit``.
+    :cvar traits: how its problems become incidents.
     :cvar wording: the sentences of its incidents.
     :cvar advice: what to do about them. ``docs/howto/runbook.md`` has more, in a section with the name of the rule.
     :cvar opens_when: when a finding opens, for the table in ``docs/reference/insight.md``.
@@ -137,30 +139,12 @@ class Rule:
     :ivar threshold_values: the configured or default value of each of its ``thresholds``, by name.
     :ivar cases: receives the reports of the rule.
     :ivar subjects_by_name: all results of ``create_subjects``, for the keyframes.
-
-    The following attributes decide how the problems of a rule become incidents:
-
-    :cvar precedence: its problems explain those of rules with a higher number, and so give an incident its name. Only
-        the order matters, and causes come before their effects. 1 to 9: data may be lost. 10 to 19: nodes fail or are
-        away. 20 to 29: their storage is slow or fails. 30 to 39: leaders change often. 40 to 49: writes fail. Rules
-        with the default come last.
-    :cvar is_absence: its problems are nodes that are away. The incident takes its title from their verdicts.
-    :cvar absence_kinds: the kinds of ``Absence`` for which its advice fits.
-    :cvar is_sign_of_partition: a partition explains its problems, whatever the precedence.
-    :cvar explains_absence: its title replaces the verdict about a node that is away.
-    :cvar is_outage: its problems are shards that take no writes, or probably none.
-    :cvar writes_reason: the ``ShardStatus.writes_reason`` of its problems, if they have only one.
-    :cvar explains_shards: a problem of a node can be the reason for problems of its shards that start later.
-    :cvar shows_outage: a problem of a node can be the result of an earlier problem of its shards.
-    :cvar stops_node: a node with this problem stores no writes.
-    :cvar fails_writes: if a node has this problem, writes to its shards fail.
-    :cvar delays_engine: if an engine has this problem, writes to it have to wait.
-    :cvar delays_leader: if a node has this problem, writes to the shards that it leads may be slow.
     """
 
     name: ClassVar[str]
     severity: ClassVar[str]
     symbol: ClassVar[str]
+    traits: ClassVar[Traits] = Traits()
     wording: ClassVar[Wording]
     advice: ClassVar[Guidance]
     opens_when: ClassVar[str]
@@ -173,20 +157,6 @@ class Rule:
     named_after_ms: ClassVar[int | None] = None
     may_lose_data: ClassVar[bool] = False
     stops_engine: ClassVar[bool] = False
-
-    precedence: ClassVar[int] = 100
-    is_absence: ClassVar[bool] = False
-    absence_kinds: ClassVar[tuple[str, ...]] = ()
-    is_sign_of_partition: ClassVar[bool] = False
-    explains_absence: ClassVar[bool] = False
-    is_outage: ClassVar[bool] = False
-    writes_reason: ClassVar[str | None] = None
-    explains_shards: ClassVar[bool] = False
-    shows_outage: ClassVar[bool] = False
-    stops_node: ClassVar[bool] = False
-    fails_writes: ClassVar[bool] = False
-    delays_engine: ClassVar[bool] = False
-    delays_leader: ClassVar[bool] = False
 
     def __init__(self, cluster: Cluster, store: FindingStore, threshold_values: Mapping[str, int]) -> None:
         """

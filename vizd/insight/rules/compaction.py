@@ -11,6 +11,7 @@ import msgspec
 
 from vizd.eventlog.window import Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording, after_s
+from vizd.insight.traits import Traits
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
@@ -60,7 +61,7 @@ class CompactionFailing(Rule):
     name = "compaction-failing"
     severity = "warning"
     symbol = "limit"
-    precedence = 22
+    traits = Traits(precedence=22)
     wording = Wording(
         title="compactions on {node} fail",
         ended="compactions on {node} failed",
@@ -142,7 +143,7 @@ class CompactionUnfinished(Rule):
     name = "compaction-unfinished"
     severity = "warning"
     symbol = "limit"
-    precedence = 23
+    traits = Traits(precedence=23)
     wording = Wording(
         title="a compaction on {node} reports no progress",
         ended="a compaction on {node} reported no progress",

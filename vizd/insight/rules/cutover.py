@@ -10,6 +10,7 @@ import msgspec
 
 from vizd.eventlog.window import Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Wording, after_s
+from vizd.insight.traits import Traits
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
 
@@ -46,7 +47,7 @@ class CutoverWithoutSnapshot(Rule):
     name = "cutover-without-snapshot"
     severity = "critical"
     symbol = "noleader"
-    precedence = 3
+    traits = Traits(precedence=3)
     may_lose_data = True
     wording = Wording(title=_PROBLEM, ended=_PROBLEM)
     advice = Guidance(

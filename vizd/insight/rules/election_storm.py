@@ -9,6 +9,7 @@ import msgspec
 
 from vizd.eventlog.window import Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording
+from vizd.insight.traits import Traits
 from vizd.state.rounding import divide_up
 from vizd.verdicts.event import Event
 from vizd.verdicts.leaders import may_have_ended
@@ -49,7 +50,7 @@ class ElectionStorm(Rule):
     name = "election-storm"
     severity = "warning"
     symbol = "suspect"
-    precedence = 30
+    traits = Traits(precedence=30)
     wording = Wording(
         title="{shard} [has|have] had repeated elections",
         ended="{shard} had repeated elections",

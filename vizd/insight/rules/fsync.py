@@ -4,6 +4,7 @@
 """
 
 from vizd.insight.rule import Guidance, NodeRule, Threshold, Wording, after_s
+from vizd.insight.traits import Traits
 from vizd.state.timeline.readings import StorageReading
 from vizd.verdicts.phrases import duration_text
 
@@ -28,9 +29,7 @@ class FsyncStopped(NodeRule):
     name = "fsync-stopped"
     severity = "warning"
     symbol = "limit"
-    precedence = 20
-    explains_shards = True
-    stops_node = True
+    traits = Traits(precedence=20, explains_shards=True, stops_node=True)
     wording = Wording(
         title="fsyncs have stopped on {node}",
         ended="fsyncs had stopped on {node}",
@@ -107,9 +106,7 @@ class SlowFsync(NodeRule):
     name = "fsync-slow"
     severity = "warning"
     symbol = "limit"
-    precedence = 21
-    explains_shards = True
-    delays_leader = True
+    traits = Traits(precedence=21, explains_shards=True, delays_leader=True)
     wording = Wording(
         title="fsync is slow on {node}",
         ended="fsync was slow on {node}",

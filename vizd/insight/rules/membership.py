@@ -12,6 +12,7 @@ from typing import ClassVar, NamedTuple
 
 from vizd.eventlog.window import CLOSED, Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording
+from vizd.insight.traits import Traits
 from vizd.state.rounding import round_up
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
@@ -66,10 +67,7 @@ class NodeSuspected(_NodeStateRule):
     name = "node-suspected"
     severity = "warning"
     symbol = "suspect"
-    precedence = 14
-    is_absence = True
-    absence_kinds = (PARTITIONED,)
-    explains_shards = True
+    traits = Traits(precedence=14, is_absence=True, absence_kinds=(PARTITIONED,), explains_shards=True)
     wording = Wording(title="{node} [does|do] not answer", ended="{node} did not answer")
     advice = Guidance(
         action=(
@@ -90,10 +88,7 @@ class NodeDead(_NodeStateRule):
     name = "node-dead"
     severity = "critical"
     symbol = "dead"
-    precedence = 11
-    is_absence = True
-    absence_kinds = (UNREACHABLE, "suspected")
-    explains_shards = True
+    traits = Traits(precedence=11, is_absence=True, absence_kinds=(UNREACHABLE, "suspected"), explains_shards=True)
     wording = Wording(title="{node} died", ended="{node} died")
     advice = Guidance(
         action=(
@@ -131,9 +126,7 @@ class SwimFlapping(Rule):
     name = "swim-flapping"
     severity = "warning"
     symbol = "suspect"
-    precedence = 13
-    is_sign_of_partition = True
-    explains_shards = True
+    traits = Traits(precedence=13, is_sign_of_partition=True, explains_shards=True)
     wording = Wording(
         title="{node} [is|are] flapping",
         ended="{node} [was|were] flapping",
@@ -238,9 +231,7 @@ class RestartLoop(Rule):
     name = "restart-loop"
     severity = "warning"
     symbol = "dead"
-    precedence = 10
-    explains_absence = True
-    explains_shards = True
+    traits = Traits(precedence=10, explains_absence=True, explains_shards=True)
     wording = Wording(
         title="{node} [is|are] in a restart loop",
         ended="{node} [was|were] in a restart loop",

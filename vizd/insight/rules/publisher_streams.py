@@ -8,6 +8,7 @@ verdicts have concluded from the marks.
 
 from vizd.eventlog.window import CLOSED, SILENT, PublisherMark
 from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wording, after_s
+from vizd.insight.traits import Traits
 from vizd.verdicts.phrases import duration_text
 from vizd.verdicts.status import ENDED, FORGOTTEN, LEFT, TALKING, NodeStatus
 
@@ -30,10 +31,7 @@ class NodeSilent(Rule):
     name = "node-silent"
     severity = "warning"
     symbol = "nodata"
-    precedence = 16
-    is_absence = True
-    absence_kinds = (CLOSED, SILENT)
-    explains_shards = True
+    traits = Traits(precedence=16, is_absence=True, absence_kinds=(CLOSED, SILENT), explains_shards=True)
     wording = Wording(title="{node} [sends|send] no data", ended="{node} sent no data")
     advice = Guidance(
         action="Check whether {node} [runs|run], and the network between [it|them] and the daemon.",
@@ -69,8 +67,7 @@ class ClusterSilent(Rule):
     name = "cluster-silent"
     severity = "critical"
     symbol = "nodata"
-    precedence = 15
-    is_absence = True
+    traits = Traits(precedence=15, is_absence=True)
     wording = Wording(title="no node sends data", ended="no node sent data", began="the last node stopped sending data")
     advice = Guidance(
         action="Check whether the nodes run, and the network between them and the daemon.",

@@ -6,6 +6,7 @@
 from typing import Literal, NamedTuple
 
 from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wording, after_s
+from vizd.insight.traits import Traits
 from vizd.state.rounding import round_down
 from vizd.verdicts.client_writes import has_operations
 from vizd.verdicts.event import Event
@@ -118,10 +119,7 @@ class WritesFailing(Rule):
     name = "writes-failing"
     severity = "critical"
     symbol = "limit"
-    precedence = 42
-    explains_shards = True
-    shows_outage = True
-    fails_writes = True
+    traits = Traits(precedence=42, explains_shards=True, shows_outage=True, fails_writes=True)
     wording = Wording(
         title="writes fail on {node}",
         ended="writes failed on {node}",
@@ -201,8 +199,7 @@ class RequestsFailing(NodeRule):
     name = "requests-failing"
     severity = "warning"
     symbol = "limit"
-    explains_shards = True
-    shows_outage = True
+    traits = Traits(explains_shards=True, shows_outage=True)
     wording = Wording(
         title="requests fail on {node}",
         ended="requests failed on {node}",

@@ -6,6 +6,7 @@
 from typing import NamedTuple
 
 from vizd.insight.rule import Guidance, Rule, Subjects, Wording, after_s
+from vizd.insight.traits import Traits
 from vizd.verdicts.status import FORGOTTEN, ShardStatus
 
 __all__ = ["ShardWithoutMajority", "ShardWithoutLeader", "ShardAtRisk"]
@@ -30,8 +31,6 @@ class _ShardRule(Rule):
 
     Once a shard has a finding, its problem also lasts while it is not known whether the shard takes writes.
     """
-
-    is_outage = True
 
     def describe(self, status: ShardStatus) -> str | None:
         """Return the detail of the finding; ``None`` if the shard does not have the problem."""
@@ -78,8 +77,7 @@ class ShardWithoutMajority(_ShardRule):
     name = "shard-without-majority"
     severity = "critical"
     symbol = "noleader"
-    precedence = 40
-    writes_reason = "no-majority"
+    traits = Traits(precedence=40, is_outage=True, writes_reason="no-majority")
     wording = Wording(
         title="{shard} [has|have] lost [its|their] majority",
         ended="{shard} had no majority",
@@ -115,8 +113,7 @@ class ShardWithoutLeader(_ShardRule):
     name = "shard-without-leader"
     severity = "critical"
     symbol = "noleader"
-    precedence = 41
-    writes_reason = "no-leader"
+    traits = Traits(precedence=41, is_outage=True, writes_reason="no-leader")
     wording = Wording(
         title="{shard} [has|have] no leader",
         ended="{shard} had no leader",
@@ -182,8 +179,7 @@ class ShardAtRisk(Rule):
     name = "shard-at-risk"
     severity = "critical"
     symbol = "noleader"
-    precedence = 43
-    is_outage = True
+    traits = Traits(precedence=43, is_outage=True)
     wording = Wording(
         title="{shard} probably [takes|take] no writes",
         ended="{shard} probably took no writes",

@@ -10,6 +10,7 @@ from collections.abc import Collection, Container
 from typing import Any, TypeVar
 
 from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Wording, after_s
+from vizd.insight.traits import Traits
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
 
@@ -110,8 +111,7 @@ class StallWithoutCompaction(NodeRule):
     name = "stall-without-compaction"
     severity = "critical"
     symbol = "limit"
-    precedence = 24
-    delays_engine = True
+    traits = Traits(precedence=24, delays_engine=True)
     wording = Wording(
         title="{engine} [has|have] stopped taking writes",
         ended="{engine} took no writes",
@@ -219,8 +219,7 @@ class WritePressure(NodeRule):
     name = "write-pressure"
     severity = "warning"
     symbol = "limit"
-    precedence = 25
-    delays_engine = True
+    traits = Traits(precedence=25, delays_engine=True)
     wording = Wording(
         title="{engine} [gets|get] more writes than [it|they] can store",
         ended="{engine} got more writes than [it|they] could store",

@@ -7,6 +7,7 @@ import msgspec
 
 from vizd.eventlog.window import Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording
+from vizd.insight.traits import Traits
 from vizd.verdicts.event import Event
 from vizd.verdicts.leaders import may_be_reset
 from vizd.verdicts.phrases import duration_text
@@ -63,7 +64,7 @@ class TermBack(Rule):
     name = "term-back"
     severity = "critical"
     symbol = "noleader"
-    precedence = 2
+    traits = Traits(precedence=2)
     may_lose_data = True
     wording = Wording(title=_PROBLEM, ended=_PROBLEM, over="{shard} elected a leader in a new term")
     advice = Guidance(

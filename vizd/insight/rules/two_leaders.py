@@ -7,6 +7,7 @@ import msgspec
 
 from vizd.eventlog.window import Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Wording
+from vizd.insight.traits import Traits
 from vizd.verdicts.event import Event
 from vizd.verdicts.leaders import may_be_reset
 from vizd.verdicts.phrases import duration_text
@@ -48,7 +49,7 @@ class TwoLeaders(Rule):
     severity = "critical"
     symbol = "noleader"
     # This problem comes before all others: it breaks a guarantee of Raft, which no failure of a node explains.
-    precedence = 1
+    traits = Traits(precedence=1)
     may_lose_data = True
     wording = Wording(
         title="{shard} [has|have] elected two leaders<: {leaders}|>",

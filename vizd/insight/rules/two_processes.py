@@ -5,6 +5,7 @@
 
 from vizd.eventlog.window import PublisherMark
 from vizd.insight.rule import Guidance, Rule, Threshold, Wording
+from vizd.insight.traits import Traits
 
 __all__ = ["TwoProcesses"]
 
@@ -20,8 +21,7 @@ class TwoProcesses(Rule):
     name = "two-processes"
     severity = "warning"
     symbol = "suspect"
-    precedence = 12
-    explains_shards = True
+    traits = Traits(precedence=12, explains_shards=True)
     wording = Wording(
         title="two processes publish as {node}",
         ended="two processes published as {node}",

@@ -1,0 +1,42 @@
+"""What the problems of a rule mean for incidents. Each rule declares this, and only ``vizd.incidents`` reads it."""
+
+from dataclasses import dataclass
+
+__all__ = ["Traits"]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Traits:
+    """The traits of one rule.
+
+    :ivar precedence: its problems explain those of rules with a higher number, and so give an incident its name. Only
+        the order matters, and causes come before their effects. 1 to 9: data may be lost. 10 to 19: nodes fail or are
+        away. 20 to 29: their storage is slow or fails. 30 to 39: leaders change often. 40 to 49: writes fail. Rules
+        with the default come last.
+    :ivar is_absence: its problems are nodes that are away. The incident takes its title from their verdicts.
+    :ivar absence_kinds: the kinds of ``Absence`` for which its advice fits.
+    :ivar is_sign_of_partition: a partition explains its problems, whatever the precedence.
+    :ivar explains_absence: its title replaces the verdict about a node that is away.
+    :ivar is_outage: its problems are shards that take no writes, or probably none.
+    :ivar writes_reason: the ``ShardStatus.writes_reason`` of its problems, if they have only one.
+    :ivar explains_shards: a problem of a node can be the reason for problems of its shards that start later.
+    :ivar shows_outage: a problem of a node can be the result of an earlier problem of its shards.
+    :ivar stops_node: a node with this problem stores no writes.
+    :ivar fails_writes: if a node has this problem, writes to its shards fail.
+    :ivar delays_engine: if an engine has this problem, writes to it have to wait.
+    :ivar delays_leader: if a node has this problem, writes to the shards that it leads may be slow.
+    """
+
+    precedence: int = 100
+    is_absence: bool = False
+    absence_kinds: tuple[str, ...] = ()
+    is_sign_of_partition: bool = False
+    explains_absence: bool = False
+    is_outage: bool = False
+    writes_reason: str | None = None
+    explains_shards: bool = False
+    shows_outage: bool = False
+    stops_node: bool = False
+    fails_writes: bool = False
+    delays_engine: bool = False
+    delays_leader: bool = False
