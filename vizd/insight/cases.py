@@ -171,7 +171,7 @@ class Cases:
     def restart_condition(self, subject: Mapping[str, Any], detail: str, *, witnesses: Iterable[int] = ()) -> None:
         """As ``report_condition``, but the earlier time does not count: a problem ends, and the case starts again."""
         case = self._cases.get(_key(subject))
-        if case is not None and self.is_problem(subject):
+        if case is not None and (case.key in self._open or case.key in self._waiting):
             self._remove_case(case, self._cluster.time.now_ms, OVER)
         elif case is not None:
             case.since_ms = self._cluster.time.now_ms
