@@ -92,7 +92,7 @@ def _advice_of_rules(cluster: Cluster, problems: Iterable[Problem]) -> _RuleAdvi
     for rule, of_rule in group_by_rule(problems)[:_MAX_ADVICE]:
         current = [problem for problem in of_rule if _is_current(cluster, problem)]
         if current:
-            actions = advice.against_data_loss if rule.may_lose_data else advice.actions
+            actions = advice.against_data_loss if rule.traits.may_lose_data else advice.actions
             actions.append(Advice(_fill_in(rule.advice.action, current, labels)))
         advice.checks.append(_rule_check(cluster, rule, of_rule))
     return advice
@@ -132,7 +132,7 @@ def _is_current(cluster: Cluster, problem: Problem) -> bool:
 def _usable_guidance(cluster: Cluster, rule: type[Rule]) -> Guidance:
     """Return the guidance of a rule, or a substitute if it refers to events that no node of this cluster sends."""
     # The substitute is about failed elections. It must not replace the check for a loss of data.
-    if rule.advice.event_types != "raft" or rule.may_lose_data:
+    if rule.advice.event_types != "raft" or rule.traits.may_lose_data:
         return rule.advice
     are_all_watched = all(cluster.members[node].is_seen_from_outside for node in cluster.statuses.nodes)
     return _TERMS_GUIDANCE if are_all_watched else rule.advice

@@ -87,12 +87,11 @@ class _Outages:
 
     def may_follow_from_problem(self, problem: Problem) -> bool:
         """Return whether a problem can have caused one of the outages."""
-        rule = problem.rule_class
         # The time of these problems does not matter. A loss of data is worse than any outage. And a problem that
         # explains absences, such as a restart loop, is found only after the first of them.
-        if rule.may_lose_data or rule.traits.explains_absence:
+        if problem.traits.may_lose_data or problem.traits.explains_absence:
             return True
-        return self._overlaps(problem.span, is_severe=rule.severity == CRITICAL)
+        return self._overlaps(problem.span, is_severe=problem.rule_class.severity == CRITICAL)
 
     def may_follow_from_absence(self, absence: Absence) -> bool:
         """Return whether an absence can have caused one of the outages."""

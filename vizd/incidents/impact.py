@@ -62,7 +62,7 @@ def impact_of(record: Record, statuses: Statuses) -> Impact:
     return Impact(
         shards=len(record.stopped_shards),
         no_writes_ms=record.no_writes_ms,
-        may_have_lost_data=any(rule.may_lose_data for rule in rules),
+        may_have_lost_data=any(rule.traits.may_lose_data for rule in rules),
         stopped_ms=record.stopped_ms,
         unknown_shards=len(record.risk_shards - record.stopped_shards),
         unknown_ms=record.unknown_ms,

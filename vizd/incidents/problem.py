@@ -94,7 +94,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
     def of_case(cls, rule: Rule, case: Case) -> "Problem":
         """Return the problem of a case."""
         # The evidence of a loss of data can be much older: the first of two leaders may have led for hours.
-        from_ms = case.seen_ms if rule.may_lose_data else case.since_ms
+        from_ms = case.seen_ms if rule.traits.may_lose_data else case.since_ms
         # A case keeps the positions of its first and its last evidence.
         positions = (position for position in (*case.first, *case.last) if (position.end_ms or 0) >= from_ms)
         return cls(

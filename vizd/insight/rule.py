@@ -133,7 +133,6 @@ class Rule:
     :cvar closes_after_ms: how long after the end of the condition a finding closes.
     :cvar named_after_ms: the summary of the cluster names a case that has lasted this long, before its finding opens;
         ``None``: it waits for the finding.
-    :cvar may_lose_data: its problems may lose writes that were already acknowledged.
     :cvar stops_engine: while the rule has a finding about an engine, that replica does not count for a majority.
     :ivar cluster: the time of the log, and the verdicts about nodes and shards.
     :ivar threshold_values: the configured or default value of each of its ``thresholds``, by name.
@@ -155,7 +154,6 @@ class Rule:
     thresholds: ClassVar[tuple[Threshold, ...]] = ()
     closes_after_ms: ClassVar[int] = 0
     named_after_ms: ClassVar[int | None] = None
-    may_lose_data: ClassVar[bool] = False
     stops_engine: ClassVar[bool] = False
 
     def __init__(self, cluster: Cluster, store: FindingStore, threshold_values: Mapping[str, int]) -> None:

@@ -1,4 +1,4 @@
-"""What the problems of a rule mean for incidents. Each rule declares this, and only ``vizd.incidents`` reads it."""
+"""What the problems of a rule mean for incidents. Each rule declares this, and ``vizd.incidents`` reads it."""
 
 from dataclasses import dataclass
 
@@ -13,6 +13,7 @@ class Traits:
         the order matters, and causes come before their effects. 1 to 9: data may be lost. 10 to 19: nodes fail or are
         away. 20 to 29: their storage is slow or fails. 30 to 39: leaders change often. 40 to 49: writes fail. Rules
         with the default come last.
+    :ivar may_lose_data: its problems may lose writes that were already acknowledged.
     :ivar is_absence: its problems are nodes that are away. The incident takes its title from their verdicts.
     :ivar absence_kinds: the kinds of ``Absence`` for which its advice fits.
     :ivar is_sign_of_partition: a partition explains its problems, whatever the precedence.
@@ -28,6 +29,7 @@ class Traits:
     """
 
     precedence: int = 100
+    may_lose_data: bool = False
     is_absence: bool = False
     absence_kinds: tuple[str, ...] = ()
     is_sign_of_partition: bool = False

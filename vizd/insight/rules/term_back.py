@@ -64,8 +64,7 @@ class TermBack(Rule):
     name = "term-back"
     severity = "critical"
     symbol = "noleader"
-    traits = Traits(precedence=2)
-    may_lose_data = True
+    traits = Traits(precedence=2, may_lose_data=True)
     wording = Wording(title=_PROBLEM, ended=_PROBLEM, over="{shard} elected a leader in a new term")
     advice = Guidance(
         action="Stop writes to {shard}, and copy the data of [its|their] replicas before you restart a node.",

@@ -49,8 +49,7 @@ class TwoLeaders(Rule):
     severity = "critical"
     symbol = "noleader"
     # This problem comes before all others: it breaks a guarantee of Raft, which no failure of a node explains.
-    traits = Traits(precedence=1)
-    may_lose_data = True
+    traits = Traits(precedence=1, may_lose_data=True)
     wording = Wording(
         title="{shard} [has|have] elected two leaders<: {leaders}|>",
         ended="{shard} had two leaders<: {leaders}|>",
