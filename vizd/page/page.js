@@ -347,7 +347,7 @@ export class Page extends PageState {
   /** Request the data for the shown time. */
   fetchShownTime() {
     this.fetches.plots.fetchWindow();
-    this.fetches.fetchPast();
+    this.fetches.past.fetch();
     this.fetches.storages.fetch();
     this.invalidate();
   }

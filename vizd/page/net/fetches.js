@@ -8,8 +8,8 @@ import { LIVE_PAGE, describeArchive } from "../frame/archive.js";
 import { DAY_MS } from "../text/numbers.js";
 import { ApiError, get } from "./api.js";
 import { HistoryFetch } from "./history-fetch.js";
+import { PastFetch } from "./past-fetch.js";
 import { PlotFetch } from "./plot-fetch.js";
-import { Latest } from "./requests.js";
 import { Schedule } from "./schedule.js";
 import { STATUSES, STATUSES_EVERY_MS, StatusFetch } from "./status-fetch.js";
 import { StorageFetch } from "./storage-fetch.js";
@@ -52,8 +52,6 @@ const RECENT_MS = 7 * DAY_MS;
 
 export class Fetches {
   #schedule = new Schedule();
-  #pastRequest = new Latest();
-  #pastReachabilityRequest = new Latest();
   #changedAt = performance.now();
   #wasCalm = false;
   #timer;
@@ -61,6 +59,7 @@ export class Fetches {
   constructor(/** @type {Page} */ page) {
     this.page = page;
     this.history = new HistoryFetch(page);
+    this.past = new PastFetch(page);
     this.plots = new PlotFetch(page);
     this.statuses = new StatusFetch(page, this.#schedule);
     this.storages = new StorageFetch(page);
@@ -139,8 +138,8 @@ export class Fetches {
     every("storage", STORAGE_EVERY_MS, () => time.isLive && this.storages.fetch());
     const isPartitioned = time.isLive && page.incident?.sides.length;
     if (isPartitioned) every("reachability", REACHABILITY_EVERY_MS, () => this.#fetchReachability());
-    if (time.isPlaying) every("past", PAST_EVERY_MS, () => this.fetchPast());
-    else if (this.#pastRequest.canRetry) every("past retry", PAST_RETRY_MS, () => this.fetchPast());
+    if (time.isPlaying) every("past", PAST_EVERY_MS, () => this.past.fetch());
+    else if (this.past.canRetry) every("past retry", PAST_RETRY_MS, () => this.past.fetch());
     every("plots", this.#plotsEveryMs(isCalm), () => this.plots.fetchMissing());
   }
 
@@ -149,25 +148,6 @@ export class Fetches {
     const { time, store } = this.page;
     const leastMs = isCalm && time.seconds >= LONG_WINDOW_S ? CALM_PLOTS_EVERY_MS : PLOTS_EVERY_MS;
     return Math.max(leastMs, store.series.stepMs / 2);
-  }
-
-  /** Fetch the summary and the incidents of the shown time, if that is in the past. */
-  async fetchPast() {
-    const { page } = this;
-    const { time } = page;
-    if (time.isLive || !time.isKnown) return;
-    const at = time.atParameter;
-    const answer = await this.#pastRequest.ask("api/incidents", { at });
-    if (!answer || time.isLive) return;
-    // The last reachability stays until the new one arrives, so that its table does not flicker.
-    page.pastAnswer = { at, ...answer, reachability: page.pastAnswer?.reachability };
-    page.changed();
-
-    const isPartitioned = answer.incidents.some((incident) => incident.sides.length);
-    if (!isPartitioned) return;
-    const reachability = await this.#pastReachabilityRequest.ask("api/reachability", { at });
-    if (reachability && page.pastAnswer) page.pastAnswer.reachability = reachability;
-    page.changed();
   }
 
   async #fetchCoverage() {
