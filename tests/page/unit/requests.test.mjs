@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { EventFeed } from "../../../vizd/page/net/event-feed.js";
+import { PastFetch } from "../../../vizd/page/net/past-fetch.js";
 import { Latest } from "../../../vizd/page/net/requests.js";
 import { StorageFetch } from "../../../vizd/page/net/storage-fetch.js";
 import { PageState } from "../../../vizd/page/page-state.js";
@@ -73,4 +74,23 @@ test("playback does not replace a request for events that still waits", (context
   page.time.advance(5_000);
   feed.fetchIfDue();
   assert.equal(requests.length, 1);
+});
+
+test("a failed request does not leave the reachability of another time, and is repeated", async () => {
+  const sides = [[1], [2, 3]];
+  let status = 200;
+  globalThis.document = { baseURI: "http://127.0.0.1/" };
+  globalThis.fetch = async (url) => {
+    if (String(url).includes("api/incidents")) return Response.json({ incidents: [{ sides }] });
+    return Response.json({ sides }, { status });
+  };
+  const page = livePage();
+  const past = new PastFetch(page);
+  page.time.goTo(BASE - 50_000);
+  await past.fetch();
+  assert.deepEqual(page.reachability, { sides });
+  status = 503;
+  page.time.goTo(BASE - 20_000);
+  await past.fetch();
+  assert.deepEqual([page.reachability, past.canRetry], [undefined, true]);
 });

@@ -11,7 +11,7 @@ export class PastFetch {
 
   /** Whether the last fetch has failed for a temporary reason. */
   get canRetry() {
-    return this.#incidentsRequest.canRetry;
+    return this.#incidentsRequest.canRetry || this.#reachabilityRequest.canRetry;
   }
 
   /** Fill `page.pastAnswer`. A live page needs none. */
@@ -27,9 +27,22 @@ export class PastFetch {
     page.changed();
 
     const isPartitioned = answer.incidents.some((incident) => incident.sides.length);
-    if (!isPartitioned) return;
-    const reachability = await this.#reachabilityRequest.ask("api/reachability", { at });
-    if (reachability && page.pastAnswer) page.pastAnswer.reachability = reachability;
+    if (isPartitioned) await this.#fetchReachability(at);
+    else this.#reachabilityRequest.cancel();
+  }
+
+  async #fetchReachability(at) {
+    // After a failure, the reachability of another time must not stay.
+    const forget = () => this.#showReachability(undefined);
+    const reachability = await this.#reachabilityRequest.ask("api/reachability", { at }, forget);
+    if (reachability) this.#showReachability(reachability);
+  }
+
+  #showReachability(reachability) {
+    const { page } = this;
+    // The page may have gone live during the request.
+    if (!page.pastAnswer) return;
+    page.pastAnswer.reachability = reachability;
     page.changed();
   }
 }
