@@ -3,6 +3,7 @@
 ``run`` reads from the daemon, and ``terminal`` reads the keyboard and redraws the screen. The other modules do no I/O:
 
 - ``model`` holds what the daemon has sent, with a ``node_row`` for each node and the ``rates`` of events.
+- ``waiting`` holds back summaries and statuses for the model, until they can be shown together.
 - ``verdict``, ``node_table`` and ``sections`` turn the model into the parts of the screen.
 - ``screen`` fits these parts into the size of the terminal.
 """

@@ -1,14 +1,10 @@
 """The data that ``top`` shows. It is pure: the caller passes the daemon's messages and answers, and the time.
 
 The live stream brings the summary, incidents, findings and events. The *statuses*, which are the daemon's verdicts
-about each node and shard, are polled from ``/api/cluster``. A summary such as "Node 2 died" must not appear above a
-table in which node 2 is still up, nor the reverse. So each waits for the other:
-
-- A new summary is shown with the next answer of ``/api/cluster``.
-- A status is shown when the summary on the screen *counts* it, which means that the summary is at least as new.
+about each node and shard, are polled from ``/api/cluster``. ``waiting`` keeps the summary and the statuses consistent.
 """
 
-from collections import Counter, deque
+from collections import Counter
 from collections.abc import Mapping
 from typing import Any, cast
 
@@ -19,6 +15,7 @@ from vizd.cli.incident_text import is_over
 from vizd.cli.lookup import distinct_labels
 from vizd.cli.top.node_row import NodeRow, current_measures
 from vizd.cli.top.rates import EventRates
+from vizd.cli.top.waiting import Status, WaitingMessages, WaitingStatuses
 from vizd.client.incidents import Incident, Silence
 from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, IncidentUpdate, Message, Summary
 
@@ -29,14 +26,6 @@ MAX_NODES = 10_000
 MAX_SHARDS = 100_000
 MAX_FINDINGS = 1_000
 MAX_INCIDENTS = 1_000
-
-MAX_WAITING = 100
-"""The most messages that wait for statuses. If another one arrives, the oldest is shown without waiting further."""
-_MAX_WAITING_STATUSES = MAX_SHARDS
-"""The most statuses that wait for a summary: one change of each shard. Beyond that, the oldest are shown at once."""
-
-Status = Mapping[str, Any]
-"""An item of ``/api/cluster``, about a node or a shard."""
 
 
 class Model:
@@ -77,8 +66,8 @@ class Model:
         self.is_truncated = False
         self._has_verdicts = False
         """Whether the statuses of nodes have a verdict. Those of older daemons do not."""
-        self._waiting_messages: deque[Summary | IncidentUpdate] = deque()
-        self._waiting_statuses: deque[Status] = deque()
+        self._waiting_messages = WaitingMessages()
+        self._waiting_statuses = WaitingStatuses()
 
     # The live stream.
 
@@ -97,7 +86,8 @@ class Model:
             case Gap():
                 self.gap_count += 1
             case Summary() | IncidentUpdate():
-                self._show_or_delay(message)
+                for due in self._waiting_messages.add(message, shown=self.summary):
+                    self._show(due)
             case FindingUpdate():
                 self.update_finding(message)
             case Batch():
@@ -121,22 +111,6 @@ class Model:
         elif finding.id in self.findings or len(self.findings) < MAX_FINDINGS:
             self.findings[finding.id] = finding
 
-    def _show_or_delay(self, message: Summary | IncidentUpdate) -> None:
-        """Show a message now, or make it wait for the next statuses.
-
-        A summary waits if it describes another instant than the one that is shown. Any message after it waits, too, so
-        that the order is kept.
-        """
-        is_other_instant = (
-            isinstance(message, Summary) and self.summary is not None and message.at_ms != self.summary.at_ms
-        )
-        if is_other_instant or self._waiting_messages:
-            self._waiting_messages.append(message)
-            excess = len(self._waiting_messages) - MAX_WAITING
-            self.show_waiting(max(0, excess))
-        else:
-            self._show(message)
-
     @property
     def waiting_count(self) -> int:
         """The number of messages that wait. Read it before a request for statuses, and pass it to ``show_waiting``."""
@@ -144,11 +118,8 @@ class Model:
 
     def show_waiting(self, count: int) -> None:
         """Show the first ``count`` messages that wait, and the incidents after them up to the next summary."""
-        waiting = self._waiting_messages
-        for _ in range(min(count, len(waiting))):
-            self._show(waiting.popleft())
-        while waiting and isinstance(waiting[0], IncidentUpdate):
-            self._show(waiting.popleft())
+        for message in self._waiting_messages.take(count):
+            self._show(message)
 
     def _show(self, message: Summary | IncidentUpdate) -> None:
         if isinstance(message, Summary):
@@ -225,18 +196,14 @@ class Model:
 
     def update_statuses(self, cluster: Mapping[str, Any]) -> None:
         """Process an answer of ``/api/cluster``. A status that is newer than the summary waits for a later call."""
-        # The first answer of a connection is shown at once, because it replaces all earlier statuses.
-        is_first = self.change is None
-        if is_first:
+        statuses = cluster["statuses"]
+        if self.change is None:
+            # The first answer of a connection is shown at once, because it replaces all earlier statuses.
             self._forget_statuses()
+        else:
+            statuses = self._waiting_statuses.add(statuses, shown=self.summary)
         self.change = cluster["change"]
-        waiting = self._waiting_statuses
-        waiting.extend(cluster["statuses"])
-        while waiting:
-            is_overfull = len(waiting) > _MAX_WAITING_STATUSES
-            if not (is_first or self._is_counted(waiting[0]) or is_overfull):
-                break
-            status = waiting.popleft()
+        for status in statuses:
             if "shard" in status:
                 self._show_shard_status(status)
             else:
@@ -250,12 +217,6 @@ class Model:
             node.state = ""
             node.verdict = ""
             node.label = ""
-
-    def _is_counted(self, status: Status) -> bool:
-        """Return whether the summary that is shown counts a status. This is true if there is no summary to wait for."""
-        if self.summary is None or self.summary.at_ms is None:
-            return True
-        return status["changed_ms"] <= self.summary.at_ms
 
     def _show_shard_status(self, status: Status) -> None:
         # The old status is removed first, so that a known shard has room even at the limit.

@@ -139,7 +139,7 @@ class Top:
     async def read_statuses(self, api: Api) -> None:
         """Request the changes of nodes and shards, and show them with the summary that has waited for them.
 
-        ``vizd.cli.top.model`` explains why the two wait for each other.
+        ``vizd.cli.top.waiting`` explains why the two wait for each other.
         """
         # Count before the request: a summary that arrives during it can be newer than the answer, and has to wait on.
         waiting_count = self.model.waiting_count
