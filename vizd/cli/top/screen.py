@@ -11,7 +11,8 @@ from typing import NamedTuple
 
 from rich.text import Text
 
-from vizd.cli.top import sections
+from vizd.cli.top import sections, shard_sections
+from vizd.cli.top.lines import more_line
 from vizd.cli.top.model import Model
 from vizd.cli.top.node_table import node_lines
 
@@ -128,7 +129,7 @@ def _body(model: Model, now_ms: int, width: int, view: View, *, room: int, has_t
     urgent = _urgent_sections(model, left_width)
     nodes = node_lines(model, now_ms, right_width, scroll=view.scroll, max_rows=room)
     watched = sections.watched_lines(model, right_width, view.url)
-    shards = sections.shard_lines(model, right_width, with_leaders=not has_table)
+    shards = shard_sections.shard_lines(model, right_width, with_leaders=not has_table)
     cluster = [
         _Section(nodes, wanted=7, priority=_Priority.NODES),
         _Section(watched, wanted=3, priority=_Priority.EXTRAS),
@@ -138,7 +139,7 @@ def _body(model: Model, now_ms: int, width: int, view: View, *, room: int, has_t
     if has_table:
         neighbours = cluster if has_two_columns else urgent + cluster + background
         table_room = _room_beside(neighbours, room) if view.is_live else _PRINTED_TABLE_LINES
-        table = sections.shard_table_lines(model, right_width, table_room)
+        table = shard_sections.shard_table_lines(model, right_width, table_room)
         cluster.append(_Section(table, wanted=len(table), priority=_Priority.EXTRAS))
 
     if has_two_columns:
@@ -186,7 +187,7 @@ def _fit(column: Sequence[_Section], room: int) -> list[Text]:
         is_cut_short = count < len(section.lines)
         # The hint at the command must not replace the only line below the heading.
         if section.command and is_cut_short and count > _MIN_SECTION_LINES:
-            lines[-1] = sections.more_line(section.command)
+            lines[-1] = more_line(section.command)
     return lines
 
 
