@@ -14,6 +14,7 @@ from tests.support.events.protobuf import fsyncs
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.tcp_proxy import Proxy
 from vizd.client import api as api_module
+from vizd.client import http_client
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 
@@ -165,8 +166,9 @@ class ApiTests(TestCase):
         self.assertTrue(cut.retryable)
 
     def test_an_answer_that_is_too_large_is_not_read_to_its_end(self) -> None:
-        for name in ("MAX_ANSWER_BYTES", "MAX_LINE_BYTES", "_MAX_REFUSAL_BYTES"):
+        for name in ("MAX_ANSWER_BYTES", "MAX_LINE_BYTES"):
             self.patch(api_module, name, 10)
+        self.patch(http_client, "_MAX_REFUSAL_BYTES", 10)
         for status, question, text in (
             (200, lambda api: api.stats(), "the answer is larger than"),
             (200, lambda api: self.all(api.history()), "a line is larger than"),

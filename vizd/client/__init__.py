@@ -3,7 +3,7 @@
 Programs start with ``api``, ``subscriber`` or ``publisher``. ``docs/reference/client.md`` says which names are public.
 
 Requests over HTTP
-    ``api`` makes the requests, and ``incidents`` has the types of some answers.
+    ``api`` makes the requests with an ``http_client``, and ``incidents`` has the types of some answers.
 
 The live stream over WebSocket
     ``subscriber`` is for asyncio, and ``tx.subscriber`` for Twisted. Both extend ``follower``, which reconnects, and

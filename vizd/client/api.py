@@ -8,39 +8,28 @@
 A request that fails raises ``DaemonError``, with a text of one line for the user. It is never retried.
 """
 
-import ssl
-from collections.abc import AsyncGenerator, AsyncIterator, Container, Iterable, Mapping
-from contextlib import aclosing, asynccontextmanager
+from collections.abc import AsyncGenerator, Iterable
+from contextlib import aclosing
 from http import HTTPStatus
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self, cast
 from urllib.parse import quote
 
-import httpx
-import msgspec
-
 from vizd.client.address import Address, Token
-from vizd.client.errors import DaemonError, find_tls_error, from_refusal, system_error_text, tls_error
+from vizd.client.errors import DaemonError
+from vizd.client.http_client import HttpClient, Parameters, decode_map, incomplete_error
 from vizd.client.incidents import Incidents, Reachability, ShardCopies
 from vizd.client.subscription import filter_list
 
 __all__ = ["Api"]
 
-_MIB = 1024 * 1024
-MAX_ANSWER_BYTES = 256 * _MIB
+MAX_ANSWER_BYTES = 256 * 1024 * 1024
 """The maximum size of an answer that is read as a whole. Histories and files are read in pieces, and have none."""
-MAX_LINE_BYTES = 64 * _MIB
+MAX_LINE_BYTES = 64 * 1024 * 1024
 """The maximum size of a line of a history. A line has one window, and the daemon's windows have at most a few MiB."""
-_MAX_REFUSAL_BYTES = 64 * 1024
-"""Reading a refusal stops after this size. Only another server than the daemon sends such a large one."""
 _OLDER_INCIDENT_DEFAULTS = {"impact": None, "archived": False}
 """The fields of an incident that older daemons do not send."""
-
-_Parameters = Mapping[str, str | int | None]
-"""The query of a request. Parameters that are ``None`` are left out."""
-
-_decode_json = msgspec.json.Decoder().decode
 
 
 class Api:
@@ -61,10 +50,9 @@ class Api:
         :raises ValueError: ``url`` or ``ca`` is invalid.
         """
         self.address = Address(url, token, ca)
-        # For http the context is never used. Without one, httpx would take the time to load all authorities.
-        tls = self.address.tls() or ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        # Proxies from the environment are not used, because they could read the token.
-        self._http = httpx.AsyncClient(base_url=self.address.url, verify=tls, timeout=timeout_s, trust_env=False)
+        self._http = HttpClient(
+            self.address, timeout_s=timeout_s, max_answer_bytes=MAX_ANSWER_BYTES, max_line_bytes=MAX_LINE_BYTES
+        )
 
     async def __aenter__(self) -> Self:
         return self
@@ -76,15 +64,15 @@ class Api:
 
     async def close(self) -> None:
         """Close all connections."""
-        await self._http.aclose()
+        await self._http.close()
 
     async def stats(self) -> dict[str, Any]:
         """Return ``/api/stats``: the counters of the daemon itself, and those of each publisher."""
-        return await self._get_map("/api/stats", {})
+        return await self._http.get_map("/api/stats", {})
 
     async def health(self) -> dict[str, Any]:
         """Return ``/health``, also if the daemon is unhealthy."""
-        return await self._get_map("/health", {}, statuses=(HTTPStatus.OK, HTTPStatus.SERVICE_UNAVAILABLE))
+        return await self._http.get_map("/health", {}, statuses=(HTTPStatus.OK, HTTPStatus.SERVICE_UNAVAILABLE))
 
     async def state(
         self,
@@ -98,11 +86,11 @@ class Api:
 
         :param at_ms: the time of the state; ``None``: now.
         """
-        return await self._get_map("/api/state", {"at": at_ms, **_filter_parameters(nodes, types, shards)})
+        return await self._http.get_map("/api/state", {"at": at_ms, **_filter_parameters(nodes, types, shards)})
 
     async def coverage(self, *, from_ms: int | None = None, to_ms: int | None = None) -> dict[str, Any]:
         """Return ``/api/coverage``: when events of each node are missing."""
-        return await self._get_map("/api/coverage", {"from": from_ms, "to": to_ms})
+        return await self._http.get_map("/api/coverage", {"from": from_ms, "to": to_ms})
 
     async def cluster(
         self, *, from_ms: int | None = None, to_ms: int | None = None, after: int | None = None
@@ -111,7 +99,7 @@ class Api:
 
         :param after: the ``change`` of an earlier answer, to receive only later changes.
         """
-        return await self._get_map("/api/cluster", {"from": from_ms, "to": to_ms, "after": after})
+        return await self._http.get_map("/api/cluster", {"from": from_ms, "to": to_ms, "after": after})
 
     async def shards(self, *, at_ms: int | None = None, shards: Iterable[int] = ()) -> dict[str, Any]:
         """Return ``/api/shards``: each shard with its elections and the measurements of its replicas.
@@ -122,7 +110,7 @@ class Api:
 
     async def insight(self) -> dict[str, Any]:
         """Return ``/api/insight``: the findings."""
-        return await self._get_map("/api/insight", {})
+        return await self._http.get_map("/api/insight", {})
 
     async def incidents(
         self,
@@ -158,7 +146,7 @@ class Api:
         """
         path = f"{_incident_path(incident_id)}/file"
         try:
-            async with aclosing(self._get_pieces(path, {})) as pieces:
+            async with aclosing(self._http.get_pieces(path, {})) as pieces:
                 async for piece in pieces:
                     yield piece
         except DaemonError as refusal:
@@ -172,7 +160,7 @@ class Api:
 
         :raises DaemonError: with the status 404, if the daemon is too old to export.
         """
-        return self._get_pieces("/api/export", {"from": from_ms, "to": to_ms})
+        return self._http.get_pieces("/api/export", {"from": from_ms, "to": to_ms})
 
     async def incident_report(self, incident_id: str) -> str:
         """Return the report of an incident, in Markdown.
@@ -180,7 +168,7 @@ class Api:
         :param incident_id: the ``id`` of the incident.
         """
         try:
-            body = await self._get_body(f"{_incident_path(incident_id)}/report", {})
+            body = await self._http.get_body(f"{_incident_path(incident_id)}/report", {})
         except DaemonError as error:
             if _shows_lack_of_reports(error):
                 raise self._older_daemon_error("reports", error) from None
@@ -219,7 +207,7 @@ class Api:
     ) -> dict[str, Any]:
         """Return ``/api/timeline``: event counts and measurements in equal time steps."""
         parameters = {"from": from_ms, "to": to_ms, "step_ms": step_ms, **_filter_parameters(nodes=nodes)}
-        return await self._get_map("/api/timeline", parameters)
+        return await self._http.get_map("/api/timeline", parameters)
 
     async def history(
         self,
@@ -242,76 +230,25 @@ class Api:
         :param limit: stop after the window that reaches this number of events. ``next_from`` then tells where to go on.
         """
         path = "/api/history"
-        url = self._url(path)
         parameters = {"from": from_ms, "to": to_ms, "limit": limit, **_filter_parameters(nodes, types, shards)}
         is_complete = False
-        async with (
-            self._get(path, parameters, accept="application/x-ndjson") as response,
-            aclosing(_read_lines(url, response)) as lines,
-        ):
-            async for line in lines:
-                item = _decode_map(url, line)
+        async with aclosing(self._http.get_items(path, parameters)) as items:
+            async for item in items:
                 is_complete = "total_events" in item
                 yield item
         if not is_complete:
-            raise _incomplete_error(url)
+            raise incomplete_error(self._http.url(path))
 
-    # Sending requests, and explaining why they fail.
+    # Paths that older daemons do not have.
 
-    def _url(self, path: str) -> str:
-        return f"{self.address.url}{path}"
-
-    @asynccontextmanager
-    async def _get(
-        self,
-        path: str,
-        parameters: _Parameters,
-        *,
-        statuses: Container[int] = (HTTPStatus.OK,),
-        accept: str | None = None,
-    ) -> AsyncIterator[httpx.Response]:
-        """Send a request, and yield its response before the body is read.
-
-        :param statuses: those of a successful response.
-        :param accept: the media type to ask for.
-        :raises DaemonError: the request has failed, also while the caller reads the body.
-        """
-        url = self._url(path)
-        query = {name: value for name, value in parameters.items() if value is not None}
-        headers = self.address.headers()
-        if accept is not None:
-            headers["Accept"] = accept
-        try:
-            async with self._http.stream("GET", path, params=query, headers=headers) as response:
-                if response.status_code not in statuses:
-                    raise await _read_refusal(url, response)
-                yield response
-        except httpx.HTTPError as error:
-            raise self._request_error(url, error) from None
-
-    async def _get_pieces(self, path: str, parameters: _Parameters) -> AsyncGenerator[bytes, None]:
-        async with self._get(path, parameters) as response:
-            async for piece in response.aiter_bytes():
-                yield piece
-
-    async def _get_body(self, path: str, parameters: _Parameters, statuses: Container[int] = (HTTPStatus.OK,)) -> bytes:
-        async with self._get(path, parameters, statuses=statuses) as response:
-            return await _read_body(self._url(path), response)
-
-    async def _get_map(
-        self, path: str, parameters: _Parameters, statuses: Container[int] = (HTTPStatus.OK,)
-    ) -> dict[str, Any]:
-        body = await self._get_body(path, parameters, statuses)
-        return _decode_map(self._url(path), body)
-
-    async def _get_newer_map(self, path: str, parameters: _Parameters) -> dict[str, Any]:
+    async def _get_newer_map(self, path: str, parameters: Parameters) -> dict[str, Any]:
         body = await self._get_newer_body(path, parameters)
-        return _decode_map(self._url(path), body)
+        return decode_map(self._http.url(path), body)
 
-    async def _get_newer_body(self, path: str, parameters: _Parameters) -> bytes:
-        """The same as ``_get_body``, for a path that older daemons do not have. The error then says so."""
+    async def _get_newer_body(self, path: str, parameters: Parameters) -> bytes:
+        """Return the body of an answer. If the daemon is too old to have this path, the error says so."""
         try:
-            return await self._get_body(path, parameters)
+            return await self._http.get_body(path, parameters)
         except DaemonError as error:
             # Without an error code, the 404 is from another server, and an update would not help.
             if error.status == HTTPStatus.NOT_FOUND and error.code is not None:
@@ -321,18 +258,6 @@ class Api:
     def _older_daemon_error(self, missing: str, refusal: DaemonError) -> DaemonError:
         text = f"{self.address.url}: this norikv-vizd is an older version without {missing}; update it"
         return DaemonError(text, status=refusal.status, code=refusal.code)
-
-    def _request_error(self, url: str, error: httpx.HTTPError) -> DaemonError:
-        if isinstance(error, httpx.ConnectError | httpx.ConnectTimeout):
-            tls_failure = find_tls_error(error)
-            if tls_failure is not None:
-                return tls_error(self.address.url, tls_failure)
-            return DaemonError(f"no daemon at {self.address.url}: {_error_text(error)}", retryable=True)
-        reason = _error_text(error).rstrip(".")
-        # A port with TLS closes a plain connection without an answer.
-        if self.address.url.startswith("http:") and isinstance(error, httpx.RemoteProtocolError):
-            reason += "; if the daemon uses TLS, use https://"
-        return DaemonError(f"{url}: {reason}", retryable=True)
 
 
 def _incident_path(incident_id: str) -> str:
@@ -347,7 +272,7 @@ def _shows_lack_of_reports(error: DaemonError) -> bool:
     return lists_paths and "{id}/report" not in str(error)
 
 
-def _filter_parameters(nodes: Iterable[int] = (), types: Iterable[str] = (), shards: Iterable[int] = ()) -> _Parameters:
+def _filter_parameters(nodes: Iterable[int] = (), types: Iterable[str] = (), shards: Iterable[int] = ()) -> Parameters:
     """Return the parameters for those lists that are not empty."""
     parameters = {}
     for name, values in (("nodes", nodes), ("types", types), ("shards", shards)):
@@ -355,69 +280,3 @@ def _filter_parameters(nodes: Iterable[int] = (), types: Iterable[str] = (), sha
         if text:
             parameters[name] = text
     return parameters
-
-
-def _decode_map(url: str, text: bytes) -> dict[str, Any]:
-    try:
-        decoded = _decode_json(text)
-    except msgspec.DecodeError as error:
-        raise DaemonError(f"{url}: the answer is not JSON ({error}); is this norikv-vizd?") from None
-    if not isinstance(decoded, dict):
-        raise DaemonError(f"{url}: the answer is not a JSON object; is this norikv-vizd?")
-    return decoded
-
-
-async def _read_body(url: str, response: httpx.Response) -> bytes:
-    pieces = []
-    size = 0
-    async for piece in response.aiter_bytes():
-        pieces.append(piece)
-        size += len(piece)
-        if size > MAX_ANSWER_BYTES:
-            raise DaemonError(f"{url}: the answer is larger than {MAX_ANSWER_BYTES // _MIB} MiB; request less data")
-    return b"".join(pieces)
-
-
-async def _read_refusal(url: str, response: httpx.Response) -> DaemonError:
-    body = b""
-    async for piece in response.aiter_bytes():
-        body += piece
-        if len(body) > _MAX_REFUSAL_BYTES:
-            break
-    return from_refusal(url, response.status_code, body, response.headers.get("Retry-After"))
-
-
-async def _read_lines(url: str, response: httpx.Response) -> AsyncGenerator[bytes, None]:
-    """Yield the lines of a body. Unlike ``aiter_lines`` of httpx, this limits the size of a line."""
-    unfinished = bytearray()
-    async for piece in response.aiter_bytes():
-        *line_ends, next_start = piece.split(b"\n")
-        for line_end in line_ends:
-            yield bytes(unfinished) + line_end
-            unfinished.clear()
-        unfinished += next_start
-        if len(unfinished) > MAX_LINE_BYTES:
-            raise DaemonError(f"{url}: a line is larger than {MAX_LINE_BYTES // _MIB} MiB; is this norikv-vizd?")
-    if unfinished:
-        raise _incomplete_error(url)
-
-
-def _incomplete_error(url: str) -> DaemonError:
-    return DaemonError(f"{url}: the answer is incomplete", retryable=True)
-
-
-def _error_text(error: httpx.HTTPError) -> str:
-    """Return the text of the innermost cause, because the outer exceptions have no details."""
-    if isinstance(error, httpx.TimeoutException):
-        return "timeout"
-    cause = _innermost_cause(error)
-    if isinstance(cause, OSError):
-        return system_error_text(cause)
-    return str(cause) or str(error) or type(error).__name__
-
-
-def _innermost_cause(error: BaseException) -> BaseException:
-    cause = error.__cause__ or error.__context__
-    if cause is None:
-        return error
-    return _innermost_cause(cause)
