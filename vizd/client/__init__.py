@@ -11,8 +11,9 @@ The live stream over WebSocket
 
 Publishing over gRPC
     A ``publisher`` turns each event into bytes with ``encode``, and adds it to its ``outbox``: a lock around the
-    ``buffer`` and the ``newest_transitions``. On a ``thread``, a ``stream`` sends them at the times of the
-    ``window_clock``. ``reconnect`` waits between two streams, and ``stats`` has the counters.
+    ``buffer`` and the ``newest_transitions``. On a ``thread``, its ``sender`` opens one ``stream`` after the other,
+    which sends them at the times of the ``window_clock``. ``received_status`` tells why a stream has ended,
+    ``reconnect`` waits between two streams, and ``stats`` has the counters.
 
 Single calls over gRPC
     ``operator_requests`` and ``connected_nodes`` serve ``vizctl`` and the simulator, by means of ``grpc_calls``.

@@ -9,14 +9,12 @@
 dropped, the least important ones first, and counted. After a reconnect, the publisher resends all events that the
 daemon has not stored. A daemon that has lost its log also gets the newest transition of each key again.
 
-``Publisher`` opens one ``PublishStream`` after the other, with the delays of ``Reconnect`` between them. The streams
-take their events from its ``Outbox``, which has the ``SendBuffer``.
+``Publisher`` adds the events to an ``Outbox``, which has the ``SendBuffer``. On a ``PublisherThread``, a ``Sender``
+takes them from there.
 """
 
-import asyncio
 import logging
 import secrets
-import threading
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from concurrent.futures import Future
@@ -28,14 +26,14 @@ from vizd.client.backoff import Backoff
 from vizd.client.buffer import SendBuffer
 from vizd.client.credentials import Token
 from vizd.client.encode import event_class_of, framed, framed_event
-from vizd.client.grpc_calls import Metadata, channel_options, open_async_channel, token_metadata
 from vizd.client.outbox import Outbox
 from vizd.client.reconnect import Reconnect
+from vizd.client.sender import Sender, StreamSettings
 from vizd.client.stats import PublisherStats
-from vizd.client.stream import END_OF_STREAM_TIMEOUT_S, PublishStream, StreamEnded, StreamTiming, at_once
+from vizd.client.stream import StreamTiming, at_once
 from vizd.client.thread import PublisherThread
 from vizd.events.catalogue import EventClass
-from vizd.wire.vizd_pb2 import Hello, VizEvent, Welcome
+from vizd.wire.vizd_pb2 import Hello, VizEvent
 
 __all__ = ["Publisher", "PublisherStats"]
 # Version 0.1.0 had this name in this module.
@@ -45,13 +43,6 @@ MAX_BUFFERED_EVENTS = 100_000
 """Enough for ten seconds of a very busy node, which is longer than a daemon takes to restart."""
 MAX_BUFFERED_BYTES = 16 * 1024 * 1024
 """Bounds the memory if events are unusually large. Otherwise the number of events is reached first."""
-
-_KEEPALIVE_OPTIONS = (
-    ("grpc.keepalive_time_ms", 10_000),
-    ("grpc.keepalive_timeout_ms", 5_000),
-    ("grpc.http2.max_pings_without_data", 0),
-)
-"""gRPC pings an idle connection, and ends it if the ping is not answered in time."""
 
 _log = logging.getLogger("vizd.client")
 
@@ -116,37 +107,25 @@ class Publisher:
             raise ValueError("node_name is empty: dashboards show nodes by name")
         if not 0 <= node < 2**32:
             raise ValueError(f"node {node}: an unsigned 32-bit number is needed")
-        self._target = target
-        self._identity = Hello(node=node, node_name=node_name, node_version=node_version)
-        self._identity.incarnation = secrets.randbits(64) if incarnation is None else incarnation
+        identity = Hello(node=node, node_name=node_name, node_version=node_version)
+        identity.incarnation = secrets.randbits(64) if incarnation is None else incarnation
+        settings = StreamSettings(
+            target=target,
+            token=token,
+            credentials=credentials,
+            tls_name=tls_name,
+            proxy=proxy,
+            timing=timing or StreamTiming(),
+            now_ms=now_ms,
+            cleared=cleared,
+        )
+        buffer = SendBuffer(max_buffered_events, max_buffered_bytes, continues=incarnation is not None)
         self._thread = thread or PublisherThread(f"vizd-publisher-{node}")
         self._owns_thread = thread is None
-        self._token = token
-        self._credentials = credentials
-        self._channel_options = [*channel_options(tls_name, proxy), *_KEEPALIVE_OPTIONS]
-        self._timing = timing or StreamTiming()
-        self._reconnect = Reconnect(target, backoff)
-        self._now_ms = now_ms
-        self._cleared = cleared
-        self._log = log
-        buffer = SendBuffer(max_buffered_events, max_buffered_bytes, continues=incarnation is not None)
         self._outbox = Outbox(buffer, self._thread.call_soon)
-
+        self._sender = Sender(identity, self._outbox, settings, Reconnect(target, backoff), log)
         self._running: Future[None] | None = None
-        """The call of ``_run``, as other threads see it."""
-        self._task: asyncio.Task[None] | None = None
-        """The same call, as the event loop sees it."""
-        self._stream: PublishStream | None = None
-        self._closing = False
-
-        # For ``stats``. Only the publisher's thread changes these.
-        self._connected = False
-        self._streams = 0
-        self._rejected_on_earlier_streams = 0
-        self._fenced = False
-        self._last_error: str | None = None
-        self._rejected_lock = threading.Lock()
-        """Keeps ``stats`` from counting the rejected events of a stream twice while that stream ends."""
+        """The call of ``Sender.run``; ``None`` before ``start``."""
 
     def start(self) -> None:
         """Start to send events. The daemon can start later. Further calls have no effect.
@@ -155,7 +134,7 @@ class Publisher:
         """
         if self._running is None:
             self._thread.start()
-            self._running = self._thread.submit(self._run())
+            self._running = self._thread.submit(self._sender.run())
 
     def emit(self, event: VizEvent) -> None:
         """Send ``event`` in the background. This never waits, and does not fail without a daemon or with a full buffer.
@@ -193,7 +172,7 @@ class Publisher:
         Further calls have no effect.
 
         :param timeout_s: the maximum time for the flush, in seconds. Ending the stream can take up to
-            ``END_OF_STREAM_TIMEOUT_S`` longer.
+            ``stream.END_OF_STREAM_TIMEOUT_S`` longer.
         :raises RuntimeError: the call is from the publisher's own thread. Use ``wait_closed`` there.
         """
         self._outbox.close()
@@ -223,27 +202,16 @@ class Publisher:
     @property
     def stats(self) -> PublisherStats:
         """The current counters and the last error."""
-        with self._rejected_lock:
-            rejected = self._rejected_on_earlier_streams
-            if self._stream is not None:
-                rejected += self._stream.rejected
-        return PublisherStats(
-            events=self._outbox.counts(),
-            rejected=rejected,
-            connected=self._connected,
-            streams=self._streams,
-            fenced=self._fenced,
-            last_error=self._last_error,
-        )
+        return self._sender.stats
 
     @property
     def connected(self) -> bool:
         """Whether the current stream has received a ``Welcome``."""
-        return self._connected
+        return self._sender.connected
 
     async def wait_flushed(self, timeout_s: float) -> bool:
         """The same as ``flush``, for code on the event loop of the publisher's thread."""
-        return await self._wait_unless_stopped(self._outbox.flushed(), timeout_s)
+        return await self._sender.wait_unless_stopped(self._outbox.flushed(), timeout_s)
 
     async def wait_received(self) -> bool:
         """Wait until the daemon has received all emitted events. Return whether it has.
@@ -252,118 +220,11 @@ class Publisher:
         With ``StreamTiming.confirms`` the daemon answers immediately, otherwise with the next ack. For code on the
         event loop of the publisher's thread.
         """
-        return await self._wait_unless_stopped(self._outbox.received())
-
-    async def _wait_unless_stopped(self, waiting: Coroutine[Any, Any, None], timeout_s: float | None = None) -> bool:
-        """Wait for ``waiting``. Return false if the publisher stops, or the time is over, before it is done."""
-        task = asyncio.ensure_future(waiting)
-        tasks = [task]
-        if self._task is not None:
-            tasks.append(self._task)
-        try:
-            await asyncio.wait(tasks, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
-            return task.done()
-        finally:
-            task.cancel()
+        return await self._sender.wait_unless_stopped(self._outbox.received())
 
     async def wait_closed(self, timeout_s: float) -> bool:
         """The same as ``close``, for code on the event loop of the publisher's thread. It does not stop the thread."""
         self._outbox.close()
         flushed = await self.wait_flushed(timeout_s)
-        self._closing = True
-        if self._task is not None:
-            # An open stream gets the chance to end normally. A connection attempt, or a delay, is just cancelled.
-            if self._stream is not None and self._connected:
-                self._stream.close()
-                await asyncio.wait([self._task], timeout=END_OF_STREAM_TIMEOUT_S)
-            self._task.cancel()
-            await asyncio.wait([self._task])
+        await self._sender.close()
         return flushed and not self._has_lost_events
-
-    async def _run(self) -> None:
-        """Run one stream after the other, until ``close``, or until another process replaces this one."""
-        self._task = asyncio.current_task()
-        loop = asyncio.get_running_loop()
-        while not self._closing:
-            started_s = loop.time()
-            try:
-                await self._run_stream()
-                return  # ``close`` was called.
-            except Exception as failure:
-                error = self._to_stream_ended(failure)
-            finally:
-                was_connected = self._connected
-                self._connected = False
-            if error.code is grpc.StatusCode.FAILED_PRECONDITION:
-                self._stop_for_good(error)
-            else:
-                self._log_reconnect(error, was_connected=was_connected)
-            self._last_error = str(error)
-            if self._closing or self._fenced:
-                return
-            connected_s = loop.time() - started_s if was_connected else 0
-            await self._reconnect.wait(error.code, connected_s)
-
-    def _to_stream_ended(self, failure: Exception) -> StreamEnded:
-        if isinstance(failure, StreamEnded):
-            return failure
-        # An unexpected exception, here or in gRPC, must not stop the publisher permanently.
-        self._log.error("%s: the stream failed", self._identity.node_name, exc_info=failure)
-        return StreamEnded(grpc.StatusCode.UNKNOWN, repr(failure))
-
-    def _stop_for_good(self, error: StreamEnded) -> None:
-        """Give way to a newer process of this node. The daemon would refuse each further stream of this one."""
-        self._fenced = True
-        self._outbox.close()
-        name = self._identity.node_name
-        self._log.error("%s: another process publishes as this node; stopped permanently (%s)", name, str(error))
-
-    def _log_reconnect(self, error: StreamEnded, *, was_connected: bool) -> None:
-        reason = str(error)
-        # Attempts that keep failing for the same reason are logged once.
-        if was_connected or reason != self._last_error:
-            self._log.warning(
-                "%s: not connected to %s, reconnecting (%s)", self._identity.node_name, self._target, reason
-            )
-
-    async def _run_stream(self) -> None:
-        """Open a stream, and publish on it until ``close``.
-
-        :raises StreamEnded: it could not be opened, or has ended before.
-        """
-        hello = Hello()
-        hello.CopyFrom(self._identity)
-        hello.acked_through = self._outbox.counts().acked
-        hello.next_seq = hello.acked_through + 1
-        metadata = self._metadata()
-        # Each attempt has a new channel, because an old one has its own backoff.
-        async with open_async_channel(self._target, self._credentials, self._channel_options) as channel:
-            self._stream = PublishStream(
-                channel,
-                self._outbox,
-                timing=self._timing,
-                now_ms=self._now_ms,
-                log=self._log,
-                metadata=metadata,
-                cleared=self._cleared,
-            )
-            try:
-                await self._stream.run(hello, self._on_welcome)
-            finally:
-                with self._rejected_lock:
-                    self._rejected_on_earlier_streams += self._stream.rejected
-                    self._stream = None
-
-    def _metadata(self) -> Metadata:
-        try:
-            return token_metadata(self._token)
-        except ValueError as error:
-            # An unreadable token file counts as a refused token: the publisher retries until the file is there.
-            raise StreamEnded(grpc.StatusCode.UNAUTHENTICATED, str(error)) from None
-
-    def _on_welcome(self, welcome: Welcome) -> None:
-        self._connected = True
-        self._streams += 1
-        self._log.info(
-            "%s: connected to norikv-vizd %s at %s", self._identity.node_name, welcome.daemon_version, self._target
-        )

@@ -1,14 +1,14 @@
 """One gRPC stream of a publisher, from ``Hello`` to its end.
 
 ``PublishStream`` sends the events of the outbox within the limits of the daemon, and processes each ``Ack``.
-``Publisher`` decides when the next stream starts. See ``docs/reference/grpc.md``.
+``Sender`` decides when the next stream starts. See ``docs/reference/grpc.md``.
 """
 
 import asyncio
 import contextlib
 import logging
 import time
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 
@@ -17,6 +17,7 @@ import grpc.aio
 from vizd.client.encode import ENVELOPE_BYTES, events_message, hello_message
 from vizd.client.grpc_calls import SERVICE, Metadata
 from vizd.client.outbox import DEFAULT_MAX_MESSAGE_BYTES, FULL_BATCH_EVENTS, Outbox
+from vizd.client.received_status import ReceivedStatus
 from vizd.client.window_clock import WindowClock
 from vizd.events.watchers import is_stand_in
 from vizd.wire.vizd_pb2 import Ack, Hello, NodeEnded, PublishRequest, PublishResponse, Welcome
@@ -34,9 +35,6 @@ REJECTIONS_LOGGED_EVERY_S = 10
 """A node that keeps sending invalid events gets one warning in this time, and not one for each ack."""
 END_OF_STREAM_TIMEOUT_S = 1.0
 """The maximum time to wait for the daemon's side of a stream to end, and for its status. No event depends on this."""
-
-_FAILED_WRITE = (grpc.StatusCode.INTERNAL, "Internal error from Core")
-"""The status that grpcio makes up for a call if a write fails."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,7 +114,7 @@ class PublishStream:
             response_deserializer=PublishResponse.FromString,
         )
         self._call = publish(metadata=metadata)
-        self._status = _ReceivedStatus(self._call)
+        self._status = ReceivedStatus(self._call)
 
     @property
     def rejected(self) -> int:
@@ -139,7 +137,7 @@ class PublishStream:
             await self._exchange_messages(hello, on_welcome)
         # gRPC raises InvalidStateError for a write to a call that has ended.
         except (grpc.aio.AioRpcError, asyncio.InvalidStateError):
-            code, details = await self._status.wait()
+            code, details = await self._status.wait(END_OF_STREAM_TIMEOUT_S)
             if code is grpc.StatusCode.OK:
                 raise _ended_by_daemon() from None
             raise StreamEnded(code, details) from None
@@ -163,7 +161,7 @@ class PublishStream:
             if not self._closing:
                 raise _ended_by_daemon()
             await self._end_writing(hello)
-            # The acks continue until the daemon ends its side.
+            # The acks continue until the daemon ends its side. The caller of ``close`` limits this time.
             await asyncio.wait(tasks)
         finally:
             for task in tasks:
@@ -298,7 +296,7 @@ class _Clearance:
         """Encloses the current wait. It has no deadline until ``end_wait`` sets one."""
 
     async def wait(self) -> None:
-        """Wait until ``cleared`` returns, or until ``end_wait`` is called."""
+        """Wait until ``cleared`` returns or raises ``TimeoutError``, or until ``end_wait`` is called."""
         # Most streams have nothing to wait for, and are spared the timeout for each message.
         if self._cleared is at_once:
             return
@@ -339,46 +337,3 @@ class _Rejections:
         self._log.warning("%s: the daemon rejected %d events (%s)", node_name, self._unlogged, example)
         self._logged_s = now_s
         self._unlogged = 0
-
-
-class _ReceivedStatus:
-    """The status with which the daemon or the network has ended a call.
-
-    The call itself may report another one. If a write meets the end of the call, grpcio sets two statuses, in either
-    order: the received one and ``_FAILED_WRITE``. The call keeps only the later one, but runs its callbacks for both.
-    So this class reads the status in a callback, and keeps the first one that is not ``_FAILED_WRITE``.
-    """
-
-    def __init__(self, call: Any) -> None:
-        self._call = call
-        self._status = _FAILED_WRITE
-        self._is_received = asyncio.Event()
-        call.add_done_callback(self._read)
-
-    async def wait(self) -> tuple[grpc.StatusCode, str]:
-        """Return the code and the details, after the call has ended."""
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(END_OF_STREAM_TIMEOUT_S):
-                await self._is_received.wait()
-        # In rare cases, grpcio sets the received status without a callback.
-        if self._call.done():
-            self._read(self._call)
-        return self._status
-
-    def _read(self, call: Any) -> None:
-        # A callback cannot await, and a later task could find the other status.
-        code = _result_now(call.code())
-        details = _result_now(call.details()) or ""
-        status = (code, details)
-        if status != _FAILED_WRITE and not self._is_received.is_set():
-            self._status = status
-            self._is_received.set()
-
-
-def _result_now(coroutine: Coroutine[Any, Any, Any]) -> Any:
-    """Return the result of a coroutine that has nothing to wait for."""
-    try:
-        coroutine.send(None)
-    except StopIteration as end:
-        return end.value
-    raise RuntimeError(f"{coroutine!r} has no result yet")
