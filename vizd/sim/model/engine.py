@@ -1,62 +1,37 @@
 """The storage engine of one shard on one node, with a write-ahead log (WAL), a memtable and LSM levels.
 
 An engine stores no data, and starts nothing by itself. A scenario starts a flush, a rise of the write pressure, or a
-fault of the compactions. The engine then schedules the steps of this work, and reports the event of each step. It is
-*busy* until the last one. Independently, ``readings`` asks it for the frequent events: fsyncs, slot heat and pressure.
+fault of the compactions. The engine then lets its ``Flusher``, ``Compactor`` and ``WritePressure`` take the steps of
+this work, and is *busy* until the last one. Independently, ``readings`` asks it for the frequent events: fsyncs, slot
+heat and pressure.
 """
 
 from collections.abc import Callable
 
 from vizd.sim.model.compaction import LEVELS, SLOTS, Compactor, Heat
 from vizd.sim.model.context import SimulationContext
+from vizd.sim.model.flush import Flusher
 from vizd.sim.model.replica import Disk, Replica
-from vizd.wire.vizd_pb2 import (
-    FLUSH_REASON_MANUAL,
-    FLUSH_REASON_MEMTABLE_SIZE,
-    FLUSH_REASON_WAL_AGE,
-    LsmEvt,
-    SlotHeatEvt,
-    VizEvent,
-    WalEvt,
-)
+from vizd.sim.model.write_pressure import HIGH_PRESSURE, L0_STALL_THRESHOLD, WritePressure
+from vizd.wire.vizd_pb2 import SlotHeatEvt, VizEvent, WalEvt
 
-__all__ = ["FAILED_RETRY_MS", "HIGH_PRESSURE", "L0_STALL_THRESHOLD", "StorageEngine"]
+__all__ = ["FAILED_RETRY_MS", "StorageEngine"]
 
 HEAT_LEVELS = 2
 """The number of levels, from L1 on, whose slots report their heat."""
 
-HIGH_PRESSURE = 0.8
-"""Write pressure is a ratio from 0 to 1. Above this one, the engine reports it as high."""
 _HIGH_PRESSURE_SLOWNESS = 6
 """The factor by which fsyncs take longer under high pressure."""
-_CALM_PRESSURE = 0.25
-"""The usual pressure of an engine is at most this."""
-_PRESSURE_OFFSETS = (0.0, 0.02, -0.01, 0.03, -0.02, 0.01, -0.03, 0.0, 0.04, -0.04)
-"""The noise of the pressure readings, which is used in rotation."""
 
-_PRESSURE_STEP = 0.12
-"""Under too many writes, the pressure rises by this much in each ``_PRESSURE_STEP_MS``."""
-_PRESSURE_STEP_MS = 500
 _BACKLOG_PRESSURE_STEP = 0.2
 """With a backlog, the pressure rises by this much for each new file, and falls by as much for each compaction."""
 _MAX_BACKLOG_PRESSURE = 0.95
 
 _USUAL_L0_FILES = 8
-L0_STALL_THRESHOLD = 12
-"""With more files in L0, writes stall."""
 _MAX_L0_FILES = 36
 
-_MEMTABLE_BYTES = 64 * 1024 * 1024
-_FLUSH_REASONS = (FLUSH_REASON_MEMTABLE_SIZE,) * 6 + (FLUSH_REASON_WAL_AGE,) * 2 + (FLUSH_REASON_MANUAL,)
-"""Each flush draws one of these."""
 _COMPACTED_LEVELS = (*range(LEVELS), 1)
 """The compaction after a flush draws one of these, so L1 is twice as likely as each other level."""
-
-# The ranges of the time before each step of a flush, in the order of the steps.
-_FLUSH_START_MS = (2, 10)
-_FLUSH_COMPLETE_MS = (80, 500)
-_ADMISSION_MS = (5, 40)
-_SEGMENT_REMOVAL_MS = (50, 200)
 
 _USUAL_QUARTER_MS = (300, 1_500)
 """The range of the duration of each quarter of the compaction after a flush."""
@@ -88,9 +63,11 @@ class StorageEngine:
     :ivar is_behind: whether its compactions are far behind its writes.
     :ivar is_open: whether it is running, provided that its node is up.
     :cvar compactor_type: the class of its compactor. A subclass may name another one.
+    :cvar pressure_type: the same for its write pressure.
     """
 
     compactor_type: type[Compactor] = Compactor
+    pressure_type: type[WritePressure] = WritePressure
 
     def __init__(self, context: SimulationContext, node: int, shard: int, disk: Disk) -> None:
         """
@@ -108,20 +85,16 @@ class StorageEngine:
         self._replica = Replica(context, node, shard)
         self._heat = Heat(rng)
         self._compactor = self.compactor_type(self._replica, self._heat)
-        # The engine has been running for some time, so its counters do not start at 0.
-        self._segment = rng.randint(1, 40)
-        self._file = rng.randint(100, 400)
-        self._seqno = rng.randint(10_000, 90_000)
-        self._usual_pressure = rng.uniform(0.1, _CALM_PRESSURE)
-        self._pressure = self._usual_pressure
-        self._pressure_offset_index = rng.randrange(len(_PRESSURE_OFFSETS))
-        self._heat_index = rng.randrange(SLOTS * HEAT_LEVELS)
-        self._waiting_files: list[int] = []
-        """The flushed files that L0 has not admitted yet."""
         self._encoded_fsyncs: dict[int, bytes] = {}
         """The fsyncs of the current segment, by duration."""
         self._encoded_heat: dict[int, bytes] = {}
         """The heat readings since the hot slot has moved, by ``_heat_index``."""
+        # The encoded fsyncs name their segment, so a new one makes them useless.
+        self._flusher = Flusher(self._replica, on_new_segment=self._encoded_fsyncs.clear)
+        self._pressure = self.pressure_type(self._replica)
+        self._heat_index = rng.randrange(SLOTS * HEAT_LEVELS)
+        self._waiting_files: list[int] = []
+        """The flushed files that L0 has not admitted yet."""
 
     # Readings. Nearly all events come from these methods, so they are optimised for speed. Each returns a serialized
     # VizEvent without a timestamp.
@@ -132,12 +105,12 @@ class StorageEngine:
         :param usual_ms: the duration on a normal disk without write pressure.
         """
         slowness = self._disk.slowness
-        if self._pressure > HIGH_PRESSURE:
+        if self._pressure.ratio > HIGH_PRESSURE:
             slowness *= _HIGH_PRESSURE_SLOWNESS
         duration_ms = round(usual_ms * slowness)
         encoded = self._encoded_fsyncs.get(duration_ms)
         if encoded is None:
-            wal = WalEvt(node=self.node, seg=self._segment, fsync=WalEvt.Fsync(ms=duration_ms))
+            wal = WalEvt(node=self.node, seg=self._flusher.segment, fsync=WalEvt.Fsync(ms=duration_ms))
             encoded = VizEvent(owner_shard=self.shard, wal=wal).SerializeToString()
             self._encoded_fsyncs[duration_ms] = encoded
         return encoded
@@ -159,14 +132,7 @@ class StorageEngine:
 
     def encode_write_pressure(self) -> bytes:
         """Return an Lsm.WritePressureUpdate event."""
-        return VizEvent(owner_shard=self.shard, lsm=self._write_pressure_event()).SerializeToString()
-
-    def _write_pressure_event(self) -> LsmEvt:
-        self._pressure_offset_index = (self._pressure_offset_index + 1) % len(_PRESSURE_OFFSETS)
-        noisy_pressure = self._pressure + _PRESSURE_OFFSETS[self._pressure_offset_index]
-        ratio = round(min(1.0, max(0.0, noisy_pressure)), 2)
-        reading = LsmEvt.WritePressureUpdate(ratio=ratio, high=ratio > HIGH_PRESSURE, threshold=HIGH_PRESSURE)
-        return LsmEvt(node=self.node, write_pressure_update=reading)
+        return VizEvent(owner_shard=self.shard, lsm=self._pressure.next_reading()).SerializeToString()
 
     # State changes.
 
@@ -179,18 +145,18 @@ class StorageEngine:
         """Reset the engine because the node's process has ended. Scheduled work is cancelled."""
         self._replica.cancel_calls()
         self._become_idle()
-        self._pressure = self._usual_pressure
+        self._pressure.reset()
         self._waiting_files.clear()
 
     def report_truncated_log(self) -> None:
         """Report that the end of the log was damaged by a crash and has been cut off."""
-        self._replica.report_wal(WalEvt(seg=self._segment, corruption_truncated=WalEvt.CorruptionTruncated()))
+        self._replica.report_wal(WalEvt(seg=self._flusher.segment, corruption_truncated=WalEvt.CorruptionTruncated()))
 
     def flush(self) -> None:
         """Start a flush, followed by a compaction. Do nothing if the engine is busy or closed."""
         if self._can_start_work:
             self.is_busy = True
-            self._flush_memtable(then=self._admit_and_compact)
+            self._flusher.flush(then=self._admit_and_compact)
 
     def raise_write_pressure(self, max_pressure: float, stalled_ms: float) -> None:
         """Raise the write pressure in steps, stall, and relieve it with a flush. Do nothing if busy or closed.
@@ -200,7 +166,7 @@ class StorageEngine:
         """
         if self._can_start_work:
             self.is_busy = True
-            self._raise_pressure_step(max_pressure, stalled_ms)
+            self._pressure.rise_and_stall(max_pressure, stalled_ms, then=self._relieve_pressure)
 
     # Faults of compactions. Each starts as soon as the engine is open and not busy.
 
@@ -239,7 +205,7 @@ class StorageEngine:
                 return
             self._compactor.start_failing_compaction(level=0)
             if attempt % _ATTEMPTS_PER_FLUSH == 0:
-                self._flush_memtable(then=self._waiting_files.append)
+                self._flusher.flush(then=self._waiting_files.append)
             self._replica.after(FAILED_RETRY_MS, lambda: compact(attempt + 1))
 
         self._fall_behind(lambda: compact(attempt=1))
@@ -261,86 +227,21 @@ class StorageEngine:
         self.is_busy = False
         self.is_behind = False
 
-    # The steps of a flush.
-
-    def _flush_memtable(self, then: Callable[[int], object]) -> None:
-        """Flush the memtable in steps, then call ``then`` with the number of the new file."""
-        rng = self._context.rng
-        memtable_bytes = round(_MEMTABLE_BYTES * rng.uniform(0.6, 1.0))
-        first_seqno = self._seqno
-        self._seqno += rng.randint(2_000, 20_000)
-        reason = rng.choice(_FLUSH_REASONS)
-        triggered = LsmEvt.FlushTriggered(reason=reason, memtable_bytes=memtable_bytes)
-        self._replica.report_lsm(LsmEvt(flush_triggered=triggered))
-
-        def start() -> None:
-            started = LsmEvt.FlushStart(seqno_min=first_seqno, seqno_max=self._seqno - 1)
-            self._replica.report_lsm(LsmEvt(flush_start=started))
-            # The new memtable has a new segment of the WAL, and the prepared fsyncs name the old one.
-            self._segment += 1
-            self._encoded_fsyncs.clear()
-            self._replica.report_wal(WalEvt(seg=self._segment, segment_roll=WalEvt.SegmentRoll(bytes=memtable_bytes)))
-            self._replica.after(rng.uniform(*_FLUSH_COMPLETE_MS), complete)
-
-        def complete() -> None:
-            self._file += 1
-            file = self._file
-            entries = self._seqno - first_seqno
-            written = LsmEvt.FlushComplete(file_number=file, bytes=memtable_bytes // 2, entries=entries)
-            self._replica.report_lsm(LsmEvt(flush_complete=written))
-            self._replica.report_lsm(LsmEvt(l0_admission_start=LsmEvt.L0AdmissionStart(file_number=file)))
-            then(file)
-
-        self._replica.after(rng.uniform(*_FLUSH_START_MS), start)
+    # The steps after a flush, after a stall, and of a backlog.
 
     def _admit_and_compact(self, file: int) -> None:
-        """Admit a flushed file to L0, remove the WAL segment that it replaces, and compact a level."""
+        """Admit a flushed file to L0, and then compact a level."""
         rng = self._context.rng
 
-        def admit() -> None:
-            self._report_admitted(file)
-            self._replica.after(rng.uniform(*_SEGMENT_REMOVAL_MS), remove_segment_and_compact)
-
-        def remove_segment_and_compact() -> None:
-            self._replica.report_wal(WalEvt(seg=self._segment - 1, segment_gc=WalEvt.SegmentGc()))
+        def compact() -> None:
             level = rng.choice(_COMPACTED_LEVELS)
             self._compactor.compact(level, quarter_ms=rng.uniform(*_USUAL_QUARTER_MS), then=self._become_idle)
 
-        self._replica.after(rng.uniform(*_ADMISSION_MS), admit)
-
-    def _report_admitted(self, file: int) -> None:
-        slot = self._context.rng.randrange(SLOTS)
-        admitted = LsmEvt.L0AdmissionComplete(file_number=file, target_slot=slot)
-        self._replica.report_lsm(LsmEvt(l0_admission_complete=admitted))
-
-    # The steps of rising write pressure, and of a backlog.
-
-    def _raise_pressure_step(self, max_pressure: float, stalled_ms: float) -> None:
-        self._set_pressure(min(max_pressure, self._pressure + _PRESSURE_STEP))
-        if self._pressure < max_pressure:
-            self._replica.after(_PRESSURE_STEP_MS, lambda: self._raise_pressure_step(max_pressure, stalled_ms))
-        else:
-            until_ms = self._context.scheduler.now_ms + stalled_ms
-            self._report_stalls_until(self._l0_files_at_stall(), until_ms, then=self._relieve_pressure)
-
-    def _l0_files_at_stall(self) -> int:
-        """Return the number of L0 files at which write pressure ends in a stall."""
-        return L0_STALL_THRESHOLD + self._context.rng.randint(1, 6)
+        self._flusher.admit(file, then=compact)
 
     def _relieve_pressure(self) -> None:
-        self._set_pressure(self._usual_pressure)
-        self._flush_memtable(then=self._admit_and_compact)
-
-    def _set_pressure(self, pressure: float) -> None:
-        self._pressure = pressure
-        self._replica.report_lsm(self._write_pressure_event())
-
-    def _report_stalls_until(self, files: int, until_ms: float, then: Callable[[], object]) -> None:
-        if self._context.scheduler.now_ms >= until_ms:
-            then()
-            return
-        self._replica.report_lsm(LsmEvt(l0_stall=LsmEvt.L0Stall(file_count=files, threshold=L0_STALL_THRESHOLD)))
-        self._replica.after(self._context.pace.stall_ms, lambda: self._report_stalls_until(files, until_ms, then))
+        self._pressure.change_to(self._pressure.usual)
+        self._flusher.flush(then=self._admit_and_compact)
 
     def _accumulate_l0_files(self, files: int) -> None:
         """Add a file to the ``files`` in L0, raise the pressure, and repeat this while the engine is behind."""
@@ -348,13 +249,13 @@ class StorageEngine:
             return
         # The events about a file may be as frequent as those about stalls, which keep to their share of the rate.
         step_ms = max(_PILE_UP_MS, _PILE_UP_EVENTS * self._context.pace.stall_ms)
-        self._set_pressure(min(_MAX_BACKLOG_PRESSURE, self._pressure + _BACKLOG_PRESSURE_STEP))
+        self._pressure.change_to(min(_MAX_BACKLOG_PRESSURE, self._pressure.ratio + _BACKLOG_PRESSURE_STEP))
         if files < _MAX_L0_FILES:
             files += 1
-            self._flush_memtable(then=self._waiting_files.append)
+            self._flusher.flush(then=self._waiting_files.append)
         if files > L0_STALL_THRESHOLD:
             until_ms = self._context.scheduler.now_ms + _STALLED_SHARE * step_ms
-            self._report_stalls_until(files, until_ms, then=lambda: None)
+            self._pressure.report_stalls_until(files, until_ms, then=lambda: None)
         self._replica.after(step_ms, lambda: self._accumulate_l0_files(files))
 
     def _compact_waiting_files(self) -> None:
@@ -362,10 +263,10 @@ class StorageEngine:
         self.is_behind = False
         # Each compaction makes room for as many files as L0 holds without a stall.
         for file in self._waiting_files[:L0_STALL_THRESHOLD]:
-            self._report_admitted(file)
+            self._flusher.report_admitted(file)
         del self._waiting_files[:L0_STALL_THRESHOLD]
-        self._set_pressure(max(self._usual_pressure, self._pressure - _BACKLOG_PRESSURE_STEP))
-        if self._waiting_files or self._pressure > self._usual_pressure:
+        self._pressure.change_to(max(self._pressure.usual, self._pressure.ratio - _BACKLOG_PRESSURE_STEP))
+        if self._waiting_files or self._pressure.ratio > self._pressure.usual:
             quarter_ms = self._context.rng.uniform(*_CATCH_UP_QUARTER_MS)
             self._compactor.compact(level=0, quarter_ms=quarter_ms, then=self._compact_waiting_files)
         else:

@@ -8,8 +8,9 @@ from math import inf
 
 from vizd.sim.model.compaction import Compactor
 from vizd.sim.model.context import SimulationContext
-from vizd.sim.model.engine import L0_STALL_THRESHOLD, StorageEngine
-from vizd.sim.model.replica import Disk
+from vizd.sim.model.engine import StorageEngine
+from vizd.sim.model.replica import Disk, Replica
+from vizd.sim.model.write_pressure import L0_STALL_THRESHOLD, WritePressure
 from vizd.wire.vizd_pb2 import CompEvt, LsmEvt, VizEvent, WalEvt
 
 __all__ = ["RealNodeEngine"]
@@ -38,23 +39,46 @@ class RealNodeCompactor(Compactor):
         return selection
 
 
+class RealNodeWritePressure(WritePressure):
+    """Reports the share of writes among all operations."""
+
+    def __init__(self, replica: Replica) -> None:
+        super().__init__(replica)
+        self._write_share = _MOST_WRITES * self.ratio
+
+    def count_reads(self) -> None:
+        """Let the share of writes fall, because clients have read."""
+        target_share = _MOST_WRITES * self.ratio
+        self._write_share += _READ_EFFECT * (target_share - self._write_share)
+
+    def next_reading(self) -> LsmEvt:
+        """Return an event with the share of writes. It rises with the pressure at once, but falls only with reads."""
+        self._write_share = max(self._write_share, _MOST_WRITES * self.ratio)
+        ratio = round(self._write_share, 4)
+        reading = LsmEvt.WritePressureUpdate(ratio=ratio, high=ratio > _HIGH_SHARE, threshold=_HIGH_SHARE)
+        return LsmEvt(node=self._replica.node, write_pressure_update=reading)
+
+    def _l0_files_at_stall(self) -> int:
+        """Return a number below the threshold, because such stalls are caused by a full memtable."""
+        return self._context.rng.randrange(L0_STALL_THRESHOLD)
+
+
 class RealNodeEngine(StorageEngine):
     """A storage engine that is closed until ``open`` is called, and again after the node's process has ended."""
 
     compactor_type = RealNodeCompactor
+    pressure_type = RealNodeWritePressure
+    _pressure: RealNodeWritePressure
 
     def __init__(self, context: SimulationContext, node: int, shard: int, disk: Disk) -> None:
         """Create a closed engine. The parameters are those of ``StorageEngine``."""
         super().__init__(context, node, shard, disk)
         self.is_open = False
-        self._segment = 0
-        self._file = 0
-        self._seqno = 1
+        self._flusher.start_empty()
         self._has_logs = False
         """Whether it has been open before."""
         self._truncated_segments: dict[int, int] = {}
         """For both logs, by the node number in their events, the segment that was truncated last."""
-        self._write_share = _MOST_WRITES * self._pressure
         self._is_raft_log = False
         """Whether the last fsync was one of the Raft log."""
         self._raft_log_fsyncs: dict[bytes, bytes] = {}
@@ -77,7 +101,7 @@ class RealNodeEngine(StorageEngine):
 
     def report_truncated_log(self) -> None:
         """Report that the zeros after the last record of both logs were cut off; once per segment."""
-        self._report_truncated_once(node=self.node, segment=self._segment)
+        self._report_truncated_once(node=self.node, segment=self._flusher.segment)
         self._report_truncated_once(node=_RAFT_LOG_NODE, segment=0)
 
     def _report_truncated_once(self, node: int, segment: int) -> None:
@@ -104,16 +128,4 @@ class RealNodeEngine(StorageEngine):
     def move_hot_slot(self) -> None:
         """Let clients read: the hot slot moves, and the share of writes falls."""
         super().move_hot_slot()
-        target_share = _MOST_WRITES * self._pressure
-        self._write_share += _READ_EFFECT * (target_share - self._write_share)
-
-    def _write_pressure_event(self) -> LsmEvt:
-        """Return an event with the share of writes. It rises with the pressure at once, but falls only with reads."""
-        self._write_share = max(self._write_share, _MOST_WRITES * self._pressure)
-        ratio = round(self._write_share, 4)
-        reading = LsmEvt.WritePressureUpdate(ratio=ratio, high=ratio > _HIGH_SHARE, threshold=_HIGH_SHARE)
-        return LsmEvt(node=self.node, write_pressure_update=reading)
-
-    def _l0_files_at_stall(self) -> int:
-        """Return a number below the threshold, because such stalls are caused by a full memtable."""
-        return self._context.rng.randrange(L0_STALL_THRESHOLD)
+        self._pressure.count_reads()
