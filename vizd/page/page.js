@@ -6,35 +6,30 @@
  */
 import { endOf, lasts, neighbour } from "./data/incidents.js";
 import { sortedBy } from "./data/lists.js";
-import { AddressBar } from "./frame/address-bar.js";
-import { LIVE_PAGE, followLink, openArchived } from "./frame/archive.js";
+import { openArchived } from "./frame/archive.js";
 import { Fetches } from "./net/fetches.js";
 import { LiveStream } from "./net/live-stream.js";
 import { PageState } from "./page-state.js";
+import { PageUrl } from "./page-url.js";
 import { Scene } from "./scene.js";
 import { Events } from "./story/events.js";
 import { zone } from "./text/clocks.js";
 import { USUAL_WINDOW_S, WINDOWS_S } from "./time.js";
-import { readUrl, writeUrl } from "./url.js";
 
 /** Requests to the daemon wait until the user has not moved in time for this long. */
 const SETTLES_MS = 120;
 
 export class Page extends PageState {
-  #addressBar = new AddressBar();
   #fetchTimer;
-  /** The id of the incident in the URL, until it has been shown. */
-  #linkedIncident;
-  /** Whether the URL that was opened has a window or a time. */
-  #urlHasWindowOrTime;
 
   constructor() {
     super();
+    this.url = new PageUrl(this);
     this.fetches = new Fetches(this);
     this.liveStream = new LiveStream(this);
     this.events = new Events(this);
     this.scene = new Scene(this);
-    this.#restore();
+    this.url.restore();
     window.addEventListener("popstate", () => this.#followHistory());
   }
 
@@ -63,7 +58,7 @@ export class Page extends PageState {
     const isNew = file && !this.time.file;
     this.time.file = file;
     if (file) this.oldestAt = file.from_ms;
-    if (!isNew || this.#urlHasWindowOrTime) return;
+    if (!isNew || this.url.hasWindowOrTime) return;
     // Unless the URL says otherwise, the plots start with the whole file.
     const fileS = (file.to_ms - file.from_ms) / 1_000;
     const seconds = WINDOWS_S.find((windowS) => windowS >= fileS);
@@ -124,7 +119,7 @@ export class Page extends PageState {
   #open(panel) {
     this.selection = { incident: this.selection.incident, ...panel };
     this.fetches.storages.fetch();
-    this.updateUrlSoon();
+    this.url.updateSoon();
     this.invalidate();
   }
 
@@ -146,28 +141,6 @@ export class Page extends PageState {
       this.time.goTo((incident.from_ms + visibleEnd) / 2);
     }
     this.#timeChanged();
-  }
-
-  /** Show the incident that the URL names. Called whenever the incidents have arrived; only the first call acts. */
-  showLinkedIncident() {
-    const id = this.#linkedIncident;
-    if (!id) return;
-    this.#linkedIncident = undefined;
-    const linked = this.store.incidents.get(id);
-    const hasLostItsStart = linked?.from_ms < this.oldestAt;
-    const isWhole = linked !== undefined && !hasLostItsStart;
-    const showsLog = !this.time.file && !LIVE_PAGE;
-    // The archive may have what the log has deleted.
-    const mayBeArchived = showsLog && !isWhole && !linked?.open;
-    if (mayBeArchived) followLink(id, { isPartlyInLog: linked !== undefined });
-    if (!linked) return;
-    if (!this.time.isLive) {
-      // The link has a time, too. Keep it, and put the window where `openIncident` put it for the link's author.
-      this.time.showStart(linked.from_ms);
-      this.fetchShownTime();
-    } else if (isWhole && !lasts(linked)) {
-      this.openIncident(linked);
-    }
   }
 
   /** Go to the next incident if `sign` is 1, to the previous one if it is -1. After the newest one, go live. */
@@ -233,7 +206,7 @@ export class Page extends PageState {
   goLive() {
     this.selection.incident = undefined;
     if (this.time.isLive) {
-      this.updateUrlSoon();
+      this.url.updateSoon();
       this.invalidate();
       return;
     }
@@ -259,19 +232,19 @@ export class Page extends PageState {
   setWindow(seconds) {
     this.time.setWindow(seconds);
     this.fetches.plots.fetchWindow();
-    this.updateUrlSoon();
+    this.url.updateSoon();
     this.invalidate();
   }
 
   setMeasure(field) {
     this.measure = field;
-    this.updateUrlSoon();
+    this.url.updateSoon();
     this.invalidate();
   }
 
   setUtc(isUtc) {
     zone.isUtc = isUtc;
-    this.updateUrlSoon();
+    this.url.updateSoon();
     this.invalidate();
   }
 
@@ -281,51 +254,12 @@ export class Page extends PageState {
     else this.goLive();
   }
 
-  // The URL.
-
-  /** Save the current view in the URL when it has stopped changing. */
-  updateUrlSoon() {
-    this.#addressBar.writeSoon(this.#currentSearch());
-  }
-
-  updateUrlNow() {
-    this.#addressBar.writeNow(this.#currentSearch());
-  }
-
-  #currentSearch() {
-    return writeUrl({
-      ...this.selection,
-      at: this.time.instant,
-      seconds: this.time.seconds,
-      measure: this.measure,
-      types: this.events.types,
-      text: this.events.text,
-      isUtc: zone.isUtc,
-      isWall: this.isWall,
-    });
-  }
-
   /** Back or Forward has changed the URL without loading the page again. It names no time if its view is live. */
   #followHistory() {
     this.time.goLive();
     this.time.setWindow(USUAL_WINDOW_S);
-    this.#restore();
+    this.url.restore();
     this.#timeChanged();
-  }
-
-  /** Show the view of the URL. A wall ignores its time and selection, so that it stays live. */
-  #restore() {
-    const { at, seconds, measure, types, text, isUtc, isWall, ...selection } = readUrl(location.search);
-    this.isWall = isWall ?? false;
-    this.measure = measure;
-    this.#urlHasWindowOrTime = seconds !== undefined || at !== undefined;
-    if (seconds) this.time.setWindow(seconds);
-    if (at !== undefined && !isWall) this.time.instant = at;
-    zone.isUtc = isUtc ?? false;
-    this.selection = isWall ? {} : selection;
-    this.#linkedIncident = this.selection.incident;
-    this.events.restore({ types, text });
-    this.invalidate();
   }
 
   // The shown time.
@@ -340,7 +274,7 @@ export class Page extends PageState {
     clearTimeout(this.#fetchTimer);
     this.#fetchTimer = setTimeout(() => this.fetchShownTime(), waitMs);
     this.events.feed.followShownTime();
-    this.updateUrlSoon();
+    this.url.updateSoon();
     this.invalidate();
   }
 

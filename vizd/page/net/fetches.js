@@ -167,7 +167,7 @@ export class Fetches {
       return answer;
     };
     await page.store.incidents.load(request(), () => page.connection?.isCurrent);
-    page.showLinkedIncident();
+    page.url.showLinkedIncident();
     page.changed();
   }
 

@@ -161,7 +161,7 @@ export class Events {
     this.#drawnAt = -Infinity;
     this.feed.list.clear();
     if (this.feed.isStarted) this.feed.start();
-    this.page.updateUrlSoon();
+    this.page.url.updateSoon();
     this.page.invalidate();
   }
 }

@@ -41,7 +41,7 @@ export class Share {
 
   async copyLink() {
     // The URL may still wait for the last change.
-    this.page.updateUrlNow();
+    this.page.url.updateNow();
     if (await copyText(location.href)) this.#say("The link is copied.");
     else this.#say("The browser does not allow copying: copy the address of this page.");
   }

@@ -1,0 +1,81 @@
+/** Keeps the page's view in its URL, and shows the view that a URL names. `url.js` has the format. */
+import { lasts } from "./data/incidents.js";
+import { AddressBar } from "./frame/address-bar.js";
+import { LIVE_PAGE, followLink } from "./frame/archive.js";
+import { zone } from "./text/clocks.js";
+import { readUrl, writeUrl } from "./url.js";
+
+export class PageUrl {
+  /** Whether the URL that was restored has a window or a time. */
+  hasWindowOrTime = false;
+  #addressBar = new AddressBar();
+  /** The id of the incident in the URL, until it has been shown. */
+  #linkedIncident;
+
+  constructor(/** @type {Page} */ page) {
+    this.page = page;
+  }
+
+  /** Save the current view in the URL when it has stopped changing. */
+  updateSoon() {
+    this.#addressBar.writeSoon(this.#currentSearch());
+  }
+
+  /** Save the current view in the URL at once. */
+  updateNow() {
+    this.#addressBar.writeNow(this.#currentSearch());
+  }
+
+  #currentSearch() {
+    const { page } = this;
+    return writeUrl({
+      ...page.selection,
+      at: page.time.instant,
+      seconds: page.time.seconds,
+      measure: page.measure,
+      types: page.events.types,
+      text: page.events.text,
+      isUtc: zone.isUtc,
+      isWall: page.isWall,
+    });
+  }
+
+  /** Show the view of the URL. A wall ignores its time and selection, so that it stays live. */
+  restore() {
+    const { page } = this;
+    const { at, seconds, measure, types, text, isUtc, isWall, ...selection } = readUrl(location.search);
+    page.isWall = isWall ?? false;
+    page.measure = measure;
+    this.hasWindowOrTime = seconds !== undefined || at !== undefined;
+    if (seconds) page.time.setWindow(seconds);
+    if (at !== undefined && !isWall) page.time.instant = at;
+    zone.isUtc = isUtc ?? false;
+    page.selection = isWall ? {} : selection;
+    this.#linkedIncident = page.selection.incident;
+    page.events.restore({ types, text });
+    page.invalidate();
+  }
+
+  /** Show the incident that the URL names. Called whenever the incidents have arrived. It acts once after `restore`. */
+  showLinkedIncident() {
+    const { page } = this;
+    const id = this.#linkedIncident;
+    if (!id) return;
+    this.#linkedIncident = undefined;
+    const linked = page.store.incidents.get(id);
+    const hasLostItsStart = linked?.from_ms < page.oldestAt;
+    const isWhole = linked !== undefined && !hasLostItsStart;
+    const showsLog = !page.time.file && !LIVE_PAGE;
+    // The archive may have what the log has deleted.
+    const mayBeArchived = showsLog && !isWhole && !linked?.open;
+    if (mayBeArchived) followLink(id, { isPartlyInLog: linked !== undefined });
+    if (!linked) return;
+    if (!page.time.isLive) {
+      // The link has a time, too. Keep it, and put the window where `openIncident` put it for the link's author.
+      page.time.showStart(linked.from_ms);
+      page.fetchShownTime();
+    } else if (isWhole && !lasts(linked)) {
+      page.openIncident(linked);
+    }
+  }
+}
