@@ -85,6 +85,15 @@ class SlowDiskTests(SynchronousTestCase):
         self.assertEqual(self.notified_seqs, [1, 2, 3, 4, 5])
         self.assertEqual(len(self.flushLoggedErrors(ValueError)), 1)
 
+    def test_a_listener_receives_a_window_although_an_earlier_listener_has_failed(self) -> None:
+        received: list[Window] = []
+        self.log.listen(lambda window: 1 / 0)
+        self.log.listen(received.append)
+        self.log.append(draft(0))
+        self.writer_thread.go()
+        self.assertEqual(len(self.flushLoggedErrors(ZeroDivisionError)), 1)
+        self.assertEqual([window.seq for window in received], [1])
+
     def test_a_flush_waits_until_all_windows_are_committed(self) -> None:
         self.log.append(draft(0))
         self.log.append(draft(50))

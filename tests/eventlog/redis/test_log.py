@@ -3,9 +3,11 @@
 from typing import Any
 
 from tests.support.eventlog.contract import LogContract
+from tests.support.eventlog.drafts import draft
 from tests.support.eventlog.redis import Logs
 from vizd.eventlog import base_log
 from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Window
 
 
 class RedisLogContractTests(LogContract, Logs):
@@ -18,3 +20,13 @@ class RedisLogContractTests(LogContract, Logs):
 
     async def settle(self, log: ILog) -> None:
         await log.flush()
+
+    async def test_a_listener_receives_a_window_although_an_earlier_listener_has_failed(self) -> None:
+        log = await self.make()
+        received: list[Window] = []
+        log.listen(lambda window: 1 / 0)
+        log.listen(received.append)
+        log.append(draft(0))
+        await log.flush()
+        self.assertEqual(len(self.flushLoggedErrors(ZeroDivisionError)), 1)
+        self.assertEqual([window.seq for window in received], [1])

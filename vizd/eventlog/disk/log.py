@@ -310,11 +310,15 @@ class DiskLog(BaseDiskLog):
         """Make ``window`` the head, where readers see it."""
         self._add_to_head(window)
         self._trim()
-        try:
-            self._notify_listeners(window)
-        except Exception:
-            # The other windows of the batch are committed too, and must reach the head.
-            _logger.failure("a listener failed to process {window}", window=window)
+        self._notify_listeners(window)
+
+    def _notify_listeners(self, window: Window) -> None:
+        for listener in self._listeners:
+            try:
+                listener(window)
+            except Exception:
+                # The other listeners need this window, and the rest of the batch must reach the head.
+                _logger.failure("a listener failed to process {window}", window=window)
 
     def _handle_failure(self, batch: WriteBatch, failure: Failure) -> None:
         """Repeat the same batch later. With another batch, a block could be sealed twice."""

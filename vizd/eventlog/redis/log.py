@@ -393,11 +393,12 @@ class RedisLog(MemoryLog):
         self._restore(segments=(), plain=[], before=position, latest_before_ms=position.end_ms or 0)
 
     def _notify_listeners(self, window: Window) -> None:
-        try:
-            super()._notify_listeners(window)
-        except Exception:
-            # The next windows are in the stream too, and must reach the head.
-            _logger.failure("a listener failed to process {window}", window=window)
+        for listener in self._listeners:
+            try:
+                listener(window)
+            except Exception:
+                # The other listeners need this window, and the next windows of the stream must reach the head.
+                _logger.failure("a listener failed to process {window}", window=window)
 
     # Nodes.
 
