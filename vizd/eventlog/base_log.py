@@ -96,7 +96,7 @@ class BaseLog:
     A subclass stores and reads the blocks, and decides when these steps happen:
 
     - Append: ``_make_window``; when the window is durable, ``_add_to_head``, ``_trim`` and ``_notify_listeners``.
-    - Seal: ``_next_block_size`` says how many windows to compress; then ``_prepare_segment`` and ``_add_block``.
+    - Seal: ``_count_next_block`` says how many windows to compress; then ``_prepare_segment`` and ``_add_block``.
     """
 
     peer_lag_s = 0.0
@@ -263,8 +263,11 @@ class BaseLog:
     def seal_block(self) -> None:
         """Do nothing. Only a log that compresses in the caller's thread has something to do here."""
 
-    def _next_block_size(self) -> int | None:
-        """Return how many plain windows fill the next block; ``None`` if they are too few or too new."""
+    def _count_next_block(self) -> int | None:
+        """Count further plain windows into ``_partial_block``. Calling this again does no harm.
+
+        :returns: how many windows fill the next block; ``None`` if they are too few or too new.
+        """
         if self._plain_bytes > self._retention.max_bytes // PLAIN_SHARE:
             # The plain windows are too large, so only the newest one has to stay plain.
             max_windows = len(self._plain) - 1
@@ -354,8 +357,6 @@ class BaseLog:
             memory_bytes -= segment.memory_bytes
         if not self._segments:
             self._trim_plain(newest_end_ms, memory_bytes)
-        if not self._has_events:
-            self.newest_event_ms = None
 
     def _age_reference_ms(self) -> int:
         """Return the time from which the age of windows is counted. The log on disk can hold it back."""
@@ -367,15 +368,13 @@ class BaseLog:
         self._older_bytes = None
         self._trimmed_latest_ms = segment.blocks[-1].latest_ms
         del self._headers[: len(segment.blocks)]
-        self.oldest = segment.blocks[-1].after
+        self._advance_oldest(segment.blocks[-1].after)
 
     def _trim_segment_early(self) -> None:
         """Trim the oldest segment before it is too old, unless it is the only one."""
         if len(self._segments) > 1:
             self.is_trimmed_by_size = True
             self._trim_segment()
-            if not self._has_events:
-                self.newest_event_ms = None
 
     def _trim_plain(self, newest_end_ms: int, memory_bytes: int) -> None:
         """Trim plain windows, in a log without blocks. The newest window always stays."""
@@ -388,10 +387,16 @@ class BaseLog:
             memory_bytes -= window.memory_bytes
             self._plain_bytes -= window.memory_bytes
             self._trimmed_latest_ms = max(self._trimmed_latest_ms, window.end_ms)
-            self.oldest = window.position
+            self._advance_oldest(window.position)
             self.tail = window.position
             count += 1
         del self._plain[:count]
+
+    def _advance_oldest(self, position: Position) -> None:
+        """Note that the windows before ``position`` have been trimmed."""
+        self.oldest = position
+        if not self._has_events:
+            self.newest_event_ms = None
 
     # Reading.
 

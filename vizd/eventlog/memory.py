@@ -73,11 +73,11 @@ class MemoryLog(BaseLog):
 
     @property
     def has_unsealed_block(self) -> bool:
-        return self._next_block_size() is not None
+        return self._count_next_block() is not None
 
     def seal_block(self) -> None:
         """Compress the oldest plain windows, if they fill a block."""
-        count = self._next_block_size()
+        count = self._count_next_block()
         if count is not None:
             segment = self._prepare_segment()
             block = Block(self.tail, self._plain[:count], segment.table, self._latest_sealed_ms())

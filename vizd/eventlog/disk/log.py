@@ -233,7 +233,7 @@ class DiskLog(BaseDiskLog):
 
     def _next_sealing(self) -> Sealing | None:
         """Return the oldest plain windows, if they fill a block."""
-        count = self._next_block_size()
+        count = self._count_next_block()
         if count is None:
             return None
         return Sealing(before=self.tail, latest_before_ms=self._latest_sealed_ms(), windows=self._plain[:count])
