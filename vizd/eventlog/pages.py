@@ -9,7 +9,6 @@ from collections import Counter, OrderedDict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cached_property
 from itertools import compress
-from typing import Any
 
 from vizd.eventlog.block import Block, BlockHeader, PackedEvents, UnpackedEvents
 from vizd.eventlog.window import PageLimits, Position, Window, WindowContents, count_by_type, split_events, type_mask
@@ -65,7 +64,7 @@ class SealedWindow(Window):
         :param index: the index of the window in the block.
         :param packed: ``block.all`` or ``block.rare``.
         """
-        # ``Window.__init__`` is not called: it needs the events. Their slots stay empty until ``__getattr__`` is asked.
+        # ``Window.__init__`` is not called: it needs the events. ``_fill_slot`` computes their slots on demand.
         self._block = block
         self._joined = None
         self._index = index
@@ -83,19 +82,19 @@ class SealedWindow(Window):
     def _unpacked(self) -> UnpackedEvents:
         return self._unpacker.unpack(self._packed)
 
-    def __getattr__(self, name: str) -> Any:
-        """Compute a slot when it is first read."""
+    def _fill_slot(self, name: str) -> None:
         match name:
             case "fragments":
                 self.fragments = split_events(self._unpacked.events_text(self._index))
             case "facets":
                 indexes = self._unpacked.facet_indexes(self._index)
                 self.facets = list(map(self._block.table.facets.__getitem__, indexes))
+            case "kinds":
+                self.kinds = bytes([facet.kind_index for facet in self.facets])
             case "marks":
                 self.marks = tuple(self._block.marks_of(self._index))
             case _:
-                return super().__getattr__(name)
-        return getattr(self, name)
+                super()._fill_slot(name)
 
     def _passing_indexes(self, indexes: "array[int]", matches: Mapping[Facet, bool]) -> set[int]:
         """Return those of the facet ``indexes`` that pass a filter. Each facet is looked up once."""

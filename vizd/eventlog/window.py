@@ -11,7 +11,7 @@ from array import array
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import accumulate, compress
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facet, kind_table
@@ -356,6 +356,10 @@ class Window:
         "types",
     )
 
+    # ``_fill_slot`` computes these when they are first read.
+    nodes: frozenset[int]
+    shards: frozenset[int | None]
+
     def __init__(self, seq: int, start_ms: int, origin: str, draft: WindowDraft, events_before: int) -> None:
         """:param events_before: the number of events in all earlier windows of the log."""
         self.seq = seq
@@ -390,21 +394,28 @@ class Window:
             self._joined_sizes = array("I", accumulate(map(len, self.fragments), initial=0))
             del self.fragments
 
-    def __getattr__(self, name: str) -> Any:
-        """Compute a slot when it is first read. Python calls this only while the slot is empty."""
+    # A type checker that sees ``__getattr__`` accepts any attribute, also a misspelt one.
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> object:
+            """Python calls this only while a slot is empty. Unlike a property, it does not slow down later reads."""
+            self._fill_slot(name)
+            return getattr(self, name)
+
+    def _fill_slot(self, name: str) -> None:
+        """Compute the value of an empty slot.
+
+        :raises AttributeError: no slot with this name is computed on demand.
+        """
         match name:
             case "fragments" if self._joined is not None:
                 self.fragments = split_events(self._joined)
-            case "kinds":
-                # Only a ``SealedWindow`` starts without them.
-                self.kinds = bytes([facet.kind_index for facet in self.facets])
             case "nodes":
-                self.nodes: frozenset[int] = frozenset().union(*{facet.nodes for facet in self.facets})
+                self.nodes = frozenset().union(*{facet.nodes for facet in self.facets})
             case "shards":
-                self.shards: frozenset[int | None] = frozenset([facet.shard for facet in self.facets])
+                self.shards = frozenset([facet.shard for facet in self.facets])
             case _:
                 raise AttributeError(name)
-        return getattr(self, name)
 
     def indexes_of(self, wanted_kinds: bytes) -> list[int]:
         """Return the indexes of the events of some kinds, in order.
