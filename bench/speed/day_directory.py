@@ -67,7 +67,8 @@ def _write_repeated(directory: Path, begin_ms: int, seconds: int) -> None:
     log.listen(minute.append)
     Filler(log, RATE, is_real_mix=True).fill(1)
     rows = [
-        encode_row(Block(START, minute[at : at + _WINDOWS], FacetTable())) for at in range(0, len(minute), _WINDOWS)
+        encode_row(Block.from_windows(START, minute[at : at + _WINDOWS], FacetTable()))
+        for at in range(0, len(minute), _WINDOWS)
     ]
     store, folds, before = Store(directory), Folds(Settings(DAY_MS)), START
     with closing(store.connect()) as connection:

@@ -84,7 +84,7 @@ def _read_times(minutes: float, rounds: int) -> Reading:
 def _unpack(log: MemoryLog) -> float:
     began_s = time.perf_counter()
     for block in log._headers:
-        decompress(block.all.events)
+        decompress(block.events.events)
     return time.perf_counter() - began_s
 
 

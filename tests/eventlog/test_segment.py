@@ -20,7 +20,7 @@ def block(segment: Segment, events: int = 1_000, kinds: int = 1) -> Block:
     facets = [facet for part in drafts for facet in part.facets]
     fragments = [fragment for part in drafts for fragment in part.fragments]
     window = Window(1, 0, "here", WindowDraft(0, 50, facets, fragments, ()), 0)
-    return Block(START, [window], segment.table)
+    return Block.from_windows(START, [window], segment.table)
 
 
 class SegmentTests(SynchronousTestCase):

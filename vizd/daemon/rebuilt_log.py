@@ -132,7 +132,7 @@ class _LogBuilder:
     def seal_block(self) -> None:
         """Compress the windows since the last block, if there are any, and add them to the log."""
         if self._block_windows:
-            block = Block(self._block_start, self._block_windows, self._facet_table, self._log.latest_ms)
+            block = Block.from_windows(self._block_start, self._block_windows, self._facet_table, self._log.latest_ms)
             self._content.use_memory(block.memory_bytes)
             self._log.add_block(block, partial(_sealed_windows, block, self._unpacked))
             self._block_windows.clear()
@@ -141,7 +141,7 @@ class _LogBuilder:
 
 def _sealed_windows(block: Block, unpacked: UnpackedCache) -> Callable[[int], Window]:
     """Return a function that returns a window of ``block`` by its index."""
-    return lambda index: SealedWindow(block, index, block.all, unpacked)
+    return lambda index: SealedWindow(block, index, block.events, unpacked)
 
 
 class _WindowReader:

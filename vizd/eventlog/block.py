@@ -313,68 +313,23 @@ class Block(BlockHeader):
     """Consecutive windows, compressed. Immutable.
 
     :ivar table: the facets of the block. In memory, the blocks of one segment share it.
-    :ivar all: all events.
-    :ivar rare: the events of rare types, which are also in ``all``; ``None`` if there are none.
+    :ivar events: all events; only the rare ones if the block was read from disk for a reader that needs no others.
+    :ivar rare: a second copy of the events of rare types; ``None`` if there is none.
     :ivar packed_marks: the compressed marks.
     """
 
-    __slots__ = ("all", "packed_marks", "rare", "table")
+    __slots__ = ("events", "packed_marks", "rare", "table")
 
     def __init__(
-        self, before: Position, windows: Sequence[Window], table: FacetTable, latest_before_ms: int = 0
+        self,
+        header: BlockHeader,
+        table: FacetTable,
+        events: PackedEvents,
+        rare: PackedEvents | None,
+        packed_marks: bytes,
     ) -> None:
-        """Compress ``windows``, and add their facets to ``table``.
-
-        :param before: the position before the first window.
-        :param latest_before_ms: the latest end of all earlier windows.
-        """
-        self.table = table
-        self.packed_marks = compress(_encode_marks([window.marks for window in windows]))
-
-        facet_indexes = [list(map(table.__getitem__, window.facets)) for window in windows]
-        self.all = PackedEvents.pack([window.chunks for window in windows], facet_indexes)
-        window_counts = [window.counts for window in windows]
-        total_counts = [sum(counts) for counts in zip(*window_counts, strict=True)]
-        everything = FacetSummary(chain.from_iterable(facet_indexes), type_mask(total_counts), table)
-
-        self.rare: PackedEvents | None = None
-        common = everything
-        rare_types = _rare_types(total_counts)
-        if rare_types:
-            rare_events, rare_indexes = _select_types(windows, facet_indexes, rare_types)
-            self.rare = PackedEvents.pack(rare_events, rare_indexes)
-            rare_summary = FacetSummary(chain.from_iterable(rare_indexes), rare_types, table)
-            common = everything.without(rare_summary)
-
-        counts_by_type = array("I", chain.from_iterable(window_counts))
-        header_bytes = (
-            counts_by_type.itemsize * len(counts_by_type)
-            + WINDOW_HEADER_BYTES * len(windows)
-            + everything.memory_bytes
-            + common.memory_bytes
-        )
+        """Combine parts that are already compressed. ``from_windows`` makes them."""
         super().__init__(
-            before=before,
-            latest_before_ms=latest_before_ms,
-            origins=tuple(window.origin for window in windows),
-            starts=array("Q", [window.start_ms for window in windows]),
-            ends=array("Q", [window.end_ms for window in windows]),
-            counts_by_type=counts_by_type,
-            everything=everything,
-            common=common,
-            memory_bytes=header_bytes + self._packed_bytes() + _BLOCK_OVERHEAD_BYTES,
-        )
-
-    @classmethod
-    def from_parts(cls, header: BlockHeader, table: FacetTable, events: PackedEvents, packed_marks: bytes) -> "Block":
-        """Return a block that is already compressed, because it was stored elsewhere.
-
-        :param events: becomes ``all`` of the block. These are only the rare events if the reader needs no others.
-        """
-        # The constructor is bypassed, because it compresses windows.
-        block = cls.__new__(cls)
-        BlockHeader.__init__(
-            block,
             before=header.before,
             latest_before_ms=header.latest_before_ms,
             origins=header.origins,
@@ -385,17 +340,58 @@ class Block(BlockHeader):
             common=header.common,
             memory_bytes=header.memory_bytes,
         )
-        block.table = table
-        block.all = events
-        block.rare = None
-        block.packed_marks = packed_marks
-        return block
+        self.table = table
+        self.events = events
+        self.rare = rare
+        self.packed_marks = packed_marks
 
-    def _packed_bytes(self) -> int:
-        size_bytes = self.all.memory_bytes + len(self.packed_marks)
-        if self.rare is not None:
-            size_bytes += self.rare.memory_bytes
-        return size_bytes
+    @classmethod
+    def from_windows(
+        cls, before: Position, windows: Sequence[Window], table: FacetTable, latest_before_ms: int = 0
+    ) -> "Block":
+        """Compress ``windows``, and add their facets to ``table``.
+
+        :param before: the position before the first window.
+        :param latest_before_ms: the latest end of all earlier windows.
+        """
+        packed_marks = compress(_encode_marks([window.marks for window in windows]))
+        facet_indexes = [list(map(table.__getitem__, window.facets)) for window in windows]
+        events = PackedEvents.pack([window.chunks for window in windows], facet_indexes)
+        packed_bytes = len(packed_marks) + events.memory_bytes
+
+        window_counts = [window.counts for window in windows]
+        total_counts = [sum(counts) for counts in zip(*window_counts, strict=True)]
+        everything = FacetSummary(chain.from_iterable(facet_indexes), type_mask(total_counts), table)
+
+        rare = None
+        common = everything
+        rare_types = _rare_types(total_counts)
+        if rare_types:
+            rare_events, rare_indexes = _select_types(windows, facet_indexes, rare_types)
+            rare = PackedEvents.pack(rare_events, rare_indexes)
+            packed_bytes += rare.memory_bytes
+            rare_summary = FacetSummary(chain.from_iterable(rare_indexes), rare_types, table)
+            common = everything.without(rare_summary)
+
+        counts_by_type = array("I", chain.from_iterable(window_counts))
+        header_bytes = (
+            counts_by_type.itemsize * len(counts_by_type)
+            + WINDOW_HEADER_BYTES * len(windows)
+            + everything.memory_bytes
+            + common.memory_bytes
+        )
+        header = BlockHeader(
+            before=before,
+            latest_before_ms=latest_before_ms,
+            origins=tuple(window.origin for window in windows),
+            starts=array("Q", [window.start_ms for window in windows]),
+            ends=array("Q", [window.end_ms for window in windows]),
+            counts_by_type=counts_by_type,
+            everything=everything,
+            common=common,
+            memory_bytes=header_bytes + packed_bytes + _BLOCK_OVERHEAD_BYTES,
+        )
+        return cls(header, table, events, rare, packed_marks)
 
     def marks(self) -> list[list[PublisherMark]]:
         """Return the marks of each window."""

@@ -80,7 +80,7 @@ class MemoryLog(BaseLog):
         count = self._count_next_block()
         if count is not None:
             segment = self._prepare_segment()
-            block = Block(self.tail, self._plain[:count], segment.table, self._latest_sealed_ms())
+            block = Block.from_windows(self.tail, self._plain[:count], segment.table, self._latest_sealed_ms())
             self._add_block(block)
 
     def _block(self, header: BlockHeader) -> Block:
@@ -116,6 +116,6 @@ class MemoryLog(BaseLog):
                 continue
             block = self._block(header)
             if block.rare is None or page.wants_common(block):
-                page.add_block(block, block.all, self._unpacker)
+                page.add_block(block, block.events, self._unpacker)
             else:
                 page.add_block(block, block.rare, self._unpacker)

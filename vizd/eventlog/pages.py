@@ -62,7 +62,7 @@ class SealedWindow(Window):
     def __init__(self, block: Block, index: int, packed: PackedEvents, unpacker: UnpackedCache) -> None:
         """
         :param index: the index of the window in the block.
-        :param packed: ``block.all`` or ``block.rare``.
+        :param packed: ``block.events`` or ``block.rare``.
         """
         # ``Window.__init__`` is not called: it needs the events. ``_fill_slot`` computes their slots on demand.
         self._block = block

@@ -37,7 +37,7 @@ def block(drafts: list[list]) -> Block:
         draft = WindowDraft(8_000 + 50 * number, 50, facets, fragments, [mark(number + 1, len(facets))])
         windows.append(Window(position.seq + 1, draft.opened_ms, f"origin {number % 2}", draft, position.total_events))
         position = windows[-1].position
-    return Block(BEFORE, windows, FacetTable(), 9_999)
+    return Block.from_windows(BEFORE, windows, FacetTable(), 9_999)
 
 
 def decoded(row: Row, column: str = "whole") -> Block:
@@ -81,9 +81,9 @@ class RowTests(SynchronousTestCase):
                 self.assertEqual(getattr(getattr(before, summary), name), getattr(getattr(after, summary), name))
         self.assertEqual(before.marks(), after.marks())
         self.assertEqual(row.rare is None, before.everything.types == before.common.types)
-        self.check_same_events(before.all, after.all, len(drafts))
+        self.check_same_events(before.events, after.events, len(drafts))
         if before.rare is not None:
-            self.check_same_events(before.rare, decoded(row, "rare").all, len(drafts))
+            self.check_same_events(before.rare, decoded(row, "rare").events, len(drafts))
 
     def check_same_events(self, expected: PackedEvents, actual: PackedEvents, windows: int) -> None:
         for index in range(windows):

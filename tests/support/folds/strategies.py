@@ -125,8 +125,8 @@ def sealed(windows: Sequence[Window]) -> list[Window]:
     """Return the windows as a log returns them after it has packed them into a block."""
     if not windows:
         return []
-    block, unpacker = Block(START, windows, FacetTable()), UnpackedCache()
-    return [SealedWindow(block, index, block.all, unpacker) for index in range(len(windows))]
+    block, unpacker = Block.from_windows(START, windows, FacetTable()), UnpackedCache()
+    return [SealedWindow(block, index, block.events, unpacker) for index in range(len(windows))]
 
 
 HASTY = Thresholds(

@@ -142,7 +142,7 @@ class BaseDiskLog(BaseLog):
                 # A row that is missing although it was not trimmed counts as damaged.
                 is_trimmed = header.before.seq < self.oldest.seq
                 return None if is_trimmed else header
-            page.add_block(block, block.all, self._block_cache.unpacker)
+            page.add_block(block, block.events, self._block_cache.unpacker)
         page.add_plain_windows(self._plain, self.tail)
         return None
 

@@ -67,7 +67,7 @@ class Reader:
             return None
         rest, events = row
         block = decode_block(header, rest, events, column, self._facets)
-        unpacked = block.all.unpack()
+        unpacked = block.events.unpack()
         unpacked.unpack_all()
         return LoadedBlock(block, unpacked)
 
@@ -139,7 +139,7 @@ class BlockCache:
             if loaded is None:
                 return None
             block = loaded.block
-            self.unpacker.add(block.all, loaded.unpacked)
+            self.unpacker.add(block.events, loaded.unpacked)
         self._blocks[key] = block
         if len(self._blocks) > UnpackedCache.MAX_KEPT:
             self._blocks.popitem(last=False)

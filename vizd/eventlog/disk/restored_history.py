@@ -79,7 +79,7 @@ class RestoredHistory:
         if loaded is None:
             return
         block, unpacked = loaded
-        unpacker.add(block.all, unpacked)
+        unpacker.add(block.events, unpacked)
         first_index = max(0, self.position.seq - header.before.seq)
         for index in range(first_index, len(header)):
-            yield SealedWindow(block, index, block.all, unpacker)
+            yield SealedWindow(block, index, block.events, unpacker)

@@ -174,7 +174,7 @@ def encode_row(block: Block) -> Row:
     seq = block.before.seq + 1
     facets = [facet.to_row() for facet in block.table.facets]
     rest = add_checksum(compress(_encode(_Rest(facets, block.packed_marks))), seq, "rest")
-    whole = add_checksum(_encode_events(block.all), seq, "whole")
+    whole = add_checksum(_encode_events(block.events), seq, "whole")
     size_bytes = len(rest) + len(whole) + _HEADER_BYTES + _WINDOW_BYTES * len(block)
     rare = None
     if block.rare is not None:
@@ -277,12 +277,12 @@ def decode_block(
         sizes=array("I", stored_events.sizes),
         counts=array("I", stored_events.counts),
     )
-    return Block.from_parts(header, table, packed, stored_rest.packed_marks)
+    return Block(header, table, events=packed, rare=None, packed_marks=stored_rest.packed_marks)
 
 
 def to_plain_window(block: Block) -> Window:
     """Return the only window of ``block``, decompressed."""
-    unpacked = block.all.unpack()
+    unpacked = block.events.unpack()
     start_ms, end_ms = block.bounds(0)
     draft = WindowDraft(
         opened_ms=start_ms,

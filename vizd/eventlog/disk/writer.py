@@ -196,4 +196,4 @@ class LogWriter:
 
 def _compress(before: Position, windows: Sequence[Window], latest_before_ms: int) -> Row:
     """Return consecutive windows as one row. It has its own table of facets, so it can be read without other rows."""
-    return encode_row(Block(before, windows, FacetTable(), latest_before_ms))
+    return encode_row(Block.from_windows(before, windows, FacetTable(), latest_before_ms))

@@ -57,7 +57,7 @@ class _LazyBlock:
             position = window.position
         # The block is cached, so this memory can be released.
         self._packed.clear()
-        return Block(self.before, windows, self._table, latest_before_ms=self.before.end_ms or 0)
+        return Block.from_windows(self.before, windows, self._table, latest_before_ms=self.before.end_ms or 0)
 
 
 class _LazyContents:
