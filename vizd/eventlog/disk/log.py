@@ -26,7 +26,7 @@ from vizd.eventlog.disk.contents import Contents
 from vizd.eventlog.disk.errors import SQLITE_ERRORS, is_damage
 from vizd.eventlog.disk.free_space import MIN_FREE_BYTES, NoFreeSpace
 from vizd.eventlog.disk.reader import READER_THREADS, BlockCache
-from vizd.eventlog.disk.store import DamagedDatabase, Store
+from vizd.eventlog.disk.store import Store
 from vizd.eventlog.disk.waiting import WaitingWindows
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
 from vizd.eventlog.disk.writer import LogWriter, Sealing, WriteBatch, WriteResult
@@ -111,12 +111,8 @@ class DiskLog(BaseDiskLog):
         """The rows up to this window are deleted. This follows ``oldest`` with a delay."""
 
     def _read_contents(self) -> Contents:
-        """Read the stored log and report its damages. An unreadable database is repaired first."""
-        try:
-            contents = self._store.load_contents()
-        except DamagedDatabase as why:
-            self._store.replace_damaged(str(why))
-            contents = self._store.load_contents()
+        """Read the stored log and report its damages."""
+        contents = self._store.load_contents()
         if contents.damaged:
             _logger.error(
                 "history is damaged in {places} places: {what}",

@@ -91,9 +91,18 @@ class Store:
     def load_contents(self) -> Contents:
         """Read the headers and the newest windows of the log. If its end is damaged, delete that and change ``epoch``.
 
-        :raises DamagedDatabase: the database can't be read.
+        A database that can't be read is replaced first.
+
+        :raises DamagedDatabase: its replacement can't be read either.
         :raises UnusableDirectory: the directory can't be used.
         """
+        try:
+            return self._load_once()
+        except DamagedDatabase as why:
+            self._replace_damaged(str(why))
+            return self._load_once()
+
+    def _load_once(self) -> Contents:
         with self._translating_errors(), contextlib.closing(self.connect()) as connection:
             contents = read_contents(connection)
             if contents.lost_end:
@@ -121,7 +130,7 @@ class Store:
         """
         self._suspect_path.touch()
 
-    def replace_damaged(self, why: str) -> None:
+    def _replace_damaged(self, why: str) -> None:
         """Replace the database by a new one with all readable rows, and keep the damaged file under another name.
 
         The new database has another epoch, because the end of the log is unknown. If the process is killed in the
@@ -163,14 +172,14 @@ class Store:
                 # An earlier process was killed during a repair.
                 self._replacement.put_in_place(self._suspect_path)
         if self._suspect_path.exists():
-            self.replace_damaged("found while it was in use")
+            self._replace_damaged("found while it was in use")
             return
         try:
             with self._translating_errors(), contextlib.closing(self.connect()) as connection:
                 self.epoch = self._read_or_create_epoch(connection)
                 _check_writable(connection)
         except DamagedDatabase as why:
-            self.replace_damaged(str(why))
+            self._replace_damaged(str(why))
 
     @contextlib.contextmanager
     def _translating_errors(self) -> Iterator[None]:
