@@ -50,7 +50,14 @@ class StalenessTests(SynchronousTestCase):
         """Start the log, the coalescer and the monitor, as a daemon does. The directory keeps its earlier content."""
         clock = self.clock
         self.log = DiskLog(
-            self.directory, "here", HOUR_MS, 1 << 30, clock, monotonic=clock.seconds, min_free_bytes=min_free_bytes
+            self.directory,
+            "here",
+            HOUR_MS,
+            1 << 30,
+            clock,
+            tuple,
+            monotonic=clock.seconds,
+            min_free_bytes=min_free_bytes,
         )
         self.disk = SlowDisk(clock)
         self.log._start(self.disk, [InlineWorker()])

@@ -70,7 +70,7 @@ def _write_times(minutes: float, rounds: int, directory: Path) -> Writing:
         memory = unbounded_log()
         found.memory_us.append(_fill(Filler(memory, RATE, minute_s=minute_s), minutes))
         found.windows = memory.head.seq
-        disk = DiskLog(directory / f"round-{number}", "bench", 10**12, 1 << 40, Clock())
+        disk = DiskLog(directory / f"round-{number}", "bench", 10**12, 1 << 40, Clock(), tuple)
         disk._start(Inline(), [Inline()])
         found.disk_us.append(_fill(Filler(disk, RATE, minute_s=minute_s), minutes))
         disk._log_writer.close()

@@ -50,7 +50,9 @@ def run_log(pipe: Connection, asked: Asked) -> None:
         connection = await dialer.connect()
         beginning = await find_starting_point(connection, 1 << 29)
         await connection.close()
-        log = RedisLog(dialer, beginning, f"bench-{asked.appends}", 3_600_000, 1 << 29, reactor, pace_s=PACE_S)
+        log = RedisLog(
+            dialer, beginning, f"bench-{asked.appends}", 3_600_000, 1 << 29, reactor, lambda _: (), pace_s=PACE_S
+        )
 
         def heard(window: Window) -> None:
             if window.fragments and not asked.appends:

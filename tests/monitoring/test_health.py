@@ -122,7 +122,7 @@ class StatusTests(SynchronousTestCase):
         self.assertEqual(reasons(), (503, ["shutting down"]))
 
     def test_it_is_degraded_and_not_ready_while_the_log_cannot_store_events(self) -> None:
-        log = DiskLog(Path(self.mktemp()), "here", 3_600_000, 1 << 30, self.clock, monotonic=self.clock.seconds)
+        log = DiskLog(Path(self.mktemp()), "here", 3_600_000, 1 << 30, self.clock, tuple, monotonic=self.clock.seconds)
         log._start(InlineWorker(), [InlineWorker()])
         self.status.log = log
         self.status.is_http_listening = self.ingest.is_listening = True

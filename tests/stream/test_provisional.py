@@ -34,7 +34,9 @@ class ProvisionalCase(SynchronousTestCase):
     def setUp(self) -> None:
         self.clock = Clock()
         self.lane = HeldWorker()
-        self.log = DiskLog(Path(self.mktemp()), "here", 3_600_000, 1 << 30, self.clock, monotonic=self.clock.seconds)
+        self.log = DiskLog(
+            Path(self.mktemp()), "here", 3_600_000, 1 << 30, self.clock, tuple, monotonic=self.clock.seconds
+        )
         self.log._start(self.lane, [InlineWorker()])
         self.projection = followed(self.log)
         self.frames = FrameCache(self.log.epoch)

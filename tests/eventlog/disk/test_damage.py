@@ -216,7 +216,7 @@ class SingleDamageTests(DamageCase):
         damaged = now(log.read_keyframe(position))
         now(log.close())
         self.change("UPDATE keyframes SET pieces = x'00' WHERE seq = ? AND part = 'state'", damaged.position.seq)
-        log = DiskLog(self.directory, "here", 3_600_000, 1 << 30, Clock())
+        log = DiskLog(self.directory, "here", 3_600_000, 1 << 30, Clock(), tuple)
         reader = HeldWorker()
         log._start(InlineWorker(), [reader])
 

@@ -65,6 +65,7 @@ class FreeSpaceTests(SynchronousTestCase):
             max_age_ms=HOUR_MS,
             max_bytes=1 << 30,
             reactor=self.clock,
+            parts=tuple,
             monotonic=self.clock.seconds,
             min_free_bytes=self.free_bytes() - 24 * MIB,
         )

@@ -25,7 +25,7 @@ class SlowDiskTests(SynchronousTestCase):
     """Each transaction waits until the test calls ``writer_thread.go``."""
 
     def setUp(self) -> None:
-        self.log = DiskLog(Path(self.mktemp()), "here", HOUR_MS, 1 << 30, Clock())
+        self.log = DiskLog(Path(self.mktemp()), "here", HOUR_MS, 1 << 30, Clock(), tuple)
         self.writer_thread = HeldWorker()
         self.log._start(self.writer_thread, [InlineWorker()])
         self.notified_seqs: list[int] = []
@@ -166,7 +166,9 @@ class StallTests(SynchronousTestCase):
 
     def setUp(self) -> None:
         self.clock = Clock()
-        self.log = DiskLog(Path(self.mktemp()), "here", HOUR_MS, 1 << 30, self.clock, monotonic=self.clock.seconds)
+        self.log = DiskLog(
+            Path(self.mktemp()), "here", HOUR_MS, 1 << 30, self.clock, tuple, monotonic=self.clock.seconds
+        )
         self.writer_thread = HeldWorker()
         self.log._start(self.writer_thread, [InlineWorker()])
         self.notifications = 0

@@ -59,7 +59,7 @@ class Directories(TestCase):
 
 def opened_here(directory: Path, clock: Any, max_age_ms: int, max_bytes: int) -> DiskLog:
     """Return a log whose reads and writes do not wait."""
-    log = DiskLog(directory, "here", max_age_ms, max_bytes, clock)
+    log = DiskLog(directory, "here", max_age_ms, max_bytes, clock, tuple)
     log._start(InlineWorker(), [InlineWorker()])
     return log
 

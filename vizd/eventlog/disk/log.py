@@ -69,7 +69,7 @@ class DiskLog(BaseDiskLog):
         max_age_ms: int,
         max_bytes: int,
         reactor: Any,
-        parts: Callable[[], Iterable[tuple[str, bytes]]] = tuple,
+        parts: Callable[[], Iterable[tuple[str, bytes]]],
         part_retention_ms: Mapping[str, int | None] = MappingProxyType({}),
         monotonic: Callable[[], float] = time.monotonic,
         min_free_bytes: int = MIN_FREE_BYTES,
@@ -80,7 +80,7 @@ class DiskLog(BaseDiskLog):
         :param max_age_ms: the age at which windows are trimmed.
         :param max_bytes: the limit for the size of the blocks on disk, plus that of the unsealed windows in memory.
         :param reactor: provides IReactorFromThreads and IReactorTime.
-        :param parts: returns the pieces of a keyframe at the head, each with the name of its part; by default none.
+        :param parts: returns the pieces of a keyframe at the head, each with the name of its part.
         :param part_retention_ms: how long a part of a keyframe is kept after the time of the keyframe. 0: until the
             next keyframe; ``None``, or no entry: as long as the windows after the keyframe.
         :param monotonic: returns seconds from any start.

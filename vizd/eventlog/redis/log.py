@@ -75,7 +75,7 @@ class RedisLog(MemoryLog):
         max_age_ms: int,
         max_bytes: int,
         reactor: Any,
-        parts: Callable[[bool], Iterable[tuple[str, bytes]]] = lambda is_complete: (),
+        parts: Callable[[bool], Iterable[tuple[str, bytes]]],
         monotonic: Callable[[], float] = time.monotonic,
         pace_s: float = 0.05,
         wall_s: Callable[[], float] = time.time,
