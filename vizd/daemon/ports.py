@@ -79,7 +79,7 @@ def create_ingest(
         node_ownership=node_handover,
     )
     if shared is not None:
-        shared.log.nodes.claims.on_lost = ingest.release_node
+        shared.log.nodes.claims.listen_lost(ingest.release_node)
     storage.log.listen(ingest.acknowledge_window)
     return ingest
 

@@ -12,7 +12,7 @@ class ClaimsTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.claims = Claims("here")
         self.lost: list[int] = []
-        self.claims.on_lost = self.lost.append
+        self.claims.listen_lost(self.lost.append)
 
     def test_the_oldest_claim_is_removed_at_the_limit(self) -> None:
         self.patch(ownership, "MAX_NODES", 2)

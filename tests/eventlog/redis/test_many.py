@@ -205,7 +205,7 @@ class MovingNodeTests(Logs):
         here = await self.opened(url, nodes=(1, 2))
         there = await self.opened(url, nodes=())
         lost: list[int] = []
-        here.nodes.claims.on_lost = lost.append
+        here.nodes.claims.listen_lost(lost.append)
         here.append(numbered_events(1, 2))
         await here.flush()
         await there.nodes.claim(1)
@@ -244,7 +244,7 @@ class MovingNodeTests(Logs):
         here = await self.opened(url)
         there = await self.opened(url, nodes=())
         lost: list[int] = []
-        here.nodes.claims.on_lost = lost.append
+        here.nodes.claims.listen_lost(lost.append)
         await there.nodes.claim(1)
         there.append(numbered_events(1, 1))
         await self.until(lambda: lost == [1])

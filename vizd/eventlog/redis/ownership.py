@@ -79,17 +79,18 @@ GUEST = Claim(token=0, seq=2**63)
 
 
 class Claims:
-    """The claims of this daemon.
-
-    :ivar on_lost: is called in the reactor thread with a node that does not belong to this daemon any more.
-    """
+    """The claims of this daemon."""
 
     def __init__(self, origin: str) -> None:
         self._origin = origin
         self._claims: dict[int, Claim] = {}
         self._former_nodes: set[int] = set()
         self._guests: set[int] = set()
-        self.on_lost: Callable[[int], object] = lambda node: None
+        self._listeners: list[Callable[[int], object]] = []
+
+    def listen_lost(self, listener: Callable[[int], object]) -> None:
+        """Call ``listener`` in the reactor thread with each node that does not belong to this daemon any more."""
+        self._listeners.append(listener)
 
     def __contains__(self, node: int) -> bool:
         """Return whether the node belongs to this daemon. Can be called in any thread."""
@@ -127,12 +128,12 @@ class Claims:
     def filter_draft(self, draft: WindowDraft) -> tuple[WindowDraft, Mapping[int, int]]:
         """Return the part of ``draft`` that belongs to this daemon, and the token of each of its nodes.
 
-        ``on_lost`` is called for the other nodes.
+        The other nodes are reported as lost.
         """
         nodes = stream_nodes(draft.marks)
         foreign_nodes = {node for node in nodes if node not in self._claims}
         for node in foreign_nodes:
-            self.on_lost(node)
+            self._report_lost(node)
         if foreign_nodes:
             draft = without_nodes(draft, foreign_nodes)
         tokens = {node: self._claims[node].token for node in nodes - foreign_nodes}
@@ -162,7 +163,11 @@ class Claims:
             # Any node: the set only has to stay bounded.
             self._former_nodes.pop()
         self._former_nodes.add(node)
-        self.on_lost(node)
+        self._report_lost(node)
+
+    def _report_lost(self, node: int) -> None:
+        for listener in self._listeners:
+            listener(node)
 
 
 class _Owner(NamedTuple):
