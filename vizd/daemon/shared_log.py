@@ -153,10 +153,8 @@ def _create_shared_log(
         monotonic=monotonic,
         pace_s=config.coalesce_ms / 1000,
     )
-    replaced: Deferred[str] = Deferred()
-    log.on_replaced = replaced.callback
     folds.subscribe_to(log)
-    return SharedLog(log, folds, replaced)
+    return SharedLog(log, folds, log.when_replaced)
 
 
 class SharedLogDaemon(MultiService):

@@ -18,7 +18,7 @@ class FailoverTests(Logs):
         self.hosts = install_hosts(self, primary=[self.old.port])
         self.log = await self.opened(URL)
         self.ended: list[str] = []
-        self.log.on_replaced = self.ended.append
+        self.log.when_replaced.addCallback(self.ended.append)
         await self.store(self.log, 1)
 
     async def store(self, log: RedisLog, number: int) -> None:
@@ -43,7 +43,7 @@ class FailoverTests(Logs):
 
     async def test_another_window_with_the_same_id_and_seq_changes_the_epoch(self) -> None:
         reader = await self.opened(URL, nodes=())
-        reader.on_replaced = self.ended.append
+        reader.when_replaced.addCallback(self.ended.append)
         self.old.ask("XSETID", STREAM, "9999999999999-0")  # Both servers count their ids from here.
         await self.promote()
         await self.store(self.log, 2)

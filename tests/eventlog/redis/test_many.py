@@ -405,7 +405,8 @@ class RestartTests(Logs):
         log = await self.opened(server.url)
         other = await self.opened(server.url, nodes=(2,))
         ended: list[str] = []
-        log.on_replaced = other.on_replaced = ended.append
+        log.when_replaced.addCallback(ended.append)
+        other.when_replaced.addCallback(ended.append)
         for turn in range(4):
             for number in range(10):
                 log.append(numbered_events(turn * 20 + number + 1, 1))
@@ -432,7 +433,7 @@ class RestartTests(Logs):
         logs = [await self.opened(server.url), await self.opened(server.url, nodes=())]
         ended: list[str] = []
         for log in logs:
-            log.on_replaced = ended.append
+            log.when_replaced.addCallback(ended.append)
         logs[0].append(numbered_events(1, 3))
         await logs[0].flush()
         server.kill()
@@ -447,7 +448,7 @@ class RestartTests(Logs):
         logs = [await self.opened(server.url), await self.opened(server.url, nodes=())]
         ended: list[str] = []
         for log in logs:
-            log.on_replaced = ended.append
+            log.when_replaced.addCallback(ended.append)
         for number in range(5):
             logs[0].append(numbered_events(number + 1, 1))
         await logs[0].flush()

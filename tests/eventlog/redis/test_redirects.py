@@ -113,7 +113,7 @@ class SentinelTests(Logs):
         self.command(port, "MONITOR", "one", "127.0.0.1", str(first.port), "1")
         log = await self.opened(f"redis://127.0.0.1:{port}")
         ended: list[str] = []
-        log.on_replaced = ended.append
+        log.when_replaced.addCallback(ended.append)
         log.append(draft(0, 3))
         await log.flush()
         await self.until(lambda: second.ask("XLEN", STREAM) == "1\n")

@@ -168,7 +168,7 @@ class UnreadTests(Logs):
         server = self.redis()
         log = await self.write_history(server.url, max_age_ms=3_600_000)
         ended: list[str] = []
-        log.on_replaced = ended.append
+        log.when_replaced.addCallback(ended.append)
         lose_newest(server)
         await self.until(lambda: ended)
         late = await self.opened(server.url, nodes=())

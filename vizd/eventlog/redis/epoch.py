@@ -5,12 +5,14 @@ gets another epoch, because it will give their positions to other windows.
 """
 
 import secrets
+from collections.abc import Awaitable, Callable
 
 from vizd.eventlog.interfaces import EPOCH_BYTES
 from vizd.eventlog.redis.connection import RedisConnection
+from vizd.eventlog.redis.reader import LogReplaced
 from vizd.eventlog.redis.scripts import CHANGE_EPOCH, FOLDS, KEYFRAMES, LOG, OPEN, STREAM
 
-__all__ = ["change_epoch", "open_epoch"]
+__all__ = ["open_epoch", "prepare_next_log"]
 
 
 async def open_epoch(connection: RedisConnection) -> bytes:
@@ -24,7 +26,30 @@ async def open_epoch(connection: RedisConnection) -> bytes:
     return bytes.fromhex(epoch.decode())
 
 
-async def change_epoch(connection: RedisConnection, old_epoch: bytes) -> None:
+async def prepare_next_log(
+    connection: RedisConnection,
+    lacking_epoch: bytes | None,
+    check_position: Callable[[RedisConnection], Awaitable[object]],
+) -> None:
+    """Make sure that Redis has a log, and that it has a new epoch if it has lost windows.
+
+    :param lacking_epoch: the epoch of a log that is already known to have lost windows.
+    :param check_position: raises ``LogReplaced`` if Redis lacks what this daemon has read.
+    :raises RedisError: Redis does not answer, or refuses writes.
+    """
+    if lacking_epoch is None:
+        # The server behind the connection may be another one now.
+        try:
+            await check_position(connection)
+        except LogReplaced as why:
+            lacking_epoch = why.lacking_epoch
+    if lacking_epoch is None:
+        await open_epoch(connection)
+    else:
+        await _change_epoch(connection, lacking_epoch)
+
+
+async def _change_epoch(connection: RedisConnection, old_epoch: bytes) -> None:
     """Give the log in Redis another epoch. Do nothing if another daemon has already changed ``old_epoch``.
 
     :raises RedisError: Redis does not answer, or refuses writes.

@@ -31,7 +31,7 @@ from vizd.eventlog.redis.clock import RedisClock
 from vizd.eventlog.redis.connection import RedisConnection, RedisError
 from vizd.eventlog.redis.connector import Connector
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry
-from vizd.eventlog.redis.epoch import change_epoch, open_epoch
+from vizd.eventlog.redis.epoch import prepare_next_log
 from vizd.eventlog.redis.keyframes import KeyframeUploader, longest_interval_ms
 from vizd.eventlog.redis.ownership import SILENT_AFTER_S, NodeTakeover
 from vizd.eventlog.redis.reader import PAGE_ENTRIES, LogReplaced, check_position, read_entries, until_next_read_s
@@ -60,8 +60,8 @@ class RedisLog(MemoryLog):
     A daemon calls ``catch_up``, ``start`` and ``wait_connected``, in this order.
 
     :ivar nodes: to which daemon each node belongs.
-    :ivar on_replaced: is called once with the reason if Redis contains another log. This log then ends. Set it before
-        the start. During the start, ``catch_up`` or ``wait_connected`` raises ``LogReplaced`` instead.
+    :ivar when_replaced: fires with the reason if Redis contains another log. This log then ends. During the start,
+        ``catch_up`` or ``wait_connected`` raises ``LogReplaced`` instead.
     """
 
     peer_lag_s = 2.0
@@ -106,8 +106,7 @@ class RedisLog(MemoryLog):
             connector, reactor, monotonic, on_error=self._handle_error, on_replaced=self._end
         )
         self._waiters = Waiters(reactor)
-        self._has_ended = False
-        self.on_replaced: Callable[[str], object] = lambda why: None
+        self.when_replaced = self._waiters.when_replaced
         self.nodes = NodeTakeover(self.epoch, origin, monotonic(), self.command_connection, self._wait_for_seq)
         self._init_appending(starting_point)
         self._init_reading(connector, starting_point, pace_s)
@@ -172,7 +171,7 @@ class RedisLog(MemoryLog):
     def start_without_redis(self) -> None:
         """Start while Redis is unavailable, instead of ``catch_up`` and ``start``.
 
-        This log stores nothing. As soon as Redis is available, it ends and calls ``on_replaced``.
+        This log stores nothing. As soon as Redis is available, it ends and fires ``when_replaced``.
         """
         self._waiters.skip_start()
         self._start_reading()
@@ -203,34 +202,9 @@ class RedisLog(MemoryLog):
 
         :raises RedisError: Redis can't be reached, or refuses to start a new log. This log then continues.
         """
-        if self._has_ended:
-            return
-        await self._prepare_next_log(connection, why.lacking_epoch)
-        # Another task may have ended it in the meantime.
-        if self._has_ended:
-            return
-        self._has_ended = True
-        if self._waiters.is_starting:
-            self._waiters.fail_start(why)
-        else:
-            # Not from this task, because the callback may close this log, which cancels the task.
-            self._reactor.callLater(0, self.on_replaced, str(why))
-
-    async def _prepare_next_log(self, connection: RedisConnection, lacking_epoch: bytes | None) -> None:
-        """Make sure that Redis has a log, and that it has a new epoch if it has lost windows.
-
-        :param lacking_epoch: the epoch of a log that is already known to have lost windows.
-        """
-        if lacking_epoch is None:
-            # The server behind the connection may be another one now.
-            try:
-                await self._check_position(connection)
-            except LogReplaced as why:
-                lacking_epoch = why.lacking_epoch
-        if lacking_epoch is None:
-            await open_epoch(connection)
-        else:
-            await change_epoch(connection, lacking_epoch)
+        if not self._waiters.has_ended:
+            await prepare_next_log(connection, why.lacking_epoch, self._check_position)
+            self._waiters.note_replaced(why)
 
     # Stalls.
 

@@ -1,4 +1,4 @@
-"""The callers that wait for the log in Redis: for the steps of its start, for a flush, or for a certain window.
+"""The callers that wait for the log in Redis: for its start or its end, for a flush, or for a certain window.
 
 The tasks of the log report their progress here. A caller that resumes may close the log, which cancels these tasks. So
 no deferred fires within a task: each fires from the reactor, in its next iteration.
@@ -24,6 +24,8 @@ class Waiters:
     :ivar when_caught_up: fires when the stream has been read to its end for the first time.
     :ivar has_caught_up: that has happened, or was skipped.
     :ivar when_connected: fires when the log is ready to append for the first time.
+    :ivar when_replaced: fires with the reason when a log that has started ends, because Redis contains another one.
+    :ivar has_ended: Redis contains another log, and a waiter is told so.
     """
 
     def __init__(self, reactor: Any) -> None:
@@ -33,15 +35,12 @@ class Waiters:
         self.has_caught_up = False
         self.when_connected: Deferred[None] = Deferred()
         self._has_connected = False
+        self.when_replaced: Deferred[str] = Deferred()
+        self.has_ended = False
         self._flush_waiters: list[Deferred[None]] = []
         self._seq_waiters: list[_SeqWaiter] = []
 
-    # The start.
-
-    @property
-    def is_starting(self) -> bool:
-        """Whether one of the two steps of the start is still to come."""
-        return not (self.has_caught_up and self._has_connected)
+    # The start and the end.
 
     def note_caught_up(self) -> None:
         """Fire ``when_caught_up``, if this is the first time."""
@@ -56,14 +55,21 @@ class Waiters:
             self._fire_later(self.when_connected)
 
     def skip_start(self) -> None:
-        """Count both steps as done. Their deferreds never fire."""
+        """Count both steps of the start as done. Their deferreds never fire."""
         self.has_caught_up = True
         self._has_connected = True
 
-    def fail_start(self, why: Exception) -> None:
-        """Fail the deferred of the next step. Call this only while ``is_starting``."""
-        next_step = self.when_connected if self.has_caught_up else self.when_caught_up
-        self._reactor.callLater(0, next_step.errback, why)
+    def note_replaced(self, why: Exception) -> None:
+        """Fail the next step of the start, or fire ``when_replaced`` after the start. Only the first call counts."""
+        if self.has_ended:
+            return
+        self.has_ended = True
+        if not self.has_caught_up:
+            self._reactor.callLater(0, self.when_caught_up.errback, why)
+        elif not self._has_connected:
+            self._reactor.callLater(0, self.when_connected.errback, why)
+        else:
+            self._reactor.callLater(0, self.when_replaced.callback, str(why))
 
     # Flushes.
 
