@@ -15,7 +15,6 @@ If Redis loses windows that this daemon has read, this log ends, and the daemon 
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import replace
-from itertools import chain
 from typing import Any
 
 from twisted.internet.defer import Deferred
@@ -23,23 +22,18 @@ from twisted.internet.task import deferLater
 from twisted.logger import Logger
 from zope.interface import implementer
 
-from vizd.eventlog.block import Block, BlockHeader
 from vizd.eventlog.interfaces import ILog, IStalling, Stall
-from vizd.eventlog.keyframe import STATE, Keyframe, MultipartKeyframe
-from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.redis.base_log import BaseRedisLog
 from vizd.eventlog.redis.clock import RedisClock
 from vizd.eventlog.redis.connection import RedisConnection, RedisError
 from vizd.eventlog.redis.connector import Connector
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry
 from vizd.eventlog.redis.epoch import prepare_next_log
-from vizd.eventlog.redis.keyframes import KeyframeUploader, longest_interval_ms
 from vizd.eventlog.redis.ownership import SILENT_AFTER_S, NodeTakeover
 from vizd.eventlog.redis.reader import PAGE_ENTRIES, LogReplaced, check_position, read_entries, until_next_read_s
 from vizd.eventlog.redis.reconnecting import ReconnectingConnection
 from vizd.eventlog.redis.sentinel import SentinelWatch
 from vizd.eventlog.redis.startup import StartingPoint
-from vizd.eventlog.redis.trimming import StreamLimits
-from vizd.eventlog.redis.unread_blocks import UnreadBlock, block_places
 from vizd.eventlog.redis.waiters import Waiters
 from vizd.eventlog.redis.writer import StreamWriter
 from vizd.eventlog.stall_detector import STALLED_AFTER_S, StallDetector
@@ -49,12 +43,9 @@ __all__ = ["RedisLog"]
 
 _logger = Logger("vizd.log")
 
-MIN_KEPT_WINDOWS = 1_000
-"""Windows that stay in the stream, however few fit into the memory of this daemon."""
-
 
 @implementer(ILog, IStalling)
-class RedisLog(MemoryLog):
+class RedisLog(BaseRedisLog):
     """``ILog`` and ``IStalling`` in Redis. Windows do not overlap: each starts at the end of the one before, or later.
 
     A daemon calls ``catch_up``, ``start`` and ``wait_connected``, in this order.
@@ -91,14 +82,7 @@ class RedisLog(MemoryLog):
         :param pace_s: the time between two ticks. The stream is read once for each, so that clients receive one batch.
         :param wall_s: returns seconds since the Unix epoch.
         """
-        super().__init__(
-            origin,
-            max_age_ms,
-            max_bytes,
-            epoch=starting_point.epoch,
-            keyframe=self._keyframe_pieces,
-            keyframe_class=MultipartKeyframe,
-        )
+        super().__init__(starting_point, origin, max_age_ms, max_bytes, parts)
         self._reactor = reactor
         self._monotonic = monotonic
         self._clock = RedisClock(wall_s)
@@ -110,7 +94,6 @@ class RedisLog(MemoryLog):
         self.nodes = NodeTakeover(self.epoch, origin, monotonic(), self.command_connection, self._wait_for_seq)
         self._init_appending(starting_point)
         self._init_reading(connector, starting_point, pace_s)
-        self._init_history(starting_point, parts)
 
     def _init_appending(self, starting_point: StartingPoint) -> None:
         self._stream_writer = StreamWriter(
@@ -122,7 +105,6 @@ class RedisLog(MemoryLog):
             on_stored=lambda: self._connection.clear_error("append"),
         )
         self._pending = self._stream_writer.pending
-        self._trim_points = starting_point.trim_points
         self._stall_detector = StallDetector(self._monotonic, "Redis is slow")
         self._last_stalled_number = 0
         """The number of the newest window of this daemon that has waited during a stall."""
@@ -136,23 +118,6 @@ class RedisLog(MemoryLog):
         self._read_point = replace(starting_point.read_point)
         self._read_s = self._monotonic()
         """All entries that the stream had at this time have been read."""
-
-    def _init_history(
-        self, starting_point: StartingPoint, parts: Callable[[bool], Iterable[tuple[str, bytes]]]
-    ) -> None:
-        """Continue with the keyframe of ``starting_point`` and the windows before it."""
-        position = starting_point.position
-        self._parts = parts
-        self._keyframe_uploader = KeyframeUploader(self.epoch, self._retention.max_age_ms, position.end_ms)
-        self._unread = block_places(starting_point.segments)
-        """The places of the blocks that are still an ``UnreadBlock``, the oldest first."""
-        if not position.seq:
-            # The daemon reads the log from its first window, so there is nothing to restore.
-            return
-        self._restore(starting_point.segments, [], position, starting_point.latest_before_ms)
-        if starting_point.parts:
-            keyframe = Keyframe.from_packed(position, starting_point.parts[STATE])
-            self._boundaries.restore([keyframe], position.end_ms)
 
     # Starting and stopping.
 
@@ -253,22 +218,6 @@ class RedisLog(MemoryLog):
         self._waiters.note_connected()
         await self._stream_writer.send_windows(connection)
 
-    def _stream_limits(self) -> StreamLimits:
-        """Return what Redis may delete from the stream with the next append."""
-        # The state at the oldest retained time is computed from the keyframe before it, so the stream keeps more. A
-        # keyframe that is due waits for the next segment, which can take up to one more interval.
-        margin_ms = 2 * longest_interval_ms(self._retention.max_age_ms)
-        oldest_ms = self._head_ms - self._retention.max_age_ms - margin_ms
-        # After a long stop all windows are too old at once. A daemon that starts needs those after the newest keyframe.
-        if self._keyframe_uploader.needed_from_ms is not None:
-            oldest_ms = min(oldest_ms, self._keyframe_uploader.needed_from_ms)
-        oldest_id = self._trim_points.last_ended_entry(oldest_ms) or "0"
-        # If the memory limits the history of this daemon, the stream is limited to as many windows.
-        max_windows = 0
-        if self.is_trimmed_by_size:
-            max_windows = max(MIN_KEPT_WINDOWS, self.head.seq - self.oldest.seq)
-        return StreamLimits(oldest_id, max_windows)
-
     # Reading.
 
     async def _check_position(self, connection: RedisConnection) -> int:
@@ -295,7 +244,8 @@ class RedisLog(MemoryLog):
                 self._waiters.note_caught_up()
             is_at_end = await self._read_next_entries(connection)
             self._waiters.note_head(self.head.seq)
-            self._convert_unread_block()
+            if self._waiters.has_caught_up:
+                self._convert_unread_block()
             delay_s = until_next_read_s(self.now_ms(), self._pace_s) if is_at_end else 0.0
             await deferLater(self._reactor, delay_s)
 
@@ -337,7 +287,9 @@ class RedisLog(MemoryLog):
             self._append_window(window)
         self._trim_points.add_entry(window.end_ms, entry_id)
         self.nodes.fold(window, self._monotonic())
-        self._offer_keyframe()
+        connection = self._stream_writer.connection
+        if self._waiters.has_caught_up and connection is not None:
+            self._offer_keyframe(connection)
 
     def _add_own_window(self, stored: StoredEntry) -> Window:
         """Move a window of this daemon from the waiting ones to the head, and return it."""
@@ -403,37 +355,3 @@ class RedisLog(MemoryLog):
         reached = self._waiters.when_reached(seq)
         self._waiters.note_head(self.head.seq)
         return reached
-
-    # History from before the start.
-
-    def _block(self, header: BlockHeader) -> Block:
-        if isinstance(header, UnreadBlock):
-            return header.block
-        return super()._block(header)
-
-    def _convert_unread_block(self) -> None:
-        """Convert one more ``UnreadBlock`` to an ordinary block, the newest first."""
-        if not self._unread or not self._waiters.has_caught_up:
-            return
-        segment, index = self._unread.pop()
-        header = segment.blocks[index]
-        if header.before.seq < self.oldest.seq:
-            # It has been trimmed, like all earlier ones.
-            self._unread.clear()
-            return
-        self._replace_block(segment, index, self._block(header))
-
-    # Keyframes.
-
-    def _keyframe_pieces(self) -> Iterable[tuple[str, bytes]]:
-        """Return the pieces of the next keyframe."""
-        is_complete = self._keyframe_uploader.start_if_due(self.head)
-        return self._parts(is_complete)
-
-    def _offer_keyframe(self) -> None:
-        """Let the uploader store a complete keyframe, if one is ready."""
-        connection = self._stream_writer.connection
-        if self._waiters.has_caught_up and connection is not None:
-            segment_keyframes = (segment.keyframe for segment in self._segments)
-            keyframes = chain(segment_keyframes, self._boundaries.pending_keyframes)
-            self._keyframe_uploader.store_when_made(connection, keyframes)
