@@ -104,7 +104,7 @@ class SeveralDaemonsTests(Logs):
         log.append(numbered_events(1, 1))
         await log.flush()
         entry_id = server.ask("XADD", STREAM, "*", "w", "somebody else's").strip()
-        await self.until(lambda: log._read_point.entry_id == entry_id)
+        await self.until(lambda: log._reader._point.entry_id == entry_id)
         log.append(numbered_events(2, 1))
         await log.flush()
         self.assertEqual(events_of(log), list(numbered_events(1, 2).fragments))
@@ -312,7 +312,7 @@ class MovingNodeTests(Logs):
         """Let this time pass while all logs read the stream."""
         for _ in range(int(duration_s / 0.5)):
             clock.advance(0.5)
-            await self.until(lambda: all(log._read_s == clock.seconds() for log in logs))
+            await self.until(lambda: all(log._reader.read_until_s == clock.seconds() for log in logs))
 
     async def test_a_paused_daemon_does_not_take_over_nodes_of_running_ones(self) -> None:
         url = self.redis().url
@@ -325,7 +325,7 @@ class MovingNodeTests(Logs):
         await self.listen(clock, [paused], 0.5)
         clock.advance(7.0)
         self.assertEqual(await paused.adopt_orphans(), [], "it has not read yet what the other has appended")
-        await self.until(lambda: paused._read_s == clock.seconds())
+        await self.until(lambda: paused._reader.read_until_s == clock.seconds())
         self.assertEqual(await paused.adopt_orphans(), [], "the other may have been paused, too")
         await self.listen(clock, [paused], 5.0)
         clock.advance(60.0)
@@ -391,7 +391,7 @@ class BrokenConnectionTests(Logs):
         log.append(big)
         log.append(big)
         self.assertFalse(log.can_append)
-        self.assertGreater(log._pending._size_bytes, MAX_WAITING_BYTES)
+        self.assertGreater(log._writer.pending._size_bytes, MAX_WAITING_BYTES)
         proxy.heal()
         await self.until(lambda: log.can_append)
         self.assertEqual(log.late_through_seq, log.head.seq)

@@ -175,7 +175,7 @@ class PausedDaemons(RuleBasedStateMachine):
             logs = [daemon.log for daemon in self.running]
             while any(log.waiting_count or log.head != logs[0].head for log in logs):
                 await deferLater(reactor, 0.001)
-            if all(daemon.log._read_s == self.now_s for daemon in self.running):
+            if all(daemon.log._reader.read_until_s == self.now_s for daemon in self.running):
                 return
 
     async def adopt_orphans(self, daemon: Daemon, max_age_s: float = 0) -> None:

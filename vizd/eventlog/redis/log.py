@@ -14,7 +14,6 @@ If Redis loses windows that this daemon has read, this log ends, and the daemon 
 
 import time
 from collections.abc import Callable, Iterable
-from dataclasses import replace
 from typing import Any
 
 from twisted.internet.defer import Deferred
@@ -30,13 +29,13 @@ from vizd.eventlog.redis.connector import Connector
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry
 from vizd.eventlog.redis.epoch import prepare_next_log
 from vizd.eventlog.redis.ownership import SILENT_AFTER_S, NodeTakeover
-from vizd.eventlog.redis.reader import PAGE_ENTRIES, LogReplaced, check_position, read_entries, until_next_read_s
+from vizd.eventlog.redis.reader import LogReplaced, ReadResult, StreamReader
 from vizd.eventlog.redis.reconnecting import ReconnectingConnection
 from vizd.eventlog.redis.sentinel import SentinelWatch
 from vizd.eventlog.redis.startup import StartingPoint
 from vizd.eventlog.redis.waiters import Waiters
 from vizd.eventlog.redis.writer import StreamWriter
-from vizd.eventlog.stall_detector import STALLED_AFTER_S, StallDetector
+from vizd.eventlog.stall_detector import StallDetector
 from vizd.eventlog.window import Position, PublisherId, Window, WindowDraft, limit_marks
 
 __all__ = ["RedisLog"]
@@ -92,32 +91,30 @@ class RedisLog(BaseRedisLog):
         self._waiters = Waiters(reactor)
         self.when_replaced = self._waiters.when_replaced
         self.nodes = NodeTakeover(self.epoch, origin, monotonic(), self.command_connection, self._wait_for_seq)
-        self._init_appending(starting_point)
-        self._init_reading(connector, starting_point, pace_s)
-
-    def _init_appending(self, starting_point: StartingPoint) -> None:
-        self._stream_writer = StreamWriter(
+        self._writer = StreamWriter(
             epoch=self.epoch,
-            origin=self._origin,
+            origin=origin,
             claims=self.nodes.claims,
             clock=self._clock,
             stream_limits=self._stream_limits,
             on_stored=lambda: self._connection.clear_error("append"),
         )
-        self._pending = self._stream_writer.pending
-        self._stall_detector = StallDetector(self._monotonic, "Redis is slow")
+        self._reader = StreamReader(
+            epoch=self.epoch,
+            origin=origin,
+            point=starting_point.read_point,
+            clock=self._clock,
+            sentinel=SentinelWatch(connector, reactor),
+            monotonic=monotonic,
+            pace_s=pace_s,
+            continue_at=self._continue_at,
+            on_entry=self._add_entry,
+        )
+        self._entry_decoder = EntryDecoder()
+        self._stall_detector = StallDetector(monotonic, "Redis is slow")
         self._last_stalled_number = 0
         """The number of the newest window of this daemon that has waited during a stall."""
         self.late_through_seq = 0
-
-    def _init_reading(self, connector: Connector, starting_point: StartingPoint, pace_s: float) -> None:
-        self._pace_s = pace_s
-        self._sentinel = SentinelWatch(connector, self._reactor)
-        self._entry_decoder = EntryDecoder()
-        # A copy, because reading advances it.
-        self._read_point = replace(starting_point.read_point)
-        self._read_s = self._monotonic()
-        """All entries that the stream had at this time have been read."""
 
     # Starting and stopping.
 
@@ -144,7 +141,7 @@ class RedisLog(BaseRedisLog):
 
     def _start_reading(self) -> None:
         self._connection.keep_running("read", self._read_stream)
-        self._connection.keep_running("read", self._sentinel.watch)
+        self._connection.keep_running("read", self._reader.sentinel.watch)
 
     async def wait_connected(self) -> None:
         """Return when Redis answers the commands that store windows. Call this after ``start``.
@@ -154,7 +151,7 @@ class RedisLog(BaseRedisLog):
         await self._waiters.when_connected
 
     async def flush(self) -> None:
-        if self._pending and self._connection.error is None:
+        if self._writer.pending and self._connection.error is None:
             await self._waiters.when_flushed()
 
     async def close(self) -> None:
@@ -175,24 +172,24 @@ class RedisLog(BaseRedisLog):
 
     @property
     def stall(self) -> Stall | None:
-        return self._stall_detector.current_stall(self._connection.error, is_waiting=bool(self._pending))
+        return self._stall_detector.current_stall(self._connection.error, is_waiting=bool(self._writer.pending))
 
     @property
     def waiting_count(self) -> int:
-        return len(self._pending)
+        return len(self._writer.pending)
 
     def waiting_window_after(self, seq: int) -> Window | None:
         """Return a waiting window. Its seq is above all seqs of the log, because its position is not known yet."""
         if self.stall is None:
             return None
-        return self._pending.window_after(seq)
+        return self._writer.pending.window_after(seq)
 
     def listen_stalled(self, listener: Callable[[], None]) -> None:
         self._stall_detector.listen(listener)
 
     def _notify_if_stalled(self) -> None:
         if self.stall is not None:
-            self._last_stalled_number = self._pending.last_number
+            self._last_stalled_number = self._writer.pending.last_number
             self._stall_detector.notify_listeners()
 
     def _handle_error(self) -> None:
@@ -203,32 +200,29 @@ class RedisLog(BaseRedisLog):
 
     @property
     def can_append(self) -> bool:  # type: ignore[override]  # A constant in ``MemoryLog``.
-        return self._pending.can_append
+        return self._writer.pending.can_append
 
     def append(self, draft: WindowDraft) -> None:
         """Append ``draft``. Events and marks of nodes that do not belong to this daemon are left out."""
-        if not self._pending:
+        if not self._writer.pending:
             self._stall_detector.note_progress()
-        self._stream_writer.append_draft(limit_marks(draft))
+        self._writer.append_draft(limit_marks(draft))
         self._notify_if_stalled()
 
     async def _write_stream(self, connection: RedisConnection) -> None:
         """Send the waiting windows and all new ones, if Redis still has the log to which they belong."""
         await self._check_position(connection)
         self._waiters.note_connected()
-        await self._stream_writer.send_windows(connection)
+        await self._writer.send_windows(connection)
 
     # Reading.
 
     async def _check_position(self, connection: RedisConnection) -> int:
-        """Check that Redis still has this log, and return its newest seq. The answer also corrects the clock.
+        """Check that Redis still has this log, and return its newest seq.
 
         :raises LogReplaced: Redis lacks what this daemon has read.
         """
-        sent_ms = self._clock.local_ms()
-        end = await check_position(connection, self.epoch, self._origin, self.head.seq, self._read_point)
-        self._clock.process_time(end.time_ms, sent_ms, self._clock.local_ms())
-        return end.seq
+        return await self._reader.check_position(connection, self.head.seq)
 
     def now_ms(self) -> int:
         """Return the time of Redis, in milliseconds since the Unix epoch. Can be called in any thread."""
@@ -238,77 +232,58 @@ class RedisLog(BaseRedisLog):
         """Process the entries of the stream as they are appended, until an error occurs."""
         newest_seq = await self._check_position(connection)
         self._connection.clear_error("read")
-        await self._sentinel.confirm_primary(connection)
+        await self._reader.sentinel.confirm_primary(connection)
         while True:
             if self.head.seq >= newest_seq:
                 self._waiters.note_caught_up()
-            is_at_end = await self._read_next_entries(connection)
-            self._waiters.note_head(self.head.seq)
-            if self._waiters.has_caught_up:
-                self._convert_unread_block()
-            delay_s = until_next_read_s(self.now_ms(), self._pace_s) if is_at_end else 0.0
-            await deferLater(self._reactor, delay_s)
+            read = await self._reader.read_next_entries(connection)
+            self._finish_read(read)
+            await deferLater(self._reactor, self._reader.delay_after_s(read))
 
-    async def _read_next_entries(self, connection: RedisConnection) -> bool:
-        """Read and process one page of entries. Return whether it was the last one."""
-        sent_s = self._monotonic()
-        page = await read_entries(connection, self._read_point.entry_id)
-        if page:
-            await self._sentinel.confirm_primary(connection)
-        for entry_id, entry in page:
-            self._process_entry(entry_id, entry)
-        # Windows that were read late must not count as lag of the clients.
-        is_late = self._monotonic() - self._read_s > self._pace_s + STALLED_AFTER_S
-        if is_late:
+    def _finish_read(self, read: ReadResult) -> None:
+        """Do what is due after each read, also if it has brought no entry."""
+        if read.is_late:
+            # Windows that were read late must not count as lag of the clients.
             self.late_through_seq = self.head.seq
-        is_at_end = len(page) < PAGE_ENTRIES
-        if is_at_end:
-            self._read_s = sent_s
-            self.nodes.owners.note_read(sent_s)
-        return is_at_end
+        if read.is_at_end:
+            self.nodes.owners.note_read(self._reader.read_until_s)
+        self._waiters.note_head(self.head.seq)
+        if self._waiters.has_caught_up:
+            self._convert_unread_block()
 
-    def _process_entry(self, entry_id: str, entry: bytes) -> None:
-        """Make the next entry of the stream the head of this log."""
-        try:
-            stored = StoredEntry.parse(entry)
-        except ValueError as why:
-            _logger.error("entry {entry} of the stream is ignored: {why}", entry=entry_id, why=why)
-            self._read_point.advance(entry_id, entry)
-            return
-        if stored.before.seq != self.head.seq:
-            self._jump_to(stored.before)
-
+    def _add_entry(self, entry_id: str, stored: StoredEntry) -> None:
+        """Make the next window of the stream the head of this log."""
         if stored.origin == self._origin:
-            self._read_point.advance(entry_id, entry, own_number=stored.number)
             window = self._add_own_window(stored)
         else:
-            self._read_point.advance(entry_id, entry)
             window = stored.make_window(self._entry_decoder.decode_draft(stored))
             self._append_window(window)
         self._trim_points.add_entry(window.end_ms, entry_id)
         self.nodes.fold(window, self._monotonic())
-        connection = self._stream_writer.connection
+        connection = self._writer.connection
         if self._waiters.has_caught_up and connection is not None:
             self._offer_keyframe(connection)
 
     def _add_own_window(self, stored: StoredEntry) -> Window:
         """Move a window of this daemon from the waiting ones to the head, and return it."""
         # Usually its draft is still in memory, and need not be decoded.
-        draft = self._pending.remove_stored(stored.number) or self._entry_decoder.decode_draft(stored)
+        draft = self._writer.pending.remove_stored(stored.number) or self._entry_decoder.decode_draft(stored)
         window = stored.make_window(draft)
         if stored.number <= self._last_stalled_number:
             self.late_through_seq = window.seq
         self._append_window(window)
         self._stall_detector.note_progress()
-        if not self._pending:
+        if not self._writer.pending:
             self._waiters.finish_flush()
         return window
 
-    def _jump_to(self, position: Position) -> None:
-        """Continue at ``position`` instead of the head, as if all earlier windows had been trimmed.
+    def _continue_at(self, position: Position) -> None:
+        """If ``position`` is not the head, jump to it, as if all earlier windows had been trimmed.
 
         :raises LogReplaced: the jump goes back, or ``catch_up`` is over, so that clients may have received positions.
         """
+        if position.seq == self.head.seq:
+            return
         problem = f"window {position.seq + 1} follows window {self.head.seq} in Redis"
         if position.seq < self.head.seq:
             raise LogReplaced(problem, lacking_epoch=self.epoch)
@@ -336,7 +311,7 @@ class RedisLog(BaseRedisLog):
         # While this daemon could not reach Redis, the others may have been unable to append.
         has_just_recovered = self._monotonic() - self._connection.working_since_s < SILENT_AFTER_S
         # After a pause of this daemon, the silent ones may have returned.
-        was_paused = self._monotonic() - self._read_s > SILENT_AFTER_S
+        was_paused = self._monotonic() - self._reader.read_until_s > SILENT_AFTER_S
         if self.stall is not None or has_just_recovered or was_paused:
             return []
         return await self.nodes.adopt_orphans()
@@ -346,9 +321,9 @@ class RedisLog(BaseRedisLog):
 
         :raises RedisError: there is none.
         """
-        if self._stream_writer.connection is None:
+        if self._writer.connection is None:
             raise RedisError(self._connection.error or "there is no connection to Redis yet")
-        return self._stream_writer.connection
+        return self._writer.connection
 
     def _wait_for_seq(self, seq: int) -> Deferred[None]:
         """Return a deferred that fires when the head has reached ``seq``."""

@@ -4,12 +4,18 @@ Redis can lose its newest entries in a failover, or all of them in a restart. Th
 positions to clients, so it must not continue as if nothing had happened. It checks its position on each new connection.
 """
 
-from dataclasses import dataclass
+from collections.abc import Callable
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
+from twisted.logger import Logger
+
+from vizd.eventlog.redis.clock import RedisClock
 from vizd.eventlog.redis.connection import RedisConnection, RedisError
 from vizd.eventlog.redis.entry import StoredEntry
 from vizd.eventlog.redis.scripts import CHECK_POSITION, LOG, STREAM, daemon_key
+from vizd.eventlog.redis.sentinel import SentinelWatch
+from vizd.eventlog.stall_detector import STALLED_AFTER_S
 from vizd.eventlog.window import START, Position
 
 __all__ = [
@@ -17,13 +23,17 @@ __all__ = [
     "PAGE_ENTRIES",
     "LogReplaced",
     "ReadPoint",
+    "ReadResult",
     "StreamEnd",
+    "StreamReader",
     "check_position",
     "read_entries",
     "read_first_position",
     "read_head",
     "until_next_read_s",
 ]
+
+_logger = Logger("vizd.log")
 
 PAGE_ENTRIES = 120
 """The most entries of one read. It is above the number of daemons, so that dashboards receive the windows of one tick
@@ -84,6 +94,103 @@ class StreamEnd(NamedTuple):
 
     seq: int
     time_ms: int
+
+
+class ReadResult(NamedTuple):
+    """What is known after one read.
+
+    :ivar is_at_end: the stream had no further entries.
+    :ivar is_late: the entries may have waited in the stream for as long as a stall takes.
+    """
+
+    is_at_end: bool
+    is_late: bool
+
+
+class StreamReader:
+    """Passes the windows of the stream to the log, in order, and remembers how far it has read.
+
+    :ivar sentinel: holds back entries while a failover may be under way.
+    :ivar read_until_s: all entries that the stream had at this time have been read; by ``monotonic``.
+    """
+
+    def __init__(
+        self,
+        *,
+        epoch: bytes,
+        origin: str,
+        point: ReadPoint,
+        clock: RedisClock,
+        sentinel: SentinelWatch,
+        monotonic: Callable[[], float],
+        pace_s: float,
+        continue_at: Callable[[Position], None],
+        on_entry: Callable[[str, StoredEntry], None],
+    ) -> None:
+        """
+        :param origin: the name of this daemon.
+        :param point: where reading starts.
+        :param pace_s: the time between two ticks.
+        :param continue_at: is called with the position before each window. If it raises, the entry stays unread.
+        :param on_entry: is then called with the id and the content of the entry, which already counts as read.
+        """
+        self.sentinel = sentinel
+        self.read_until_s = monotonic()
+        self._epoch = epoch
+        self._origin = origin
+        # A copy, because reading advances it.
+        self._point = replace(point)
+        self._clock = clock
+        self._monotonic = monotonic
+        self._pace_s = pace_s
+        self._continue_at = continue_at
+        self._on_entry = on_entry
+
+    async def check_position(self, connection: RedisConnection, head_seq: int) -> int:
+        """Check that Redis has the log up to ``head_seq``, and return its newest seq. This also corrects the clock.
+
+        :raises RedisError: Redis does not answer, or refuses the check.
+        :raises LogReplaced: Redis lacks what this daemon has read.
+        """
+        sent_ms = self._clock.local_ms()
+        end = await check_position(connection, self._epoch, self._origin, head_seq, self._point)
+        self._clock.process_time(end.time_ms, sent_ms, self._clock.local_ms())
+        return end.seq
+
+    async def read_next_entries(self, connection: RedisConnection) -> ReadResult:
+        """Read up to ``PAGE_ENTRIES`` entries, and pass them on.
+
+        :raises RedisError: Redis does not answer, or is not the primary any more.
+        """
+        sent_s = self._monotonic()
+        page = await read_entries(connection, self._point.entry_id)
+        if page:
+            await self.sentinel.confirm_primary(connection)
+        for entry_id, entry in page:
+            self._process_entry(entry_id, entry)
+        is_late = self._monotonic() - self.read_until_s > self._pace_s + STALLED_AFTER_S
+        is_at_end = len(page) < PAGE_ENTRIES
+        if is_at_end:
+            self.read_until_s = sent_s
+        return ReadResult(is_at_end, is_late)
+
+    def _process_entry(self, entry_id: str, entry: bytes) -> None:
+        try:
+            stored = StoredEntry.parse(entry)
+        except ValueError as why:
+            _logger.error("entry {entry} of the stream is ignored: {why}", entry=entry_id, why=why)
+            self._point.advance(entry_id, entry)
+            return
+        self._continue_at(stored.before)
+        own_number = stored.number if stored.origin == self._origin else None
+        self._point.advance(entry_id, entry, own_number)
+        self._on_entry(entry_id, stored)
+
+    def delay_after_s(self, read: ReadResult) -> float:
+        """Return the time until the next read: 0 if further entries wait, else until just after the next tick."""
+        if not read.is_at_end:
+            return 0.0
+        return until_next_read_s(self._clock.now_ms(), self._pace_s)
 
 
 async def check_position(
