@@ -15,7 +15,7 @@ from vizd.eventlog.interfaces import EPOCH_BYTES, ILog
 from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.pages import PageBuilder, UnpackedCache
 from vizd.eventlog.segment import SegmentBoundaries
-from vizd.eventlog.window import Page, PageLimits, Position, Window, WindowContents, WindowDraft, limit_marks
+from vizd.eventlog.window import Page, PageLimits, Position, Window, WindowContents, WindowDraft
 
 __all__ = ["MemoryLog"]
 
@@ -61,7 +61,7 @@ class MemoryLog(BaseLog):
         """Do nothing: the log has no resources but memory."""
 
     def append(self, draft: WindowDraft) -> None:
-        window = self._make_window(limit_marks(draft), self.head, self._newest_start_ms())
+        window = self._make_window(draft.with_limited_marks(), self.head, self._newest_start_ms())
         self._append_window(window)
 
     def _append_window(self, window: Window) -> None:

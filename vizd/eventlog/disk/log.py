@@ -34,7 +34,7 @@ from vizd.eventlog.interfaces import ILog, IStalling, Stall
 from vizd.eventlog.keyframe import MultipartKeyframe
 from vizd.eventlog.segment import Segment, SegmentBoundaries
 from vizd.eventlog.stall_detector import StallDetector
-from vizd.eventlog.window import Window, WindowDraft, limit_marks
+from vizd.eventlog.window import Window, WindowDraft
 
 __all__ = ["DiskLog"]
 
@@ -190,7 +190,7 @@ class DiskLog(BaseDiskLog):
     def append(self, draft: WindowDraft) -> None:
         if not self._waiting:
             self._stall_detector.note_progress()
-        window = self._make_window(limit_marks(draft), self._waiting.end, self._waiting.newest_start_ms)
+        window = self._make_window(draft.with_limited_marks(), self._waiting.end, self._waiting.newest_start_ms)
         self._waiting.add(window)
         self._write_next_batch()
         self._notify_if_stalled()

@@ -36,7 +36,7 @@ from vizd.eventlog.redis.startup import StartingPoint
 from vizd.eventlog.redis.waiters import Waiters
 from vizd.eventlog.redis.writer import StreamWriter
 from vizd.eventlog.stall_detector import StallDetector
-from vizd.eventlog.window import Position, PublisherId, Window, WindowDraft, limit_marks
+from vizd.eventlog.window import Position, PublisherId, Window, WindowDraft
 
 __all__ = ["RedisLog"]
 
@@ -206,7 +206,7 @@ class RedisLog(BaseRedisLog):
         """Append ``draft``. Events and marks of nodes that do not belong to this daemon are left out."""
         if not self._writer.pending:
             self._stall_detector.note_progress()
-        self._writer.append_draft(limit_marks(draft))
+        self._writer.append_draft(draft.with_limited_marks())
         self._notify_if_stalled()
 
     async def _write_stream(self, connection: RedisConnection) -> None:

@@ -1,0 +1,169 @@
+"""The marks of a window, which say what happened to the streams of the publishers, and who these publishers are.
+
+A mark also stores the request of an operator to forget a node, or to start or end a silence.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from vizd.events.watchers import WATCHER, is_stand_in, is_watcher
+
+__all__ = [
+    "CLOSED",
+    "FORGOTTEN",
+    "INTERRUPTED",
+    "SILENT",
+    "PublisherId",
+    "PublisherMark",
+    "SilenceRequest",
+    "limit_marks",
+]
+
+_MAX_NUMBER = 2**64 - 1
+"""The highest number that MessagePack can encode."""
+
+# Why a publisher is marked as disconnected: the values of ``PublisherMark.end``.
+CLOSED = "closed"
+"""The publisher ended the stream."""
+SILENT = "silent"
+"""The publisher has sent nothing for ``vizd.ingest.publish.SILENT_AFTER_S``."""
+INTERRUPTED = "interrupted"
+"""The daemon ended the stream, stopped or died."""
+FORGOTTEN = "forgotten"
+"""An operator has removed the node from the cluster."""
+
+
+@dataclass(frozen=True, slots=True)
+class PublisherId:
+    """One process of one node, as it has introduced itself in its ``Hello``.
+
+    :ivar node: the number of the node.
+    :ivar name: the name of the node.
+    :ivar incarnation: differs for each run of the node's process.
+    """
+
+    node: int
+    name: str
+    incarnation: int
+
+    @property
+    def is_of_watcher(self) -> bool:
+        """Whether this is a watcher, which asks unmodified nodes and publishes in its own name or in theirs."""
+        return is_watcher(self.incarnation) or is_stand_in(self.incarnation)
+
+    def fences(self, earlier: "PublisherId") -> bool:
+        """Return whether this process replaces an earlier one for good. A watcher never locks out a node."""
+        if self == earlier:
+            return False
+        return earlier.is_of_watcher or not self.is_of_watcher
+
+
+@dataclass(frozen=True, slots=True)
+class SilenceRequest:
+    """An operator's request to start a silence, or to end all.
+
+    :ivar duration_ms: counted from the end of the window that has the request; 0: all silences end.
+    :ivar nodes: the numbers of its nodes, in order; empty: the whole cluster.
+    :ivar reason: the operator's text.
+    """
+
+    duration_ms: int
+    nodes: tuple[int, ...] = ()
+    reason: str = ""
+
+    @property
+    def ends_all(self) -> bool:
+        """Whether this is ``vizctl silence off``."""
+        return not self.duration_ms
+
+    def to_mark(self) -> "PublisherMark":
+        """Return the mark that stores the request.
+
+        The mark looks like that of a refused watcher, so all folds but ``Silences`` skip it. So does the last version
+        without silences, which can therefore read a log or an incident file with such a mark.
+        """
+        nobody = PublisherId(node=0, name="", incarnation=WATCHER)
+        return PublisherMark(nobody, first_seq=1, last_seq=0, refused=True, silence=self)
+
+
+@dataclass(frozen=True, slots=True)
+class PublisherMark:
+    """What happened to the stream of one publisher at one point of a window.
+
+    Marks are stored, so their fields must keep their names. A seq here numbers the events of the publisher.
+
+    :ivar first_seq: the lowest seq that this mark accounts for; ``last_seq + 1`` if there is none.
+    :ivar last_seq: the highest seq that is accounted for; 0 before the first event of an incarnation.
+    :ivar events: the number of events in the window that belong to this mark, without invalid and unknown ones.
+    :ivar lost: the number of lost events: skipped seqs, and events that the node dropped.
+    :ivar invalid: the number of rejected events.
+    :ivar unknown: the number of events of kinds that this version does not know.
+    :ivar connected: ``True``: the publisher has connected; ``False``: it has disconnected; ``None``: neither.
+    :ivar skew_ms: the node's clock minus the daemon's; ``None`` if the node did not send its time.
+    :ivar restated: the events repeat known state and are not new transitions.
+    :ivar refused: the publisher was rejected, because its node number belongs to another process. Such a mark does not
+        describe the stream of the node.
+    :ivar given_up: the total number of events that this process dropped before they had a seq.
+    :ivar end: if ``connected`` is ``False``: ``CLOSED``, ``SILENT``, ``INTERRUPTED`` or ``FORGOTTEN``. Empty in marks
+        that earlier versions stored.
+    :ivar version: ``Hello.node_version``, in the first mark of a stream; else ``None``.
+    :ivar silence: if it is not ``None``, the mark only stores this request, and is about no publisher.
+    :ivar is_waiting: the daemon makes the node wait. Its events may be old, and ``skew_ms`` includes the wait. This
+        holds until the node has a mark without it.
+    """
+
+    publisher: PublisherId
+    first_seq: int
+    last_seq: int
+    events: int = 0
+    lost: int = 0
+    invalid: int = 0
+    unknown: int = 0
+    connected: bool | None = None
+    skew_ms: int | None = None
+    restated: bool = False
+    refused: bool = False
+    given_up: int = 0
+    end: str = ""
+    version: str | None = None
+    silence: SilenceRequest | None = None
+    is_waiting: bool = False
+
+    @property
+    def is_of_stream(self) -> bool:
+        """Whether the mark describes the stream of its node, and not a refusal or the request of an operator.
+
+        Any daemon may append these other marks, and their publisher need not occur anywhere else in the log.
+        """
+        return not self.refused and self.end != FORGOTTEN
+
+    @property
+    def is_of_node(self) -> bool:
+        """Whether the publisher is a node of the cluster, and not a watcher's own stream."""
+        return not is_watcher(self.publisher.incarnation)
+
+
+def limit_marks(marks: Sequence[PublisherMark]) -> Sequence[PublisherMark]:
+    """Return ``marks`` with their numbers limited to 64 bits; the same object if none is larger.
+
+    A log repeats the write of a window until it succeeds, and stores no later window before. A mark that can't be
+    encoded would therefore stop storage for all nodes. Only numbers that a node chooses, and sums of them, are checked.
+    The others count events that were really received.
+    """
+    # Bitwise instead of ``max``, because this runs for each mark of each tick.
+    used_bits = 0
+    for mark in marks:
+        used_bits |= mark.first_seq | mark.last_seq | mark.lost | mark.given_up
+    if used_bits <= _MAX_NUMBER:
+        return marks
+    return [_limit_mark(mark) for mark in marks]
+
+
+def _limit_mark(mark: PublisherMark) -> PublisherMark:
+    return replace(
+        mark,
+        first_seq=min(mark.first_seq, _MAX_NUMBER),
+        last_seq=min(mark.last_seq, _MAX_NUMBER),
+        lost=min(mark.lost, _MAX_NUMBER),
+        given_up=min(mark.given_up, _MAX_NUMBER),
+    )
