@@ -11,9 +11,10 @@ from tests.support.folds.logged_cluster import LoggedCluster
 from tests.support.folds.state_model import view_contents
 from tests.support.folds.windows import mark
 from vizd import folds
+from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.segment import Segment
-from vizd.eventlog.window import START, PublisherId, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window import START, Window, WindowDraft
 from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
 from vizd.folds import Folds, Settings
 from vizd.state.newest.keyframe import restore_projection

@@ -13,7 +13,8 @@ from tests.support.folds.restored import MAX_AGE_MS, Keyframes, answers, fold
 from tests.support.folds.strategies import HASTY, LOUD, SPICES, Step, WindowWriter, spiced, steps
 from tests.support.folds.windows import Windows, mark
 from tests.support.search import examples, given
-from vizd.eventlog.window import PublisherMark, Window
+from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.window import Window
 from vizd.events.catalogue import KINDS
 from vizd.folds import PART_RETENTION_MS, Folds, Settings
 from vizd.insight import keyframe as insight_keyframe

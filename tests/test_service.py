@@ -14,7 +14,7 @@ from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.processes.daemon import Publisher, close_of, hear, hear_events
 from vizd.config.options import Config
-from vizd.eventlog.window import PublisherMark
+from vizd.eventlog.marks import PublisherMark
 from vizd.service import CannotStart, Vizd
 
 HOUR_MS = 3_600_000

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Mapping
 
-from vizd.eventlog.window import PublisherId, PublisherMark
+from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.eventlog.window_builder import ReceivedMessage
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets

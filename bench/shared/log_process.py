@@ -32,11 +32,12 @@ def run_log(pipe: Connection, asked: Asked) -> None:
     from twisted.internet.defer import ensureDeferred
     from twisted.internet.task import deferLater
 
+    from vizd.eventlog.marks import PublisherId, PublisherMark
     from vizd.eventlog.redis.connector import Connector
     from vizd.eventlog.redis.log import RedisLog
     from vizd.eventlog.redis.startup import find_starting_point
     from vizd.eventlog.redis.url import parse_address
-    from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
+    from vizd.eventlog.window import Window, WindowDraft
     from vizd.events.catalogue import KINDS
     from vizd.events.facet import Facets
 

@@ -21,8 +21,9 @@ from vizd.config.options import Config
 from vizd.daemon.log_service import open_log
 from vizd.eventlog import segment
 from vizd.eventlog.disk.log import DiskLog
+from vizd.eventlog.marks import PublisherMark, SilenceRequest
 from vizd.eventlog.segment import Segment
-from vizd.eventlog.window import PublisherMark, SilenceRequest, WindowDraft
+from vizd.eventlog.window import WindowDraft
 from vizd.folds import Folds, Settings
 from vizd.ingest.registry import Registry
 

@@ -17,9 +17,10 @@ from vizd.client.publisher import Publisher as Client
 from vizd.config.options import Config
 from vizd.daemon import shared_log as shared_module
 from vizd.daemon.shared_log import SharedLog, open_shared_log
+from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.eventlog.redis import keyframes, startup
 from vizd.eventlog.redis.scripts import KEYFRAMES
-from vizd.eventlog.window import PublisherId, PublisherMark, WindowDraft
+from vizd.eventlog.window import WindowDraft
 from vizd.service import Vizd
 
 START_MS = 1_700_000_000_000

@@ -7,7 +7,8 @@ import tracemalloc
 from twisted.trial.unittest import TestCase
 
 from tests.support.eventlog.drafts import draft
-from vizd.eventlog.window import START, Gap, Position, PublisherId, PublisherMark, Window, WindowDraft
+from vizd.eventlog.marks import PublisherId, PublisherMark
+from vizd.eventlog.window import START, Gap, Position, Window, WindowDraft
 from vizd.events.catalogue import KINDS, TYPES
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets, kind_table

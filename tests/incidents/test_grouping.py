@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
-from vizd.eventlog.window import PublisherId
+from vizd.eventlog.marks import PublisherId
 
 
 class GroupingTests(ScriptedTests):

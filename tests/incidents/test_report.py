@@ -10,7 +10,7 @@ from tests.support.folds.logged_cluster import LoggedCluster
 from tests.support.folds.windows import mark
 from tests.support.sim.recordings import played
 from tests.support.web.served_log import serve_file, serve_log
-from vizd.eventlog.window import INTERRUPTED
+from vizd.eventlog.marks import INTERRUPTED
 from vizd.incidents.report import report
 
 HOSTILE = (

@@ -6,8 +6,9 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.grpc.server import PATIENCE_S, ServerTests
 from vizd.client.operator_requests import FORGET_METHOD
+from vizd.eventlog.marks import FORGOTTEN, PublisherId, PublisherMark
 from vizd.eventlog.redis.ownership import Claim, Claims, NodeOwners
-from vizd.eventlog.window import FORGOTTEN, PublisherId, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window import Window, WindowDraft
 from vizd.folds import Folds, Settings
 from vizd.ingest import operator_marks
 from vizd.ingest.errors import CallError

@@ -8,7 +8,7 @@ from grpc import StatusCode
 
 from tests.support.grpc.server import NOW_MS, PATIENCE_S, Node, RawNode, ServerTests, fsync, said
 from vizd import __version__
-from vizd.eventlog.window import PublisherId
+from vizd.eventlog.marks import PublisherId
 from vizd.ingest import publish
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, VizEvent
 

@@ -5,7 +5,7 @@ import asyncio
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.grpc.server import fsync
-from vizd.eventlog.window import PublisherId
+from vizd.eventlog.marks import PublisherId
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.publish_call import PublishCall, WindowTimes
 from vizd.ingest.receiver import EventReceiver

@@ -2,7 +2,7 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.eventlog.window import PublisherId, PublisherMark
+from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.ingest.refused_publishers import RefusedPublishers
 
 

@@ -8,7 +8,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from twisted.trial.unittest import TestCase
 
 from tests.support.search import examples, given
-from vizd.eventlog.window import PublisherId, PublisherMark
+from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.ingest import registry as registry_module
 from vizd.ingest.errors import CallError
 from vizd.ingest.registry import MAX_NAME_BYTES, MAX_SEQ, KnownPublisher, MessageAccount, Registry, Stream

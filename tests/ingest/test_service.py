@@ -9,7 +9,8 @@ from twisted.trial.unittest import TestCase
 
 from tests.support.eventlog.drafts import draft, mark
 from tests.support.grpc.server import PATIENCE_S, Node, ingest_service
-from vizd.eventlog.window import PublisherId, Window
+from vizd.eventlog.marks import PublisherId
+from vizd.eventlog.window import Window
 from vizd.ingest import ack_pacer
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry

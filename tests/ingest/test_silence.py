@@ -7,8 +7,9 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.grpc.server import PATIENCE_S, ServerTests
 from vizd.client.operator_requests import BEGIN_SILENCE_METHOD
+from vizd.eventlog.marks import PublisherId, PublisherMark, SilenceRequest
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry, pack_draft
-from vizd.eventlog.window import START, PublisherId, PublisherMark, SilenceRequest, WindowDraft
+from vizd.eventlog.window import START, WindowDraft
 from vizd.eventlog.zstd import decompress
 from vizd.ingest.silence import MAX_DURATION_MS
 from vizd.wire.vizd_pb2 import BeginSilenceRequest

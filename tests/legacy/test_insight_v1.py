@@ -14,7 +14,8 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import WindowEvent, draft, elected
 from tests.support.folds.windows import mark
-from vizd.eventlog.window import Position, PublisherMark, Window, WindowDraft
+from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.window import Position, Window, WindowDraft
 from vizd.folds import Folds, Settings
 from vizd.insight.keyframe import StoredInsight
 from vizd.legacy.insight_v1 import OldHeader, codec, read_insight

@@ -15,7 +15,8 @@ from tests.support.grpc.server import ingest_service
 from tests.support.web.schemas import Described
 from vizd import __version__
 from vizd.eventlog.disk.log import RETRY_S, DiskLog
-from vizd.eventlog.window import PublisherId, WindowDraft
+from vizd.eventlog.marks import PublisherId
+from vizd.eventlog.window import WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds, Settings
 from vizd.ingest.inbox import Inbox

@@ -4,7 +4,8 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import draft, fsyncs, memory_log, window_event
 from tests.support.folds.folded_cluster import FoldedCluster
-from vizd.eventlog.window import PublisherId, PublisherMark, WindowDraft
+from vizd.eventlog.marks import PublisherId, PublisherMark
+from vizd.eventlog.window import WindowDraft
 from vizd.monitoring.tally import Tally
 
 

@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.folds.scripted_cluster import START_MS, ScriptedCluster
 from tests.support.notifications import ThreadsClock, without_new_threads
 from tests.support.web.webhook import Webhook
-from vizd.eventlog.window import SilenceRequest
+from vizd.eventlog.marks import SilenceRequest
 from vizd.notify.attempt import Attempt
 from vizd.notify.inputs import Settings
 from vizd.notify.message import Message

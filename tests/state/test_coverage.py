@@ -8,7 +8,8 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.windows import Windows, mark
 from tests.support.search import examples, given
-from vizd.eventlog.window import PublisherId, PublisherMark, Window
+from vizd.eventlog.marks import PublisherId, PublisherMark
+from vizd.eventlog.window import Window
 from vizd.state.coverage import Coverage, RangeCoverage
 
 

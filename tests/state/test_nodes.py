@@ -2,7 +2,7 @@
 
 from twisted.trial.unittest import TestCase
 
-from vizd.eventlog.window import PublisherId, PublisherMark
+from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.state.nodes import Node, Nodes
 
 NOW_MS = 1_000

@@ -4,7 +4,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.restored import MAX_AGE_MS, Keyframes, fold
 from tests.support.folds.windows import Windows
-from vizd.eventlog.window import SilenceRequest
+from vizd.eventlog.marks import SilenceRequest
 from vizd.folds import Folds, Settings
 from vizd.state.silences import Silence, Silences
 

@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.windows import Windows
 from tests.support.search import examples, given
-from vizd.eventlog.window import PublisherId, PublisherMark
+from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.ingest import registry as registry_module
 from vizd.ingest.errors import CallError
 from vizd.ingest.registry import KnownPublisher, Registry

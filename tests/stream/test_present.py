@@ -8,7 +8,8 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import memory_log
 from tests.support.folds.windows import mark
 from tests.support.web.served_log import serve_log
-from vizd.eventlog.window import PublisherMark, SilenceRequest, WindowDraft
+from vizd.eventlog.marks import PublisherMark, SilenceRequest
+from vizd.eventlog.window import WindowDraft
 from vizd.folds import Folds, Settings
 from vizd.staleness import Staleness
 from vizd.stream.encoding import JSON

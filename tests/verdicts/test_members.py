@@ -4,7 +4,7 @@ By default, a cluster has three nodes and 12 shards. ``report("Suspect", [2], [1
 """
 
 from tests.support.folds.scripted_cluster import HOUR_MS, ScriptedCluster, ScriptedTests
-from vizd.eventlog.window import INTERRUPTED
+from vizd.eventlog.marks import INTERRUPTED
 from vizd.ingest.publish import SILENT_AFTER_S
 from vizd.insight.thresholds import Thresholds
 from vizd.verdicts.members import SILENCE_MS, Members

@@ -4,7 +4,7 @@ By default, a cluster has three nodes and 12 shards. ``write(20, 1, 2)`` lets no
 """
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
-from vizd.eventlog.window import INTERRUPTED
+from vizd.eventlog.marks import INTERRUPTED
 
 ALL_UP = "All 3 nodes are up, all 12 shards take writes."
 

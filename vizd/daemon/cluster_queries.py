@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from vizd.eventlog.interfaces import Stall
-from vizd.eventlog.window import PublisherId
+from vizd.eventlog.marks import PublisherId
 from vizd.folds import Folds
 from vizd.ingest.errors import CallError
 from vizd.ingest.members import ClusterMember

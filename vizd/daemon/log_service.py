@@ -14,8 +14,9 @@ from twisted.internet.defer import Deferred, ensureDeferred
 
 from vizd.config.options import Config
 from vizd.eventlog.interfaces import EPOCH_BYTES, ILog
+from vizd.eventlog.marks import INTERRUPTED, PublisherId, PublisherMark
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.window import INTERRUPTED, PublisherId, PublisherMark, WindowDraft
+from vizd.eventlog.window import WindowDraft
 from vizd.folds import PART_RETENTION_MS, Folds, Settings
 from vizd.ingest.registry import KnownPublisher, Registry
 from vizd.state.stored_publishers import StoredPublisher

@@ -16,9 +16,10 @@ from twisted.logger import Logger
 from twisted.python.failure import Failure
 
 from vizd.daemon.log_service import disconnect_mark, stored_publishers
+from vizd.eventlog.marks import PublisherId
 from vizd.eventlog.redis.connection import RedisError
 from vizd.eventlog.redis.log import RedisLog
-from vizd.eventlog.window import PublisherId, WindowDraft
+from vizd.eventlog.window import WindowDraft
 from vizd.folds import Folds
 from vizd.ingest.errors import CallError
 from vizd.ingest.registry import KnownPublisher, check_number_is_free

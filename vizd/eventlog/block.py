@@ -21,7 +21,8 @@ from itertools import accumulate, chain
 
 import msgspec
 
-from vizd.eventlog.window import Position, PublisherMark, Window, WindowContents, known_counts, type_mask
+from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.window import Position, Window, WindowContents, known_counts, type_mask
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.facet import Facet, kinds_of_types
 

@@ -13,33 +13,17 @@ from dataclasses import dataclass, replace
 from itertools import accumulate, compress
 from typing import TYPE_CHECKING, Protocol
 
-from vizd.eventlog.marks import (
-    CLOSED,
-    FORGOTTEN,
-    INTERRUPTED,
-    SILENT,
-    PublisherId,
-    PublisherMark,
-    SilenceRequest,
-    limit_marks,
-)
+from vizd.eventlog.marks import PublisherMark, limit_marks
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facet, kind_table
 
 __all__ = [
-    "CLOSED",
     "END",
-    "FORGOTTEN",
-    "INTERRUPTED",
-    "SILENT",
     "START",
     "Gap",
     "Page",
     "PageLimits",
     "Position",
-    "PublisherId",
-    "PublisherMark",
-    "SilenceRequest",
     "Window",
     "WindowContents",
     "WindowDraft",

@@ -8,7 +8,8 @@ from dataclasses import dataclass, field
 
 from vizd.eventlog.clock import LogClock
 from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.window import PublisherMark, WindowDraft
+from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.window import WindowDraft
 from vizd.events.facet import Facet
 
 __all__ = ["ReceivedMessage", "WindowBuilder"]

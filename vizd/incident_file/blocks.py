@@ -12,7 +12,8 @@ from typing import Any
 import msgspec
 
 from vizd.eventlog.block import BlockHeader
-from vizd.eventlog.window import PublisherMark, Window, WindowDraft, known_counts
+from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.window import Window, WindowDraft, known_counts
 from vizd.events.facet import Facet, FacetRow, Facets
 from vizd.incident_file.chunks import PackedChunk
 from vizd.incident_file.stored import Index

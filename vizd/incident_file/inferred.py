@@ -16,7 +16,8 @@ from typing import Annotated, Any, NamedTuple
 
 import msgspec
 
-from vizd.eventlog.window import PublisherId, PublisherMark, WindowDraft
+from vizd.eventlog.marks import PublisherId, PublisherMark
+from vizd.eventlog.window import WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facet, Facets

@@ -12,7 +12,8 @@ Keyframes store the structs of this module as arrays, so a new field must be the
 
 import msgspec
 
-from vizd.eventlog.window import CLOSED, Position
+from vizd.eventlog.marks import CLOSED
+from vizd.eventlog.window import Position
 from vizd.incidents.spans import Span
 from vizd.verdicts.partitions import Link
 from vizd.verdicts.status import (

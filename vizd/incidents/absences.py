@@ -6,7 +6,7 @@ its whole history.
 
 from collections.abc import Iterable
 
-from vizd.eventlog.window import CLOSED, INTERRUPTED, SILENT
+from vizd.eventlog.marks import CLOSED, INTERRUPTED, SILENT
 from vizd.incidents.absence import (
     BACK,
     ELECTED,

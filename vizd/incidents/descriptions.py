@@ -7,7 +7,7 @@ it, and is kept until the next change. It can be up to a second ahead of the new
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from vizd.eventlog.window import CLOSED
+from vizd.eventlog.marks import CLOSED
 from vizd.incidents.absence import Absence
 from vizd.incidents.absences import Absences
 from vizd.incidents.affected import AffectedShards

@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from vizd.eventlog.window import CLOSED
+from vizd.eventlog.marks import CLOSED
 from vizd.incidents.absence import Absence, Milestone
 from vizd.verdicts.status import LEFT
 

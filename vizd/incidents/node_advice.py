@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from vizd.eventlog.window import CLOSED, SILENT
+from vizd.eventlog.marks import CLOSED, SILENT
 from vizd.incidents.absence import Absence
 from vizd.incidents.affected import AffectedShards
 from vizd.incidents.incident import Advice

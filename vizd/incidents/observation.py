@@ -10,7 +10,8 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from vizd.eventlog.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, Window
+from vizd.eventlog.marks import CLOSED, FORGOTTEN, INTERRUPTED, SILENT
+from vizd.eventlog.window import Window
 from vizd.incidents.incident import NodeVersion, Observation, Unseen
 from vizd.incidents.spans import earliest
 from vizd.insight.fold import Insight

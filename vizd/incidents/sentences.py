@@ -8,7 +8,7 @@ import re
 from collections.abc import Collection, Iterable, Sequence
 from itertools import pairwise
 
-from vizd.eventlog.window import CLOSED, SILENT
+from vizd.eventlog.marks import CLOSED, SILENT
 from vizd.incidents.absence import BACK, NEW_PROCESS, SUSPECTED, Absence
 from vizd.incidents.problem import Problem, nodes_of, shards_of
 from vizd.verdicts.labels import Labels

@@ -7,7 +7,8 @@ succession are one step, such as "Nodes 2 and 3 disconnected."
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, TypeVar
 
-from vizd.eventlog.window import CLOSED, SILENT, Position
+from vizd.eventlog.marks import CLOSED, SILENT
+from vizd.eventlog.window import Position
 from vizd.incidents.absence import BACK, EXPIRED, NEW_PROCESS, REFUSING, REMOVED, SUSPECTED, Absence, Milestone
 from vizd.incidents.incident import Step
 from vizd.incidents.problem import Problem, nodes_of, shards_of

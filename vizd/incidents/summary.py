@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
-from vizd.eventlog.window import INTERRUPTED
+from vizd.eventlog.marks import INTERRUPTED
 from vizd.incidents.affected import AT_RISK, STOPPED, risk_clause, stake_of
 from vizd.incidents.incident import AGE, Incident, Summary
 from vizd.incidents.topics import Topic

@@ -8,7 +8,7 @@ subject and for several.
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from vizd.eventlog.window import CLOSED, SILENT
+from vizd.eventlog.marks import CLOSED, SILENT
 from vizd.incidents.absence import EXPIRED, REMOVED, Absence
 from vizd.incidents.absences import current_links
 from vizd.incidents.affected import AffectedShards

@@ -5,7 +5,8 @@ from typing import Any
 
 from twisted.internet.interfaces import IDelayedCall
 
-from vizd.eventlog.window import PublisherMark, Window
+from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.window import Window
 
 __all__ = ["AckPacer"]
 

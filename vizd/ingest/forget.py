@@ -9,7 +9,7 @@ from typing import Any
 
 from twisted.logger import Logger
 
-from vizd.eventlog.window import FORGOTTEN, PublisherMark
+from vizd.eventlog.marks import FORGOTTEN, PublisherMark
 from vizd.ingest.errors import CallError
 from vizd.ingest.members import ClusterMember, find_member
 from vizd.ingest.operator_marks import OperatorMarks

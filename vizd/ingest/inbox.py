@@ -10,7 +10,7 @@ until the next tick, and wakes those that wait. The gRPC thread wakes a sleeping
 from collections import deque
 from collections.abc import Callable
 
-from vizd.eventlog.window import PublisherMark
+from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.window_builder import ReceivedMessage
 
 __all__ = ["Inbox"]

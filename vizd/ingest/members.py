@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from vizd.eventlog.window import PublisherId
+from vizd.eventlog.marks import PublisherId
 from vizd.ingest.errors import CallError
 
 __all__ = ["ClusterMember", "find_member"]

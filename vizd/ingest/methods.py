@@ -12,7 +12,7 @@ import grpc
 from google.protobuf.message import Message
 from grpc_health.v1 import health, health_pb2
 
-from vizd.eventlog.window import PublisherMark
+from vizd.eventlog.marks import PublisherMark
 from vizd.ingest.access import AccessControl, MethodHandler
 from vizd.ingest.errors import CallError, parse_request
 from vizd.ingest.forget import ForgetCalls

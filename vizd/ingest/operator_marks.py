@@ -7,7 +7,7 @@ shares the log applies the request when it reads the mark, and does so again aft
 import asyncio
 from collections.abc import Sequence
 
-from vizd.eventlog.window import PublisherMark
+from vizd.eventlog.marks import PublisherMark
 from vizd.ingest.errors import CallError
 from vizd.ingest.inbox import Inbox
 

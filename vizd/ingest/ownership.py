@@ -11,7 +11,7 @@ from typing import Any, Protocol
 
 from twisted.internet.defer import Deferred
 
-from vizd.eventlog.window import PublisherId
+from vizd.eventlog.marks import PublisherId
 from vizd.ingest.errors import CallError
 from vizd.ingest.registry import KnownPublisher, Registry
 

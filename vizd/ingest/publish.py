@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 import grpc
 from twisted.logger import Logger
 
-from vizd.eventlog.window import CLOSED, INTERRUPTED, PublisherId, PublisherMark
+from vizd.eventlog.marks import CLOSED, INTERRUPTED, PublisherId, PublisherMark
 from vizd.ingest.errors import CallError, parse_request
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.ownership import NodeClaims

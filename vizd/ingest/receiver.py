@@ -9,7 +9,7 @@ import asyncio
 import time
 from collections.abc import Callable, Iterator
 
-from vizd.eventlog.window import PublisherMark
+from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.window_builder import ReceivedMessage
 from vizd.events.decode import Decoded, Decoder
 from vizd.events.facet import Facets

@@ -5,7 +5,7 @@ reads these marks to find two processes with the same identity. They need a limi
 and again, and an attacker as often as the network allows.
 """
 
-from vizd.eventlog.window import PublisherMark
+from vizd.eventlog.marks import PublisherMark
 from vizd.ingest.registry import MAX_KNOWN
 
 __all__ = ["RefusedPublishers"]

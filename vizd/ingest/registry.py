@@ -14,7 +14,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from vizd.eventlog.window import CLOSED, INTERRUPTED, SILENT, PublisherId, PublisherMark
+from vizd.eventlog.marks import CLOSED, INTERRUPTED, SILENT, PublisherId, PublisherMark
 from vizd.events.watchers import is_watcher
 from vizd.ingest.errors import CallError, StatusName
 

@@ -19,7 +19,7 @@ from typing import Any
 import grpc
 
 from vizd.access.hosts import join_address
-from vizd.eventlog.window import PublisherMark
+from vizd.eventlog.marks import PublisherMark
 from vizd.ingest.access import AccessControl, AccessRules
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.methods import ClusterCallbacks, Methods

@@ -13,7 +13,8 @@ from typing import Any, TypeVar
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred, maybeDeferred
 
-from vizd.eventlog.window import PublisherMark, Window
+from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.window import Window
 from vizd.ingest.ack_pacer import AckPacer
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.methods import ClusterCallbacks

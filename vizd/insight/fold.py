@@ -7,7 +7,8 @@ Only the events that a rule needs are decoded. They are selected by kind, so a f
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
-from vizd.eventlog.window import Position, PublisherMark, Window
+from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.window import Position, Window
 from vizd.events.catalogue import KINDS
 from vizd.insight.finding import Finding, FindingStore, Listener
 from vizd.insight.keyframe import StoredInsight, keyframe_pieces, read_keyframe, restore_stored

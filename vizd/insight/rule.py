@@ -9,7 +9,7 @@ from collections.abc import Container, Hashable, Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar, TypeVar
 
-from vizd.eventlog.window import PublisherMark
+from vizd.eventlog.marks import PublisherMark
 from vizd.insight.cases import Cases
 from vizd.insight.finding import FindingStore
 from vizd.insight.traits import Traits

@@ -19,7 +19,8 @@ from typing import Any
 
 import msgspec
 
-from vizd.eventlog.window import PublisherId, PublisherMark, Window
+from vizd.eventlog.marks import PublisherId, PublisherMark
+from vizd.eventlog.window import Window
 from vizd.state.codec import KeyframeCodec
 from vizd.state.received_counts import ReceivedCounts
 from vizd.state.rounding import divide_up, round_down, round_up

@@ -6,7 +6,7 @@ They are known from the marks of the windows, which say what happened to the str
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from vizd.eventlog.window import FORGOTTEN, PublisherMark
+from vizd.eventlog.marks import FORGOTTEN, PublisherMark
 from vizd.state.snapshots import SnapshotDict
 
 __all__ = ["Node", "Nodes"]

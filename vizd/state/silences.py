@@ -8,7 +8,8 @@ from collections.abc import Callable, Iterable, Iterator
 
 import msgspec
 
-from vizd.eventlog.window import SilenceRequest, Window
+from vizd.eventlog.marks import SilenceRequest
+from vizd.eventlog.window import Window
 from vizd.state.codec import KeyframeCodec
 
 __all__ = ["Silence", "Silences"]

@@ -9,7 +9,8 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from vizd.eventlog.window import PublisherId, PublisherMark, Window
+from vizd.eventlog.marks import PublisherId, PublisherMark
+from vizd.eventlog.window import Window
 from vizd.state.codec import KeyframeCodec
 from vizd.state.snapshots import CopiedDict, Entries
 

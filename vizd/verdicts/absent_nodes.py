@@ -9,7 +9,7 @@ The result changes no verdict about a node. It decides whether the shards that n
 
 from collections.abc import Mapping
 
-from vizd.eventlog.window import INTERRUPTED
+from vizd.eventlog.marks import INTERRUPTED
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.node_evidence import Member
 from vizd.verdicts.reports import Reports

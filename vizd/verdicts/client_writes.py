@@ -12,7 +12,7 @@ from collections.abc import Iterable
 import msgspec
 from msgspec.structs import replace
 
-from vizd.eventlog.window import INTERRUPTED
+from vizd.eventlog.marks import INTERRUPTED
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.members import GONE, Members
 from vizd.verdicts.status import TALKING

@@ -8,7 +8,8 @@ members and the shards from this fold.
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from vizd.eventlog.window import Position, PublisherMark, Window
+from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.window import Position, Window
 from vizd.events.facet import kind_table
 from vizd.state.coverage import COMPLETE, Coverage
 from vizd.state.timeline.fold import Timeline

@@ -10,7 +10,8 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from vizd.eventlog.window import START, Position, PublisherMark, Window
+from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.window import START, Position, Window
 from vizd.events.facet import Facet
 
 __all__ = ["NEVER_MS", "Event", "LogTime", "group_by_mark", "read_event"]

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from vizd.eventlog.window import CLOSED, SILENT, PublisherId
+from vizd.eventlog.marks import CLOSED, SILENT, PublisherId
 from vizd.verdicts.absent_nodes import AbsentNodes
 from vizd.verdicts.event import NEVER_MS, LogTime
 from vizd.verdicts.labels import Labels

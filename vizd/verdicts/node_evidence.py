@@ -5,7 +5,7 @@ Keyframes store the fields by position, so a new field goes at the end and needs
 
 import msgspec
 
-from vizd.eventlog.window import CLOSED, INTERRUPTED
+from vizd.eventlog.marks import CLOSED, INTERRUPTED
 from vizd.events.watchers import is_stand_in
 from vizd.verdicts.status import NEVER_OPENED
 

@@ -6,7 +6,7 @@ for too long to stay a member.
 
 from collections.abc import Callable
 
-from vizd.eventlog.window import INTERRUPTED, SILENT
+from vizd.eventlog.marks import INTERRUPTED, SILENT
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.members import Members
 from vizd.verdicts.node_evidence import Member

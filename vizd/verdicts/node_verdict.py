@@ -9,7 +9,7 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from vizd.eventlog.window import CLOSED, FORGOTTEN
+from vizd.eventlog.marks import CLOSED, FORGOTTEN
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.labels import Labels
 from vizd.verdicts.node_evidence import Member

@@ -11,7 +11,7 @@ from typing import Annotated, Any, ClassVar
 
 import msgspec
 
-from vizd.eventlog.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT
+from vizd.eventlog.marks import CLOSED, FORGOTTEN, INTERRUPTED, SILENT
 from vizd.messages.fields import U32, Format, Ms
 
 __all__ = [

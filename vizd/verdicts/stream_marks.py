@@ -6,7 +6,7 @@ whether a node is talking to the daemon, whether it has restarted, and how late 
 
 from typing import Literal
 
-from vizd.eventlog.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, PublisherMark
+from vizd.eventlog.marks import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, PublisherMark
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.members import Members
 from vizd.verdicts.node_evidence import Member

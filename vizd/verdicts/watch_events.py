@@ -4,7 +4,7 @@ A watcher asks unmodified nodes from outside, and publishes the answers in their
 is, which other nodes it lists, and whether its port is closed.
 """
 
-from vizd.eventlog.window import CLOSED
+from vizd.eventlog.marks import CLOSED
 from vizd.events.watchers import REFUSED
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.members import Members

@@ -9,6 +9,7 @@ from twisted.internet.task import Clock
 from tests.support.eventlog.drafts import PUBLISHER, draft, mark
 from tests.support.eventlog.redis import OTHER, Logs, events_of, lose_newest, numbered_events, reactor, windows_of
 from tests.support.tcp_proxy import Proxy
+from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.eventlog.redis import reader as reader_module
 from vizd.eventlog.redis import writer as writer_module
 from vizd.eventlog.redis.connection import RedisError
@@ -17,7 +18,7 @@ from vizd.eventlog.redis.pending import MAX_WAITING_BYTES, PROVISIONAL_SEQ
 from vizd.eventlog.redis.scripts import STREAM
 from vizd.eventlog.redis.startup import check_version
 from vizd.eventlog.stall_detector import STALLED_AFTER_S
-from vizd.eventlog.window import START, PublisherId, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window import START, Window, WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facets
 

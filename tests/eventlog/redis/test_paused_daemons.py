@@ -19,9 +19,10 @@ from tests.support.eventlog.redis import Logs, numbered_events, reactor
 from tests.support.processes.redis_server import RedisServer
 from tests.support.search import SEARCH, examples
 from tests.support.tcp_proxy import Proxy
+from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.eventlog.redis.log import RedisLog
 from vizd.eventlog.redis.ownership import SILENT_AFTER_S
-from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window import Window, WindowDraft
 
 DAEMONS = st.integers(0, 2)
 PUBLISHERS = [PublisherId(node, f"node-{node}", 1) for node in (1, 2, 3)]

@@ -3,7 +3,7 @@
 from tests.support.folds.folded_cluster import START_MS, RuleTests
 from tests.support.folds.strategies import sealed
 from tests.support.folds.windows import Windows, mark
-from vizd.eventlog.window import PublisherId, PublisherMark
+from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.ingest.refused_publishers import RefusedPublishers
 
 

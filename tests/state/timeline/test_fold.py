@@ -12,8 +12,9 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import WindowEvent, fsyncs, window_event
 from tests.support.folds.windows import Windows, mark
 from tests.support.search import examples, given
+from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.window import END, START, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window import END, START, Window, WindowDraft
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.answer import timeline_json
 from vizd.state.timeline.fold import Timeline

@@ -8,7 +8,8 @@ from zope.interface.verify import verifyObject
 from tests.support.eventlog.drafts import PUBLISHER, draft, mark
 from tests.support.eventlog.state_machine import ALIVE, FSYNC, HEAT, Wanted
 from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.window import START, Gap, PageLimits, Position, PublisherMark, Window
+from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.window import START, Gap, PageLimits, Position, Window
 from vizd.events.catalogue import KINDS
 
 SIZES = (PageLimits(), PageLimits(windows=1), PageLimits(windows=3), PageLimits(scanned=1), PageLimits(memory_bytes=1))

@@ -2,7 +2,8 @@
 
 from collections.abc import Sequence
 
-from vizd.eventlog.window import PublisherId, PublisherMark, WindowDraft
+from vizd.eventlog.marks import PublisherId, PublisherMark
+from vizd.eventlog.window import WindowDraft
 from vizd.eventlog.window_builder import ReceivedMessage
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facets

@@ -12,12 +12,13 @@ from twisted.trial.unittest import TestCase
 
 from tests.support.eventlog.drafts import PUBLISHER, mark
 from tests.support.processes.redis_server import RedisServer
+from vizd.eventlog.marks import PublisherId
 from vizd.eventlog.redis.connection import RedisError
 from vizd.eventlog.redis.connector import Connector
 from vizd.eventlog.redis.log import RedisLog
 from vizd.eventlog.redis.startup import StartingPoint, find_starting_point
 from vizd.eventlog.redis.url import parse_address
-from vizd.eventlog.window import PublisherId, WindowDraft
+from vizd.eventlog.window import WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facets
 

@@ -5,8 +5,9 @@ from functools import lru_cache
 from typing import Any
 
 from tests.support.events.protobuf import event_of
+from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.window import PublisherMark, Window, WindowDraft
+from vizd.eventlog.window import Window, WindowDraft
 from vizd.events.catalogue import KINDS, OWNER_SHARD, Kind
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facet, Facets

@@ -7,7 +7,8 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import WindowEvent
 from tests.support.folds.windows import Windows, mark
-from vizd.eventlog.window import PublisherMark, Window
+from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.window import Window
 from vizd.folds import Folds, Settings
 from vizd.incidents.incident import Incident
 from vizd.insight.finding import Finding

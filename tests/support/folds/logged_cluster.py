@@ -4,8 +4,9 @@ from collections.abc import Sequence
 
 from tests.support.events.decoded import WindowEvent, window_event
 from tests.support.folds.windows import mark
+from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.window import PublisherMark, WindowDraft
+from vizd.eventlog.window import WindowDraft
 from vizd.folds import Folds, Settings
 from vizd.insight.thresholds import Thresholds
 

@@ -7,7 +7,8 @@ from itertools import groupby
 from typing import Any
 
 from tests.support.paths import REAL
-from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
+from vizd.eventlog.marks import PublisherId, PublisherMark
+from vizd.eventlog.window import Window, WindowDraft
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
 from vizd.events.from_json import event_from_json

@@ -10,7 +10,8 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import WindowEvent, window_event
 from tests.support.folds.windows import Windows, mark
-from vizd.eventlog.window import CLOSED, FORGOTTEN, SILENT, PublisherMark, Window
+from vizd.eventlog.marks import CLOSED, FORGOTTEN, SILENT, PublisherMark
+from vizd.eventlog.window import Window
 from vizd.folds import Folds, Settings
 from vizd.incidents.incident import Incident
 from vizd.insight.thresholds import Thresholds

@@ -10,8 +10,9 @@ from hypothesis import strategies as st
 
 from tests.support.events.decoded import WindowEvent, window_event
 from vizd.eventlog.block import Block, FacetTable
+from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.eventlog.pages import SealedWindow, UnpackedCache
-from vizd.eventlog.window import START, PublisherId, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window import START, Window, WindowDraft
 from vizd.events.catalogue import KINDS, OWNER_SHARD, TYPES, Kind
 from vizd.events.facet import Facet
 from vizd.insight.rules import RULES

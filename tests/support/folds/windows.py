@@ -3,7 +3,8 @@
 from collections.abc import Sequence
 
 from tests.support.events.decoded import WindowEvent
-from vizd.eventlog.window import CLOSED, PublisherId, PublisherMark, Window, WindowDraft
+from vizd.eventlog.marks import CLOSED, PublisherId, PublisherMark
+from vizd.eventlog.window import Window, WindowDraft
 
 
 class Windows:

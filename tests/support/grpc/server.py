@@ -16,8 +16,9 @@ import grpc
 from twisted.trial.unittest import TestCase
 
 from tests.support.grpc.channels import close_channel
+from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.window import PublisherMark, Window
+from vizd.eventlog.window import Window
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.ingest.access import AccessRules
 from vizd.ingest.inbox import Inbox

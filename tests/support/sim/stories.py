@@ -15,7 +15,8 @@ from typing import Any
 
 from tests.support.sim.daemon import SEED, START_MS, troubled_node
 from tests.support.sim.event_record import Entry, EventRecord
-from vizd.eventlog.window import PublisherMark, Window
+from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.window import Window
 from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.scenarios import SCENARIOS
 

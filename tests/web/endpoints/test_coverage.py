@@ -6,7 +6,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.folds.windows import Windows, mark
 from tests.support.web.memory_http import Answer, Browser
 from tests.support.web.parts import some_parts
-from vizd.eventlog.window import PublisherMark
+from vizd.eventlog.marks import PublisherMark
 from vizd.state.coverage import Coverage
 from vizd.web.admission import Admission
 from vizd.web.endpoints.timeline import CoverageEndpoint

@@ -20,8 +20,9 @@ from tests.support.stream.conversation import Conversation
 from tests.support.stream.reference_filter import passes
 from tests.support.web.memory_http import Answer, Browser, step
 from tests.support.web.parts import some_parts
+from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.segment import Segment
-from vizd.eventlog.window import PublisherMark, WindowDraft
+from vizd.eventlog.window import WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.state.newest.projection import Projection
 from vizd.stream.position import parse_position, position_to_text

@@ -18,15 +18,8 @@ import msgspec
 from twisted.logger import Logger
 
 from vizd.eventlog.block import FacetTable
-from vizd.eventlog.window import (
-    Position,
-    PublisherMark,
-    SilenceRequest,
-    Window,
-    WindowDraft,
-    count_by_type,
-    split_events,
-)
+from vizd.eventlog.marks import PublisherMark, SilenceRequest
+from vizd.eventlog.window import Position, Window, WindowDraft, count_by_type, split_events
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.facet import FacetRow, Facets
 

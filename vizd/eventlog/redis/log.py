@@ -22,6 +22,7 @@ from twisted.logger import Logger
 from zope.interface import implementer
 
 from vizd.eventlog.interfaces import ILog, IStalling, Stall
+from vizd.eventlog.marks import PublisherId
 from vizd.eventlog.redis.base_log import BaseRedisLog
 from vizd.eventlog.redis.clock import RedisClock
 from vizd.eventlog.redis.connection import RedisConnection, RedisError
@@ -36,7 +37,7 @@ from vizd.eventlog.redis.startup import StartingPoint
 from vizd.eventlog.redis.waiters import Waiters
 from vizd.eventlog.redis.writer import StreamWriter
 from vizd.eventlog.stall_detector import StallDetector
-from vizd.eventlog.window import Position, PublisherId, Window, WindowDraft
+from vizd.eventlog.window import Position, Window, WindowDraft
 
 __all__ = ["RedisLog"]
 

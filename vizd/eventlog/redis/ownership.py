@@ -19,9 +19,10 @@ from typing import Any, NamedTuple
 
 from twisted.internet.defer import Deferred
 
+from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.eventlog.redis.connection import RedisConnection, RedisError
 from vizd.eventlog.redis.scripts import ADOPT, CLAIM, LOG, MAX_NODES, NODES
-from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window import Window, WindowDraft
 from vizd.events.facet import Facet
 from vizd.util.listening_time import ListeningTime
 

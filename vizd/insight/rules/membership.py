@@ -10,7 +10,8 @@ from collections.abc import Mapping
 from itertools import pairwise
 from typing import ClassVar, NamedTuple
 
-from vizd.eventlog.window import CLOSED, Position
+from vizd.eventlog.marks import CLOSED
+from vizd.eventlog.window import Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording
 from vizd.insight.traits import Traits
 from vizd.state.rounding import round_up

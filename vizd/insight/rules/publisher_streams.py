@@ -6,7 +6,7 @@ verdicts have concluded from the marks.
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
 
-from vizd.eventlog.window import CLOSED, SILENT, PublisherMark
+from vizd.eventlog.marks import CLOSED, SILENT, PublisherMark
 from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wording, after_s
 from vizd.insight.traits import Traits
 from vizd.verdicts.phrases import duration_text

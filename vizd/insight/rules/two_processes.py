@@ -3,7 +3,7 @@
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
 
-from vizd.eventlog.window import PublisherMark
+from vizd.eventlog.marks import PublisherMark
 from vizd.insight.rule import Guidance, Rule, Threshold, Wording
 from vizd.insight.traits import Traits
 

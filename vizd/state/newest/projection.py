@@ -12,7 +12,8 @@ many windows at once: when they are read, or when a limit is reached. Readers ca
 from collections import deque
 from collections.abc import Iterable, Mapping
 
-from vizd.eventlog.window import FORGOTTEN, START, Position, PublisherMark, Window
+from vizd.eventlog.marks import FORGOTTEN, PublisherMark
+from vizd.eventlog.window import START, Position, Window
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
 from vizd.state.newest.bounded import BoundedEntries

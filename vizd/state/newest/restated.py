@@ -7,7 +7,8 @@ not replace one with a later ts. Leaders are not decided here, but by their term
 
 from collections.abc import Iterable, Mapping
 
-from vizd.eventlog.window import PublisherMark, Window
+from vizd.eventlog.marks import PublisherMark
+from vizd.eventlog.window import Window
 from vizd.state.newest.entries import EntryChain
 from vizd.state.newest.keys import LEADERSHIPS, TRANSITIONS, Keys, ts_of
 
