@@ -9,7 +9,9 @@ from tests.support.events.decoded import fsyncs, window_event
 from tests.support.stream.budget_case import StreamCase, batches, events_of, heats, slots_of, swims
 from tests.support.stream.conversation import Conversation
 from vizd.stream.budget import conflated_stream as shared
-from vizd.stream.budget.conflated_stream import KEPT_BATCHES, min_batch_bytes
+from vizd.stream.budget import stream_budget
+from vizd.stream.budget.conflated_stream import KEPT_BATCHES
+from vizd.stream.budget.stream_budget import min_batch_bytes
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame
@@ -153,7 +155,7 @@ class FairnessTests(StreamCase):
         self.assertLess(len(since), 10)
 
     def test_an_event_that_is_larger_than_a_batch_is_dropped_and_does_not_block_others(self) -> None:
-        self.patch(shared, "MIN_BATCH_BYTES", 560)
+        self.patch(stream_budget, "MIN_BATCH_BYTES", 560)
         client = self.client(20)
         self.window(window_event("Cache", name="x" * 250), *heats(range(4)))
         heard = client.hear_all() + self.silence(10, client)[0]

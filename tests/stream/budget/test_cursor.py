@@ -8,7 +8,7 @@ from tests.support.events.decoded import memory_log, window_event
 from tests.support.stream.budget_case import StreamCase, batches, events_of, heats, slots_of, swims
 from tests.support.stream.conversation import Conversation
 from vizd.eventlog.segment import Segment
-from vizd.stream.budget import catch_up_reader, conflated_stream
+from vizd.stream.budget import catch_up_reader, stream_budget
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.position import parse_position, position_to_text
@@ -407,15 +407,15 @@ class PositionTests(BudgetCursorCase):
         self.window(*heats(range(60)))
         client = self.client(100, state=StateRequest.NEWEST)
         stream = self.streams.get_stream(Filter.of(), JSON, 100, self.now_ms)
-        self.assertEqual(stream.reserved_share_count, 1)
+        self.assertEqual(stream.budget.reserved_share_count, 1)
         self.silence(20, client)
-        self.assertEqual(stream.reserved_share_count, 0)
+        self.assertEqual(stream.budget.reserved_share_count, 0)
 
     def test_a_client_that_disconnects_during_the_state_leaves_no_stream(self) -> None:
-        self.patch(conflated_stream, "MIN_BATCH_BYTES", 500)
+        self.patch(stream_budget, "MIN_BATCH_BYTES", 500)
         self.window(*heats(range(900)))
         ours, theirs = self.client(100, state=StateRequest.NEWEST), self.client(100)
         stream = self.streams.get_stream(Filter.of(), JSON, 100, self.now_ms)
         ours.session.close()
         theirs.session.close()
-        self.assertEqual((stream.reserved_share_count, stream.reader_count, len(self.streams)), (0, 0, 0))
+        self.assertEqual((stream.budget.reserved_share_count, stream.reader_count, len(self.streams)), (0, 0, 0))

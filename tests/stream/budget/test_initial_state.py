@@ -5,8 +5,8 @@ from typing import Any
 from tests.support.events.decoded import window_event
 from tests.support.stream.budget_case import StreamCase, heats, message, suspects, swims
 from vizd.stream.budget.client_budget import ClientBudget
-from vizd.stream.budget.conflated_stream import STATE_BUDGET_SHARE
 from vizd.stream.budget.initial_state import InitialState
+from vizd.stream.budget.stream_budget import STATE_BUDGET_SHARE
 from vizd.stream.budget.unsent_state import UnsentState
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter

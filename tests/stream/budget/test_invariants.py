@@ -25,7 +25,7 @@ from vizd.eventlog.segment import Segment
 from vizd.events.catalogue import TYPES, EventClass
 from vizd.state.newest.keys import Keys
 from vizd.stream import state_scan
-from vizd.stream.budget import conflated_stream, initial_state, remaining_state
+from vizd.stream.budget import conflated_stream, initial_state, remaining_state, stream_budget
 from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.source import ConflationSource
 from vizd.stream.encoding import JSON, MESSAGEPACK
@@ -511,4 +511,5 @@ class RandomClientTests(SynchronousTestCase):
         self.patch(initial_state, "BATCH_EVENTS", 5)
         self.patch(conflated_stream, "KEPT_BATCHES", 3)
         self.patch(conflated_stream, "MAX_EVENTS", 12)
+        self.patch(stream_budget, "MAX_EVENTS", 12)
         run_state_machine_as_test(BudgetClients, settings=examples(15, steps=25))

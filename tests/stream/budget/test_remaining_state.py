@@ -7,8 +7,8 @@ from tests.support.events.decoded import window_event
 from tests.support.stream.budget_case import StreamCase, heats, message, suspects, swims
 from vizd.eventlog.window import Position
 from vizd.stream.budget.client_budget import ClientBudget
-from vizd.stream.budget.conflated_stream import STATE_BUDGET_SHARE
 from vizd.stream.budget.remaining_state import RemainingState
+from vizd.stream.budget.stream_budget import STATE_BUDGET_SHARE
 from vizd.stream.budget.unsent_state import UnsentState
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter

@@ -8,6 +8,7 @@ values, it receives the newest of each key as soon as the budget allows. Merging
     catch_up_reader     behind the head: transitions and counts
     initial_state       at the head: the start of the state
     conflated_stream    then: the batches that equal clients share; ``backlog`` has the events that wait
+    stream_budget       how large these batches may be
     budget_reader       the place of a client in that stream
     remaining_state     beside that stream: the rest of the state
 

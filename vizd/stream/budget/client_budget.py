@@ -8,7 +8,7 @@ has to fit beside those that were sent recently: within ``REMEMBERED_MS``, a lit
 import math
 
 from vizd.stream.budget.byte_budget import REMEMBERED_MS, ByteBudget
-from vizd.stream.budget.conflated_stream import STATE_BUDGET_SHARE, ConflatedStream, min_batch_bytes
+from vizd.stream.budget.stream_budget import STATE_BUDGET_SHARE, StreamBudget, min_batch_bytes
 
 __all__ = ["ClientBudget"]
 
@@ -68,9 +68,9 @@ class ClientBudget:
 
     # The stream.
 
-    def join_stream(self, stream: ConflatedStream, now_ms: float) -> None:
+    def join_stream(self, stream_budget: StreamBudget, now_ms: float) -> None:
         """Reserve a share of the stream's budget, until ``release_share_if_idle`` or ``leave_stream``."""
-        stream.reserve_share()
+        stream_budget.reserve_share()
         # The stream does not know what the client has received before it.
         if self._total.has_recent_sends(now_ms):
             self._record_until_ms = now_ms + REMEMBERED_MS
@@ -86,20 +86,20 @@ class ClientBudget:
         self._total.spend(size_bytes, now_ms)
         return True
 
-    def release_share_if_idle(self, stream: ConflatedStream, now_ms: float) -> None:
+    def release_share_if_idle(self, stream_budget: StreamBudget, now_ms: float) -> None:
         """Leave the whole budget to the stream, if the client was sent nothing else recently."""
         if self.is_enforced_by_stream or now_ms < self._record_until_ms:
             return
         if self.is_state_unused(now_ms):
             self.is_enforced_by_stream = True
-            stream.release_share()
+            stream_budget.release_share()
 
-    def leave_stream(self, stream: ConflatedStream) -> None:
+    def leave_stream(self, stream_budget: StreamBudget) -> None:
         """Release the share if it is still reserved, and take over what the stream has sent recently."""
         if self.is_enforced_by_stream:
             # The frames of the stream were not recorded here.
-            self._total = stream.copy_budget()
+            self._total = stream_budget.copy_at_full_rate()
         else:
-            stream.release_share()
+            stream_budget.release_share()
         self.is_enforced_by_stream = False
-        self.previous_stream_budget = stream.copy_budget()
+        self.previous_stream_budget = stream_budget.copy_at_full_rate()

@@ -9,40 +9,22 @@ joins again at the head. While the log stalls, the windows that wait to be store
 Invariants (``docs/reference/websocket.md``, "Budgets"): each event is counted, and each transition is sent.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 
 from vizd.eventlog.window import Position, Window
-from vizd.events.catalogue import TYPES
 from vizd.stream.budget.backlog import Backlog
 from vizd.stream.budget.batch_buffer import BatchBuffer
 from vizd.stream.budget.batch_frames import make_live_batch
-from vizd.stream.budget.byte_budget import ByteBudget, max_credit_bytes
+from vizd.stream.budget.byte_budget import ByteBudget
 from vizd.stream.budget.conflated_batch import ConflatedBatch, JoinPoint
-from vizd.stream.budget.conflation import Conflation
 from vizd.stream.budget.source import ConflationSource
-from vizd.stream.budget.window_digest import PlacedEvent
+from vizd.stream.budget.stream_budget import StreamBudget
 from vizd.stream.filter import Filter
 from vizd.stream.frames import MAX_BYTES, MAX_EVENTS
 from vizd.stream.interfaces import IEncoder
-from vizd.stream.position import UNSENT_CHARACTERS
 
-__all__ = [
-    "CHECK_INTERVAL_MS",
-    "MAX_MEASURED_EVENTS",
-    "STATE_BUDGET_SHARE",
-    "ConflatedStream",
-    "ConflatedStreams",
-    "min_batch_bytes",
-]
+__all__ = ["CHECK_INTERVAL_MS", "ConflatedStream", "ConflatedStreams"]
 
-MIN_BATCH_BYTES = 2_000
-"""A batch without transitions waits until it can be this large, or hold all waiting events. Smaller ones would waste
-the budget, since a batch takes 350 bytes without its events."""
-MIN_BATCH_CREDIT_SHARE = 0.7
-"""``MIN_BATCH_BYTES`` is limited to this share of the maximum credit. It is less than ``1 - STATE_BUDGET_SHARE``, so
-that the credit suffices for a batch even while the state is sent beside the stream."""
-MAX_MEASURED_EVENTS = 16
-"""Up to this many waiting events are measured, to see whether all fit in a small batch. More would hardly fit."""
 KEPT_BATCHES = 64
 """How many of the newest batches are kept for slow readers: about three seconds, with one for each window."""
 KEPT_BYTES = 1 << 20
@@ -54,41 +36,18 @@ are."""
 MAX_UNREPORTED_MS = 5_000
 """Counts are reported after this time, in a batch without events if none fits. Until then, the readers can't be given a
 position after the counted events."""
-STATE_BUDGET_SHARE = 0.25
-"""The share of the budget for the state that a reader still receives beside the stream. The stream uses the rest."""
 MAX_WAITING_KEYS = 500_000
 """How many phases and gauges may wait in all streams together, about 100 MB. Each stream has an equal share."""
 MIN_WAITING_KEYS = 500
 """The smallest share of a stream, however many there are."""
 
 
-def min_batch_bytes(kbps: float) -> int:
-    """Return the smallest useful size of a batch that does not hold all waiting events."""
-    return min(MIN_BATCH_BYTES, int(max_credit_bytes(kbps) * MIN_BATCH_CREDIT_SHARE))
-
-
-def _measure_empty_batch(source: ConflationSource, encoder: IEncoder) -> int:
-    """Estimate the size of a batch without its events, in bytes. Its times and counts are given many digits."""
-    long_time_ms = 10**12
-    long_counts = [10**6] * len(TYPES)
-    position = Position(seq=0, total_events=0, end_ms=long_time_ms)
-    frame = make_live_batch(
-        encoder,
-        start_ms=long_time_ms,
-        position=position,
-        events=[],
-        counts=long_counts,
-        position_text=source.frames.position_text(position),
-    )
-    return len(frame.payload)
-
-
 class ConflatedStream:
     """One stream, for all clients that share it.
 
     :ivar batches: the newest batches, from which the readers take theirs.
+    :ivar budget: decides when a batch is made, and how large it is.
     :ivar reader_count: how many readers have joined and not left.
-    :ivar reserved_share_count: how many of them need a share of the budget for messages beside the stream.
     """
 
     def __init__(
@@ -97,35 +56,27 @@ class ConflatedStream:
         source: ConflationSource,
         event_filter: Filter,
         encoder: IEncoder,
-        kbps: int,
+        budget: StreamBudget,
         interval_ms: int,
         now_ms: float,
-        previous_budget: ByteBudget | None,
         max_waiting_keys: Callable[[], int],
         on_left: Callable[[], object],
     ) -> None:
         """
         :param interval_ms: at most one batch is made in each interval of this length; 0: no limit.
         :param now_ms: by the monotonic clock, here and below.
-        :param previous_budget: what the first reader was sent recently; ``None``: nothing.
         :param max_waiting_keys: returns how many phases and gauges may wait, which depends on the number of streams.
         :param on_left: called when the last reader has left.
         """
         self.batches = BatchBuffer(KEPT_BATCHES, KEPT_BYTES)
+        self.budget = budget
         self.reader_count = 0
-        self.reserved_share_count = 0
         self._source = source
         self._filter = event_filter
         self._encoder = encoder
         self._interval_ms = interval_ms
         self._max_waiting_keys = max_waiting_keys
         self._on_left = on_left
-
-        self._kbps = kbps
-        self._budget = previous_budget.copy() if previous_budget else ByteBudget(kbps)
-        self._min_batch_bytes = min_batch_bytes(kbps)
-        self._empty_batch_bytes = _measure_empty_batch(source, encoder)
-
         self._backlog = Backlog(source.log.head)
         self._provisional = Backlog(source.log.head, is_provisional=True)
         # When the stream has last looked for something to send, reported its counts, and made any batch.
@@ -149,7 +100,7 @@ class ConflatedStream:
         for backlog in (self._backlog, self._provisional):
             if backlog.conflation.transitions or backlog.conflation.other_count:
                 return True
-        return self.reserved_share_count > 0
+        return self.budget.reserved_share_count > 0
 
     @property
     def has_unreported_events(self) -> bool:
@@ -168,27 +119,10 @@ class ConflatedStream:
         return JoinPoint(self.batches.next_number, self._backlog.conflation.counts, self.position)
 
     def remove_reader(self) -> None:
-        """Remove a reader."""
+        """Remove a reader. The stream ends with its last one."""
         self.reader_count -= 1
         if not self.reader_count:
             self._on_left()
-
-    def copy_budget(self) -> ByteBudget:
-        """Return a copy of the budget for a reader that leaves, at the full rate even if a share is reserved."""
-        budget = self._budget.copy()
-        budget.set_kbps(self._kbps)
-        return budget
-
-    def reserve_share(self) -> None:
-        """Leave ``STATE_BUDGET_SHARE`` of the budget unused, because a reader receives messages beside the stream."""
-        self.reserved_share_count += 1
-        self._budget.set_kbps(self._kbps * (1 - STATE_BUDGET_SHARE))
-
-    def release_share(self) -> None:
-        """Undo one call of ``reserve_share``."""
-        self.reserved_share_count -= 1
-        if not self.reserved_share_count:
-            self._budget.set_kbps(self._kbps)
 
     # The log.
 
@@ -209,7 +143,7 @@ class ConflatedStream:
         self._make_batch_if_useful(self._backlog, now_ms)
 
         are_counts_overdue = self.has_unreported_events and now_ms - self._reported_ms >= MAX_UNREPORTED_MS
-        if are_counts_overdue and self._allows_empty_batch(now_ms):
+        if are_counts_overdue and self.budget.allows_empty_batch(now_ms):
             self._make_batch(self._backlog, now_ms)
 
         if self._source.stalling.stall is None:
@@ -256,28 +190,15 @@ class ConflatedStream:
             return
         conflation = backlog.conflation
         # Transitions do not wait for the budget.
-        if conflation.transitions or (conflation.other_count and self._allows_useful_batch(conflation, now_ms)):
+        if conflation.transitions or (conflation.other_count and self.budget.allows_useful_batch(conflation, now_ms)):
             self._make_batch(backlog, now_ms)
-
-    def _allows_useful_batch(self, conflation: Conflation, now_ms: float) -> bool:
-        """Return whether the budget allows a batch of the minimum size, or one with all waiting events."""
-        room_bytes = self._budget.available_bytes(now_ms) - self._empty_batch_bytes
-        needed_bytes = self._min_batch_bytes - self._empty_batch_bytes
-        if conflation.other_count <= MAX_MEASURED_EVENTS:
-            needed_bytes = min(needed_bytes, conflation.waiting_bytes())
-        # With the smallest budgets, a batch of the minimum size has no room for any event.
-        return 0 < needed_bytes <= room_bytes
-
-    def _allows_empty_batch(self, now_ms: float) -> bool:
-        """Return whether a batch without events fits. With the smallest budgets, the maximum credit is enough."""
-        needed_bytes = min(self._empty_batch_bytes, int(max_credit_bytes(self._kbps)))
-        return self._budget.available_bytes(now_ms) >= needed_bytes
 
     def _make_batch(self, backlog: Backlog, now_ms: float) -> None:
         """Make a batch of all transitions, and of as many other events as the budget allows."""
         conflation = backlog.conflation
         transitions = self._encoder.events(conflation.transitions)
-        others = self._take_others(conflation, transitions, now_ms)
+        others = self.budget.take_fitting(conflation, transitions, now_ms)
+        has_waiting_values = conflation.has_values
         counts = conflation.counts
         start_ms = backlog.batch_start_ms
 
@@ -294,11 +215,7 @@ class ConflatedStream:
             position_text=position_text,
         )
 
-        size_bytes = len(frame.payload)
-        # While values wait, clients with ``state=false`` receive this batch with a longer position.
-        if conflation.has_values:
-            size_bytes += UNSENT_CHARACTERS
-        self._budget.spend(size_bytes, now_ms)
+        self.budget.spend_on_batch(frame, now_ms, has_waiting_values=has_waiting_values)
         self._batch_made_ms = now_ms
         backlog.end_batch(len(others))
 
@@ -311,22 +228,9 @@ class ConflatedStream:
             position=backlog.position,
             is_provisional=backlog.is_provisional,
             waiting_since=backlog.waiting_since,
-            has_waiting_values=conflation.has_values,
+            has_waiting_values=has_waiting_values,
         )
         self.batches.append_batch(batch)
-
-    def _take_others(self, conflation: Conflation, transitions: Sequence[bytes], now_ms: float) -> list[PlacedEvent]:
-        """Remove the phases, gauges and logs that fit in a batch beside these transitions, and return them encoded."""
-        encoder = self._encoder
-        comma_bytes = len(transitions)
-        transition_bytes = sum(map(len, transitions)) + comma_bytes
-        room_bytes = self._budget.available_bytes(now_ms) - self._empty_batch_bytes - transition_bytes
-        return conflation.take_events(
-            available_bytes=min(room_bytes, MAX_BYTES),
-            max_event_bytes=self._min_batch_bytes - self._empty_batch_bytes,
-            max_events=MAX_EVENTS - len(transitions),
-            encode=lambda event: encoder.events([event])[0],
-        )
 
 
 class ConflatedStreams:
@@ -378,10 +282,9 @@ class ConflatedStreams:
                 source=self.source,
                 event_filter=event_filter,
                 encoder=encoder,
-                kbps=kbps,
+                budget=StreamBudget(kbps, self.source.frames, encoder, previous_budget),
                 interval_ms=interval_ms,
                 now_ms=now_ms,
-                previous_budget=previous_budget,
                 max_waiting_keys=lambda: self.max_waiting_keys,
                 on_left=lambda: self._streams.pop(key),
             )

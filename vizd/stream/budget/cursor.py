@@ -332,7 +332,7 @@ class BudgetCursor:
             unsent=self._unsent,
             position_sent_ms=self._position_sent_ms,
         )
-        self._budget.join_stream(stream, now_ms)
+        self._budget.join_stream(stream.budget, now_ms)
         self._start_remaining_state()
         return self._stream_reader
 
@@ -348,7 +348,7 @@ class BudgetCursor:
         if reader.waiting_since:
             self._unsent.add_values_after(reader.waiting_since)
         self._unsent.use_snapshots_until(reader.position)
-        self._budget.leave_stream(reader.stream)
+        self._budget.leave_stream(reader.stream.budget)
         reader.stream.remove_reader()
 
     def _pull_from_stream(self, reader: BudgetReader, now_ms: float) -> Frame | None:
@@ -373,7 +373,7 @@ class BudgetCursor:
             if self._remaining_state.ended:
                 self._remaining_state = None
         else:
-            self._budget.release_share_if_idle(reader.stream, now_ms)
+            self._budget.release_share_if_idle(reader.stream.budget, now_ms)
         return frame or reader.pull_position(now_ms)
 
     # Lag.

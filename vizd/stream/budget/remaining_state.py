@@ -16,8 +16,8 @@ from vizd.events.catalogue import TYPES, EventClass
 from vizd.events.facet import Facet
 from vizd.stream.budget.batch_frames import count_fitting, make_live_batch, make_state_batch
 from vizd.stream.budget.client_budget import ClientBudget
-from vizd.stream.budget.conflated_stream import MAX_MEASURED_EVENTS
 from vizd.stream.budget.source import ConflationSource
+from vizd.stream.budget.stream_budget import MAX_MEASURED_EVENTS
 from vizd.stream.budget.unsent_state import UnsentState
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame
