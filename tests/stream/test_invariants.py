@@ -22,7 +22,7 @@ from tests.support.stream.reference_filter import passes
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import PageLimits, Position, WindowDraft
 from vizd.state.newest.projection import Projection
-from vizd.stream import head_reader, live, pending_state, snapshot, state_scan
+from vizd.stream import head_reader, page_reader, pending_state, snapshot, state_scan
 from vizd.stream import history as history_module
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
@@ -688,7 +688,7 @@ class RandomClientTests(SynchronousTestCase):
         self.patch(snapshot, "BATCH_EVENTS", BATCH_EVENTS)
         self.patch(state_scan, "ENTRIES_PER_STEP", 4)
         self.patch(head_reader, "MAX_EVENTS", MERGED_EVENTS)
-        self.patch(live, "CATCH_UP_WINDOWS", PAGE_WINDOWS)
+        self.patch(page_reader, "CATCH_UP_WINDOWS", PAGE_WINDOWS)
         self.patch(head_reader, "NEAR_WINDOWS", NEAR_WINDOWS)
         self.patch(pending_state, "MAX_STATE_DELAY_MS", MAX_HELD_UP_MS)
         self.patch(history_module, "PAGE_LIMITS", PageLimits(windows=PAGE_WINDOWS, scanned=9))

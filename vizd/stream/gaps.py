@@ -1,14 +1,21 @@
 """Gaps: the parts of the log that a reader does not receive, and how a message describes them."""
 
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Gap, Position
 
-__all__ = ["SkipReason", "gap_fields", "restart_gap", "skipped_gap", "trimmed_gap"]
+__all__ = ["Skip", "SkipReason", "gap_fields", "restart_gap", "skipped_gap", "trimmed_gap"]
 
 SkipReason = Literal["slow", "trimmed", "budget", "paused", "corrupt"]
 """Why a live stream skips windows. ``docs/reference/websocket.md``, "Gaps", explains each reason."""
+
+
+class Skip(NamedTuple):
+    """The position at which a live stream has to continue, and the reason of the gap."""
+
+    position: Position
+    reason: SkipReason
 
 
 def gap_fields(gap: Gap) -> dict[str, Any]:

@@ -1,14 +1,13 @@
 """The live stream of a client without a budget, at any position of the log.
 
-The cursor is in one of these modes:
+The cursor takes each message from the first of these that has one:
 
-    snapshot          it sends the state of the cluster as of its position, if the client needs it
-    near the head     its ``HeadReader`` sends each window when it arrives, in frames that equal clients share
-    further behind    it reads pages, with ``next_request`` and ``add_page``, until it is near the head
-    paused            the client has paused it
+    PendingState    the state of the cluster as of its position, if the client needs it
+    a gap           if windows were deleted or damaged, or the client exceeds its ``LagLimit``
+    PageReader      pages of the log, while the client is far behind the head
+    HeadReader      near the head: each window when it arrives, in frames that equal clients share
 
-Events that the client has not read stay in the log. If they are deleted, or the client exceeds its ``LagLimit``, it
-receives a ``gap``. A page that was read can be dropped at any time, because the position changes only when it is sent.
+During a pause, only the state is sent. Events that the client has not read stay in the log.
 
 The state is the newest event of each key. A client can have it sent at the start, after a gap, and with a new filter.
 Live events wait until it is complete, unless it is postponed: see ``pending_state``.
@@ -16,43 +15,29 @@ Live events wait until it is complete, unless it is postponed: see ``pending_sta
 
 from collections import Counter
 from collections.abc import Callable
-from typing import Any, NamedTuple
+from typing import Any
 
 from zope.interface import implementer
 
 from vizd.eventlog.interfaces import ILog, as_stalling
-from vizd.eventlog.window import END, Gap, Page, PageLimits, Position
+from vizd.eventlog.window import Gap, Page, Position
 from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
-from vizd.stream.frames import EncodedPage, Frame, FrameCache, make_gap_message
-from vizd.stream.gaps import SkipReason, restart_gap, skipped_gap
+from vizd.stream.frames import Frame, FrameCache, make_gap_message
+from vizd.stream.gaps import Skip, SkipReason, restart_gap, skipped_gap
 from vizd.stream.head_reader import HeadReader
-from vizd.stream.history import PageRequest, ReadRequest
+from vizd.stream.history import ReadRequest
 from vizd.stream.interfaces import ICursor, IEncoder, StreamStart
 from vizd.stream.lag_limit import LagLimit
+from vizd.stream.page_reader import PageReader
 from vizd.stream.pending_state import PendingState, StateScope
 from vizd.stream.position import parse_and_check_against_log
 from vizd.stream.snapshot import Snapshot, StateRequest
 
-__all__ = ["CATCH_UP_WINDOWS", "MAX_LAG_MS", "LiveCursor"]
+__all__ = ["MAX_LAG_MS", "LiveCursor"]
 
 MAX_LAG_MS = 10_000
 """How far a client may be behind the head, unless it chooses another ``max_lag_ms``."""
-
-CATCH_UP_WINDOWS = 100
-"""The maximum of windows in a page for a client that is further behind. A page becomes one message."""
-CATCH_UP_BYTES = {"json": 640 << 10, "messagepack": 96 << 10}
-"""The size of such a page without a filter, by encoding. Each takes about 1 ms, and delays live batches no longer than
-that: JSON is only copied, and MessagePack has to be made from it."""
-FILTERED_CATCH_UP_BYTES = {"json": 384 << 10, "messagepack": 128 << 10}
-"""The same with a filter, which has to split the JSON into events."""
-
-
-class _Skip(NamedTuple):
-    """The position at which the stream has to continue, and the reason of the gap."""
-
-    position: Position
-    reason: SkipReason
 
 
 @implementer(ICursor)
@@ -91,9 +76,7 @@ class LiveCursor:
             max_lag_ms += interval_ms
         self._lag_limit = LagLimit(max_lag_ms)
         self._state = PendingState(log, view, frames, encoder, self._reader)
-        # The result of the last read: a page, or the position after windows that can't be read.
-        self._unsent_page: EncodedPage | None = None
-        self._after_damage: Position | None = None
+        self._pages = PageReader(frames, encoder, self._reader)
 
     @property
     def filter(self) -> Filter:
@@ -138,7 +121,7 @@ class LiveCursor:
     def set_filter(self, event_filter: Filter, *, with_state: bool) -> None:
         """Replace the filter. A state that is not complete starts again under the new one."""
         self._reader.filter = event_filter
-        self._unsent_page = None
+        self._pages.drop_page()
         if not (with_state or self._state.is_pending):
             return
         scope = StateScope(self.explicit_state_request) if with_state else self._state.scope
@@ -151,7 +134,7 @@ class LiveCursor:
     def pause(self) -> None:
         """Pause the live events. A state is still sent, and a postponed one starts now."""
         self.is_paused = True
-        self._unsent_page = None
+        self._pages.drop_page()
         if self._state.postponed_at:
             self._state.restart(self._state.scope)
 
@@ -176,7 +159,7 @@ class LiveCursor:
             return 0 if self._state.snapshot.is_due() else None
         if self.is_paused:
             return None
-        if self._unsent_page is not None or self._state.is_postponement_over or self._required_skip() is not None:
+        if self._pages.unsent_page or self._state.is_postponement_over or self._required_skip() is not None:
             return 0
         if not self._reader.is_near:
             return None
@@ -186,7 +169,7 @@ class LiveCursor:
         self._reader.interval_ms = 0
 
     def shared_reader(self) -> HeadReader | None:
-        has_own_messages = self._state.snapshot or self._state.postponed_at or self._unsent_page
+        has_own_messages = self._state.snapshot or self._state.postponed_at or self._pages.unsent_page
         if has_own_messages or self.is_paused or self._lag_limit.is_catching_up:
             return None
         if not self._reader.is_at_head or self._reader.has_provisional_windows:
@@ -203,8 +186,8 @@ class LiveCursor:
         skip = self._required_skip()
         if skip is not None:
             frame = self._skip_to(skip.position, skip.reason)
-        if frame is None and self._unsent_page is not None:
-            frame = self._take_page(self._unsent_page)
+        if frame is None and self._pages.unsent_page:
+            frame = self._pages.pull()
 
         if frame is not None:
             # A gap and a page both have the new position.
@@ -237,57 +220,28 @@ class LiveCursor:
             self._state.clear()
         return gap
 
-    # Pages, further behind the head.
+    # Reads that the owner does for the cursor.
 
     def next_request(self) -> ReadRequest | None:
         if self._state.snapshot:
             return self._state.snapshot.next_request()
-        if self.is_paused or self._unsent_page or self._reader.is_near:
+        if self.is_paused or self._reader.is_near:
             return None
-        bytes_by_encoding = CATCH_UP_BYTES if self.filter.matches_all else FILTERED_CATCH_UP_BYTES
-        limits = PageLimits(windows=CATCH_UP_WINDOWS, memory_bytes=bytes_by_encoding[self._encoder.name])
-        return PageRequest(self.position, stop=END, wanted=self.filter.may_match, limits=limits)
+        return self._pages.next_request()
 
     def is_blocked(self) -> bool:
         """Return ``False``: even while a page is being read, a new window can make a ``slow`` gap due."""
         return False
 
     def add_page(self, page: Page) -> None:
-        # The next ``pull`` reports the gap. It sees by itself that windows were trimmed, but has to be told of damage.
-        if page.gap:
-            self._after_damage = page.position if page.gap.reason == "corrupt" else None
-            return
-        encoded_page = self._frames.encode_page(
-            page.windows,
-            start=self.position,
-            end=page.position,
-            event_filter=self.filter,
-            encoder=self._encoder,
-            is_before_state=self._reader.is_before_state,
-        )
-        self._set_page(encoded_page)
+        self._pages.add_page(page)
+        self._record_lag()
 
     def use_cached_page(self) -> bool:
-        page = self._frames.cached_page(
-            self.position, self.filter, self._encoder, is_before_state=self._reader.is_before_state
-        )
-        if page is None:
-            return False
-        self._set_page(page)
-        return True
-
-    def _set_page(self, page: EncodedPage) -> None:
-        # A page without events for the client needs no message.
-        if page.frame is None:
-            self._reader.position = page.position
+        was_cached = self._pages.use_cached_page()
+        if was_cached:
             self._record_lag()
-        else:
-            self._unsent_page = page
-
-    def _take_page(self, page: EncodedPage) -> Frame | None:
-        self._unsent_page = None
-        self._reader.position = page.position
-        return page.frame
+        return was_cached
 
     # Lag.
 
@@ -317,24 +271,23 @@ class LiveCursor:
 
     # Gaps.
 
-    def _required_skip(self) -> _Skip | None:
+    def _required_skip(self) -> Skip | None:
         """Return where the stream has to continue; ``None``: it can continue at its position."""
         # The client is not slow if the log has stored its windows late.
         was_stored_late = self.position.seq < self._stalling.late_through_seq
         if not was_stored_late and self._lag_limit.is_exceeded(self.lag_ms()):
-            return _Skip(self._log.head, "slow")
+            return Skip(self._log.head, "slow")
         if self.position.seq < self._log.oldest.seq:
-            return _Skip(self._log.oldest, "trimmed")
-        if self._after_damage and self._after_damage.seq > self.position.seq:
-            return _Skip(self._after_damage, "corrupt")
+            return Skip(self._log.oldest, "trimmed")
+        after_damage = self._pages.after_damage
+        if after_damage and after_damage.seq > self.position.seq:
+            return Skip(after_damage, "corrupt")
         return None
 
     def _skip_to(self, position: Position, reason: SkipReason) -> Frame | None:
         """Continue at ``position``. Return the ``gap`` frame if events are missing."""
         gap = skipped_gap(self._log, self.position, position, reason)
-        self._reader.position = position
-        self._unsent_page = None
-        self._after_damage = None
+        self._pages.skip_to(position)
         if gap is None:
             return None
         # Trimmed windows are reported even if they had no events (``docs/reference/websocket.md``, "Gaps").

@@ -12,8 +12,7 @@ from tests.support.web.memory_http import step
 from vizd import __version__
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import PageLimits, Position
-from vizd.stream import groups, head_reader
-from vizd.stream import live as live_module
+from vizd.stream import groups, head_reader, page_reader
 from vizd.stream.budget import cursor as budget_cursor
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
@@ -201,7 +200,7 @@ class FullSocketTests(SynchronousTestCase):
         peer.tell(type="pause")
         for _ in range(40):
             server.append(250)
-        self.patch(live_module, "CATCH_UP_BYTES", {"json": 300_000})
+        self.patch(page_reader, "CATCH_UP_BYTES", {"json": 300_000})
         peer.tell(type="resume", catch_up=True)
         self.assertEqual(peer.numbers(), [], "nothing is read in the iteration of the request")
         numbers: list[int] = []

@@ -34,7 +34,7 @@ from vizd.stream.frames import Frame, make_gap_message
 from vizd.stream.gaps import SkipReason, restart_gap, skipped_gap
 from vizd.stream.history import PageRequest
 from vizd.stream.interfaces import ICursor, IEncoder, StreamStart, TooFarBehind
-from vizd.stream.live import CATCH_UP_WINDOWS
+from vizd.stream.page_reader import CATCH_UP_WINDOWS
 from vizd.stream.position import parse_and_check_against_log
 from vizd.stream.snapshot import ScanStep, StateRequest
 
