@@ -13,7 +13,7 @@ from vizd import __version__
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import PageLimits, Position
 from vizd.stream import groups, head_reader, page_reader
-from vizd.stream.budget import cursor as budget_cursor
+from vizd.stream.budget import catch_up
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
@@ -130,7 +130,7 @@ class ReconnectTests(SynchronousTestCase):
     """Many clients with a budget resume at the same time, as after a restart of the daemon."""
 
     def setUp(self) -> None:
-        self.patch(budget_cursor, "PAGE_LIMITS", PageLimits(windows=4))
+        self.patch(catch_up, "PAGE_LIMITS", PageLimits(windows=4))
         self.server = server = FakeSocketServer()
         position = position_to_text(server.log.epoch, server.log.head)
         for _ in range(200):

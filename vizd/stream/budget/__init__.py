@@ -4,10 +4,11 @@ Such a client receives every transition, and the count of all events. Of phases 
 values, it receives the newest of each key as soon as the budget allows. Merging them in this way is called conflation.
 ``docs/reference/websocket.md``, "Budgets", has the promises.
 
-    cursor              one client, in all its states; start here
-    catch_up_reader     behind the head: transitions and counts
+    cursor              one client, in all its modes; start here
+    catch_up            behind the head: transitions and counts, in the batches of ``catch_up_reader``
     initial_state       at the head: the start of the state
-    conflated_stream    then: the batches that equal clients share; ``backlog`` has the events that wait
+    joined_stream       then: the client in a stream
+    conflated_stream    the batches that equal clients share; ``backlog`` has the events that wait
     stream_budget       how large these batches may be
     budget_reader       the place of a client in that stream
     remaining_state     beside that stream: the rest of the state

@@ -21,9 +21,9 @@ __all__ = ["CatchUpReader"]
 class CatchUpReader:
     """Joins steps into batches. A ``CatchUpStep`` has the counts and the transitions of the next few windows.
 
-    The cursor supplies the steps, and keeps the position.
+    ``CatchUp`` supplies the steps, and keeps the position.
 
-    :ivar steps: the next steps from the position of the cursor on. The cursor may drop them, and supply them again.
+    :ivar steps: the next steps from that position on. ``CatchUp`` may drop them, and supply them again.
     :ivar unreported_since: events after this position were counted and not reported yet; ``None``: all were reported.
     """
 

@@ -49,6 +49,10 @@ class UnsentState:
         """Whether phases or gauges may have to be sent beside the stream."""
         return self.needs_remaining_state or self.after_ms is not None
 
+    def request_whole_state(self) -> None:
+        """Record that the client needs the state with its transitions."""
+        self.needs_whole_state = True
+
     def add_values_after(self, position: Position) -> None:
         """Record that phases and gauges after ``position`` were not sent."""
         self.after_ms = self._earliest_ms(position)
