@@ -9,7 +9,7 @@ from twisted.web.http import parse_qs
 from tests.support.search import given
 from vizd.stream.filter import Filter
 from vizd.web.endpoints.history import HistoryEndpoint
-from vizd.web.query import AT, Query
+from vizd.web.query import AT, InvalidParameter, Query
 from vizd.web.websocket.endpoint import EventsEndpoint
 
 DECLARED = {each.name: each for endpoint in (HistoryEndpoint, EventsEndpoint) for each in endpoint.operation.parameters}
@@ -27,7 +27,7 @@ def read(parameters: Query, name: str) -> Any:
 
 class QueryTests(SynchronousTestCase):
     def assert_wrong(self, text: str, name: str) -> None:
-        with self.assertRaises(ValueError) as raised:
+        with self.assertRaises(InvalidParameter) as raised:
             read(query(text), name)
         self.assertTrue(str(raised.exception).startswith(f"{name}: "), str(raised.exception))
         self.assertIn("use ", str(raised.exception))
@@ -68,7 +68,7 @@ class QueryTests(SynchronousTestCase):
             self.assertEqual(read(query(text), "max_kbps"), right)
         for wrong in ("0", "-1", "1e12", "1000000000000", "10000001", "abc", "", "20.5", "%D9%A1"):
             self.assert_wrong(f"max_kbps={wrong}", "max_kbps")
-        with self.assertRaisesRegex(ValueError, "from 1 to 10000000"):
+        with self.assertRaisesRegex(InvalidParameter, "from 1 to 10000000"):
             read(query("max_kbps=0"), "max_kbps")
 
     def test_an_interval_has_a_maximum(self) -> None:
@@ -101,7 +101,7 @@ class QueryTests(SynchronousTestCase):
         self.assertEqual(query("from=1765000000&to=1765000000001").range_ms(), (1_765_000_000_000, 1_765_000_000_001))
         self.assertEqual(query("from=999999999&to=10000000000").range_ms(), (999_999_999, 10_000_000_000))
         self.assertEqual(query("from=1765000001&to=1765000000000").range_ms(), (1_765_000_001_000,) * 2)
-        self.assertRaises(ValueError, query("from=1765000001&to=1765000000").range_ms)
+        self.assertRaises(InvalidParameter, query("from=1765000001&to=1765000000").range_ms)
 
     def test_repeated_lists_are_joined(self) -> None:
         joined = query("nodes=1&nodes=2,3&types=swim&types=raft&shards=&shards=4").filter()
@@ -118,5 +118,5 @@ class QueryTests(SynchronousTestCase):
         for name in DECLARED:
             try:
                 read(Query({name.encode(): [value]}, list(DECLARED.values())), name)
-            except ValueError as why:
+            except InvalidParameter as why:
                 self.assertTrue(str(why).startswith(f"{name}: "))

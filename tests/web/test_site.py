@@ -17,6 +17,7 @@ from vizd.web.http_channel import (
     MAX_PARAMETERS,
     REQUEST_TIMEOUT_S,
 )
+from vizd.web.query import InvalidParameter
 from vizd.web.site import Endpoint, Root, with_gzip
 
 
@@ -31,7 +32,14 @@ class _Wrong(Endpoint):
     """Reports an invalid parameter."""
 
     def get(self, request: Request) -> bytes:
-        raise ValueError("limit: 'x' is wrong: use a number")
+        raise InvalidParameter("limit: 'x' is wrong: use a number")
+
+
+class _Unchecked(Endpoint):
+    """Fails on a value that it has not checked."""
+
+    def get(self, request: Request) -> bytes:
+        raise ValueError("year 10000 is out of range")
 
 
 class _Full(Endpoint):
@@ -105,6 +113,12 @@ class SiteTests(SynchronousTestCase):
             (answer.status, answer.json),
             (400, {"error": {"code": "parameter", "message": "limit: 'x' is wrong: use a number"}}),
         )
+
+    def test_another_value_error_is_logged_and_answered_with_400(self) -> None:
+        self.root.add_endpoint("/unchecked", _Unchecked(self.admission))
+        answer = self.browser.get("/unchecked")
+        self.assertEqual((answer.status, answer.json["error"]["code"]), (400, "parameter"))
+        self.assertEqual(len(self.flushLoggedErrors(ValueError)), 1)
 
     def test_the_answer_503_has_retry_after(self) -> None:
         answer = self.browser.get("/full")

@@ -14,7 +14,20 @@ from vizd.schema.openapi import Parameter
 from vizd.schema.schema import BOOLEAN, MAX_U64, U32, array, integer, string_enum
 from vizd.stream.filter import Filter, ids_from_text
 
-__all__ = ["AT", "FILTER", "FROM", "NODES", "SHARDS", "TO", "Query", "flag", "instant", "invalid_value", "number"]
+__all__ = [
+    "AT",
+    "FILTER",
+    "FROM",
+    "NODES",
+    "SHARDS",
+    "TO",
+    "InvalidParameter",
+    "Query",
+    "flag",
+    "instant",
+    "invalid_value",
+    "number",
+]
 
 T = TypeVar("T")
 
@@ -24,12 +37,16 @@ _TEN_DIGITS = range(10**9, 10**10)
 _MAX_QUOTED_LENGTH = 40
 
 
-def invalid_value(name: str, text: str, expected: str) -> ValueError:
+class InvalidParameter(ValueError):
+    """A request has an invalid parameter, and is answered with 400. The text names it, and says what to use."""
+
+
+def invalid_value(name: str, text: str, expected: str) -> InvalidParameter:
     """Return the error for the parameter ``name`` with the value ``text``.
 
     :param expected: describes the valid values, such as ``json or csv``.
     """
-    return ValueError(f"{name}: {text[:_MAX_QUOTED_LENGTH]!r} is wrong: use {expected}")
+    return InvalidParameter(f"{name}: {text[:_MAX_QUOTED_LENGTH]!r} is wrong: use {expected}")
 
 
 def number(
@@ -89,7 +106,14 @@ def flag(name: str, description: str) -> Parameter[bool]:
 
 def _ids(name: str, description: str) -> Parameter[list[int]]:
     """Declare a list of nodes or shards; empty if it is not given."""
-    return Parameter(name, array(U32), description, lambda text: ids_from_text(name, text or ""))
+
+    def parse(text: str | None) -> list[int]:
+        try:
+            return ids_from_text(name, text or "")
+        except ValueError as why:
+            raise InvalidParameter(str(why)) from None
+
+    return Parameter(name, array(U32), description, parse)
 
 
 def _parse_names(text: str | None) -> list[str]:
@@ -123,7 +147,7 @@ FILTER = (_TYPES, NODES, SHARDS)
 class Query:
     """The parameters of one request. Repeated lists are joined; of other parameters, the last value is used.
 
-    Reading an invalid one raises ``ValueError``. Reading one that the endpoint has not declared raises ``KeyError``.
+    Reading an invalid one raises ``InvalidParameter``, and reading one that the endpoint has not declared ``KeyError``.
     """
 
     def __init__(self, arguments: Mapping[bytes, list[bytes]], declared: Sequence[Parameter[Any]]) -> None:
@@ -139,7 +163,7 @@ class Query:
     def range_ms(self) -> tuple[int | None, int | None]:
         """Return the values of ``FROM`` and ``TO``; ``None`` for one that is not given.
 
-        :raises ValueError: one is invalid, or the range ends before it starts.
+        :raises InvalidParameter: one is invalid, or the range ends before it starts.
         """
         from_ms = self[FROM]
         to_ms = self[TO]
@@ -152,11 +176,15 @@ class Query:
         given_to = self[_TO_AS_GIVEN] or 0
         if given_from <= given_to:
             return from_ms, from_ms
-        raise ValueError(f"from: {from_ms} is after to, {to_ms}: use a from that is not after to")
+        raise InvalidParameter(f"from: {from_ms} is after to, {to_ms}: use a from that is not after to")
 
     def filter(self) -> Filter:
         """Return the filter from the parameters ``FILTER``.
 
-        :raises ValueError: one of them is invalid.
+        :raises InvalidParameter: one of them is invalid.
         """
-        return Filter.of(self[_TYPES], self[NODES], self[SHARDS])
+        types, nodes, shards = self[_TYPES], self[NODES], self[SHARDS]
+        try:
+            return Filter.of(types, nodes, shards)
+        except ValueError as why:
+            raise InvalidParameter(str(why)) from None

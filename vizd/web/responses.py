@@ -251,7 +251,7 @@ class SlicedEndpoint(PacedEndpoint):
 
         A method that reads ``query`` must not be a generator. Its errors would be raised only after the status 200.
 
-        :raises ValueError: a parameter is invalid.
+        :raises InvalidParameter: a parameter is invalid.
         """
         raise NotImplementedError
 

@@ -29,6 +29,7 @@ from vizd.web.http_channel import (
     HttpConnection,
     set_common_headers,
 )
+from vizd.web.query import InvalidParameter
 from vizd.web.request_headers import accepts_gzip, header, headers
 from vizd.web.scheduling import IterationLimit
 
@@ -112,7 +113,7 @@ class Endpoint(Resource):
         """Answer a GET or HEAD request with a body or ``NOT_DONE_YET``.
 
         :raises Refused: the request is refused.
-        :raises ValueError: a parameter is invalid; the text names it.
+        :raises InvalidParameter: a parameter is invalid.
         """
         raise NotImplementedError
 
@@ -137,11 +138,14 @@ class Endpoint(Resource):
             return self._check_and_answer(request)
         except Refused as why:
             return self.send_refusal(request, why)
-        except ValueError as why:
+        except InvalidParameter as why:
             return self.send_refusal(request, Refused(400, "parameter", str(why)))
-        except Exception:
+        except Exception as error:
             # Without the query, which may contain a token.
             self.logger.failure("{method} {path} failed", method=request.method, path=request.path)
+            # This is a fault of the daemon too, but the likely cause is a value that no check has refused.
+            if isinstance(error, ValueError):
+                return self.send_refusal(request, Refused(400, "parameter", str(error)))
             return self.send_refusal(request, internal_error())
 
     def _check_and_answer(self, request: Request) -> bytes | int:

@@ -29,7 +29,7 @@ from vizd.state.coverage import COMPLETE, DISCONNECTED, LOSSY, Coverage
 from vizd.state.timeline.answer import REQUEST_COLUMNS, timeline_json
 from vizd.state.timeline.node import LIVENESS
 from vizd.web.parts import OUTSIDE, STALE
-from vizd.web.query import FROM, NODES, TO, Query, number
+from vizd.web.query import FROM, NODES, TO, InvalidParameter, Query, number
 from vizd.web.responses import SlicedEndpoint, json_items
 
 __all__ = ["CoverageEndpoint", "TimelineEndpoint"]
@@ -115,7 +115,11 @@ class TimelineEndpoint(SlicedEndpoint):
 
     def slices(self, query: Query) -> Iterator[bytes]:
         from_ms, to_ms = query.range_ms()
-        steps = self.parts.timeline.steps(from_ms, to_ms, query[_STEP])
+        step_ms = query[_STEP]
+        try:
+            steps = self.parts.timeline.steps(from_ms, to_ms, step_ms)
+        except ValueError as why:
+            raise InvalidParameter(str(why)) from None
         return timeline_json(self.parts.timeline, steps, query[_NODES])
 
 
