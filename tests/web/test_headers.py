@@ -6,10 +6,11 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.web.memory_http import LOCAL, Answer, Browser, Transport
 from tests.support.web.parts import some_parts
 from vizd.web.admission import Admission, Refused
+from vizd.web.base_endpoint import Endpoint
 from vizd.web.endpoints.monitoring import HealthEndpoint, StatsEndpoint
 from vizd.web.endpoints.static_files import page_files
 from vizd.web.http_channel import MAX_HEADER_BYTES
-from vizd.web.site import Endpoint, Root, make_site, with_gzip
+from vizd.web.site import Root, make_site, with_gzip
 
 
 class _Busy(Endpoint):

@@ -9,9 +9,10 @@ from twisted.web.server import NOT_DONE_YET, Request
 
 from tests.support.web.memory_http import Browser, step
 from vizd.web.admission import Admission
+from vizd.web.base_endpoint import Endpoint
 from vizd.web.responses import PacedResponse
 from vizd.web.scheduling import ReadScheduler
-from vizd.web.site import Endpoint, Root
+from vizd.web.site import Root
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S
 
 

@@ -9,6 +9,7 @@ from twisted.web.server import Request
 from tests.support.web.memory_http import Browser
 from tests.support.web.parts import some_parts
 from vizd.web.admission import Admission, Refused
+from vizd.web.base_endpoint import Endpoint
 from vizd.web.endpoints.monitoring import HealthEndpoint, StatsEndpoint
 from vizd.web.http_channel import (
     HEADERS_TIMEOUT_S,
@@ -18,7 +19,7 @@ from vizd.web.http_channel import (
     REQUEST_TIMEOUT_S,
 )
 from vizd.web.query import InvalidParameter
-from vizd.web.site import Endpoint, Root, with_gzip
+from vizd.web.site import Root, with_gzip
 
 
 class _Broken(Endpoint):

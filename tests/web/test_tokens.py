@@ -15,9 +15,10 @@ from tests.support.web.memory_http import Browser
 from tests.support.web.parts import some_parts
 from vizd.access.tokens import MAX_BURST, FailedTokens, TokenFile
 from vizd.web.admission import Admission
+from vizd.web.base_endpoint import Endpoint
 from vizd.web.endpoints.monitoring import HealthEndpoint, StatsEndpoint
 from vizd.web.endpoints.static_files import page_files
-from vizd.web.site import Endpoint, Root
+from vizd.web.site import Root
 from vizd.web.websocket.protocol import SUBPROTOCOL
 
 TOKEN = "Viewers-token_0123456789"

@@ -6,16 +6,21 @@ are sent without an endpoint.
 """
 
 import re
+from collections import Counter
 from collections.abc import Mapping
+from enum import Enum, auto
 from io import BytesIO
 from itertools import islice
-from typing import Any
+from typing import Any, Protocol
 
 from twisted.internet.protocol import connectionDone
 from twisted.logger import Logger, LogPublisher
 from twisted.python.failure import Failure
 from twisted.web.http import HTTPChannel, datetimeToString
 from twisted.web.server import Request
+
+from vizd.web.connections import Connections
+from vizd.web.scheduling import IterationLimit
 
 __all__ = [
     "MAX_PARAMETERS",
@@ -24,6 +29,7 @@ __all__ = [
     "SPARE_CONNECTIONS",
     "BoundedRequest",
     "HttpConnection",
+    "SharedLimits",
     "set_common_headers",
 ]
 
@@ -69,14 +75,34 @@ def set_common_headers(request: Request) -> None:
         request.setHeader(name, value)
 
 
-class HttpConnection(HTTPChannel):
-    """An HTTP connection. Unlike in Twisted, data does not restart its timeouts, so single bytes do not keep it open.
+class SharedLimits(Protocol):
+    """The site from ``make_site``, as its connections need it.
 
-    :ivar site: the site from ``make_site``, with what all connections share.
-    :ivar _is_new: no data has arrived yet.
-    :ivar _is_idle: a request was answered, and no byte of the next one has arrived.
-    :ivar _is_accepted: the connection is within the limit; otherwise it is being closed.
+    :ivar connections: the open HTTP connections.
+    :ivar request_limit: limits the requests in a reactor iteration.
+    :ivar refusals: the number of refused requests, by reason.
     """
+
+    connections: Connections
+    request_limit: IterationLimit
+    refusals: Counter[str]
+
+
+class _Stage(Enum):
+    """The stage of an HTTP connection. One that is kept open alternates between the last two."""
+
+    REFUSED = auto()
+    """It exceeds the limit of connections, and is being closed."""
+    NEW = auto()
+    """No data has arrived yet."""
+    BUSY = auto()
+    """A request is arriving, or is being answered."""
+    IDLE = auto()
+    """A request was answered, and no byte of the next one has arrived."""
+
+
+class HttpConnection(HTTPChannel):
+    """An HTTP connection. Unlike in Twisted, data does not restart its timeouts, so single bytes do not keep it open."""
 
     MAX_LENGTH = MAX_HEADER_BYTES
     totalHeadersSize = MAX_HEADER_BYTES
@@ -84,17 +110,17 @@ class HttpConnection(HTTPChannel):
     # This logger discards its lines. Twisted logs each connection that times out, and there may be thousands.
     _log = Logger(observer=LogPublisher())
 
-    site: Any
+    # Twisted sets both. The transport has more methods than ``ITransport`` declares.
+    site: SharedLimits
     transport: Any
-    _is_new = True
-    _is_idle = False
-    _is_accepted = False
+    _stage = _Stage.NEW
 
     def connectionMade(self) -> None:
         super().connectionMade()
         self.setTimeout(HEADERS_TIMEOUT_S)
-        self._is_accepted = self.site.connections.add_connection(self)
-        if not self._is_accepted:
+        is_accepted = self.site.connections.add_connection(self)
+        if not is_accepted:
+            self._stage = _Stage.REFUSED
             self._send_error(b"503 Service Unavailable", {b"Retry-After": b"5"})
 
     def close_immediately(self) -> None:
@@ -106,16 +132,15 @@ class HttpConnection(HTTPChannel):
         self.site.connections.remove_connection(self)
 
     def dataReceived(self, data: bytes) -> None:
-        if not self._is_accepted:
+        previous_stage = self._stage
+        if previous_stage is _Stage.REFUSED:
             return
-        if self._is_new:
-            self._is_new = False
-            # A TLS handshake on a port without TLS has no line end, so the client would wait for the timeout.
-            if data.startswith(_TLS_HANDSHAKE):
-                self._respondToBadRequestAndDisconnect()
-                return
-        if self._is_idle:
-            self._is_idle = False
+        self._stage = _Stage.BUSY
+        # A TLS handshake on a port without TLS has no line end, so the client would wait for the timeout.
+        if previous_stage is _Stage.NEW and data.startswith(_TLS_HANDSHAKE):
+            self._respondToBadRequestAndDisconnect()
+            return
+        if previous_stage is _Stage.IDLE:
             self.setTimeout(HEADERS_TIMEOUT_S)
         # Skip ``HTTPChannel.dataReceived``, which would restart the timeout.
         super(HTTPChannel, self).dataReceived(data)
@@ -169,13 +194,13 @@ class HttpConnection(HTTPChannel):
         return bool(super().checkPersistence(request, version))
 
     def requestDone(self, request: Any) -> None:
-        self._is_idle = True
+        self._stage = _Stage.IDLE
         self.site.connections.mark_waiting(self)
         super().requestDone(request)
 
     def timeoutConnection(self) -> None:
         """Close an idle connection normally. A timeout in the middle of a request counts as a refusal."""
-        if self._is_idle:
+        if self._stage is _Stage.IDLE:
             super().timeoutConnection()
         else:
             self.site.refusals["slow"] += 1
@@ -195,7 +220,7 @@ class BoundedRequest(Request):
     """
 
     has_too_many_parameters = False
-    channel: Any
+    channel: HttpConnection
 
     def gotLength(self, length: int | None) -> None:
         """Prepare an empty body. Twisted would open a temporary file for a long one."""

@@ -22,11 +22,11 @@ from zope.interface import implementer
 
 from vizd.schema.openapi import Operation
 from vizd.web.admission import Refused
+from vizd.web.base_endpoint import Endpoint
 from vizd.web.http_channel import HttpConnection
 from vizd.web.parts import DaemonParts
 from vizd.web.query import FROM, Query
 from vizd.web.scheduling import ReadScheduler, Urgency
-from vizd.web.site import Endpoint
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S, acknowledged_bytes, socket_of
 
 __all__ = [

@@ -1,235 +1,29 @@
-"""The Twisted site, and what all its endpoints have in common: access control, JSON errors, CORS and security headers.
+"""The Twisted site: it accepts HTTP connections, and its ``Root`` finds the ``Endpoint`` of each request."""
 
-``make_site`` returns the factory of connections. Its ``Root`` finds the ``Endpoint`` of a request, which checks the
-request with the rules of ``admission`` before it answers.
-"""
-
-import json
 import re
 from collections import Counter
 from collections.abc import Callable, Collection
-from typing import Any, ClassVar
+from typing import Any
 
 from twisted.internet.interfaces import IReactorTime
-from twisted.logger import Logger
 from twisted.web.http import Request as HTTPRequest
 from twisted.web.resource import EncodingResourceWrapper, IResource, Resource
-from twisted.web.server import NOT_DONE_YET, GzipEncoderFactory, Request, Site
+from twisted.web.server import GzipEncoderFactory, Request, Site
 
-from vizd.access.forwarded import Client, find_client
-from vizd.schema.openapi import Access
-from vizd.web.admission import Admission, Refused, is_loopback
+from vizd.web.admission import Admission, Refused
+from vizd.web.base_endpoint import Endpoint
 from vizd.web.connections import Connections
 from vizd.web.http_channel import (
-    MAX_PARAMETERS,
     REQUEST_TIMEOUT_S,
     REQUESTS_PER_ITERATION,
     SPARE_CONNECTIONS,
     BoundedRequest,
     HttpConnection,
-    set_common_headers,
 )
-from vizd.web.query import InvalidParameter
-from vizd.web.request_headers import accepts_gzip, header, headers
+from vizd.web.request_headers import accepts_gzip
 from vizd.web.scheduling import IterationLimit
 
-__all__ = ["Endpoint", "Root", "internal_error", "make_site", "peer_address", "send_body", "send_json", "with_gzip"]
-
-_METHODS = b"GET, HEAD, OPTIONS"
-TOKEN_HEADER = "vizd-token"  # noqa: S105 -- a name, no token
-"""Carries the token if a proxy needs ``Authorization`` for its own passwords."""
-_PASSWORD_SCHEMES = ("basic ", "digest ", "negotiate ", "ntlm ")
-"""An ``Authorization`` header that starts with one of these is meant for a proxy."""
-_HSTS = b"max-age=86400"
-"""How long a browser insists on TLS. Only a day, because this applies to all ports of a host, also those without it."""
-_PREFLIGHT_MAX_AGE_S = 600
-"""How long a browser reuses the answer to a preflight request. By default, it would ask again after 5 s."""
-
-_logger = Logger("vizd.site")
-"""For refusals, which are the same for all endpoints."""
-
-
-def internal_error() -> Refused:
-    """Return the refusal for an unexpected exception. Its details are only logged."""
-    return Refused(500, "internal", "error in the daemon: its log has the details")
-
-
-def send_json(request: Request, status: int, value: Any) -> bytes:
-    """Set status and headers of a JSON answer, and return its body."""
-    request.setResponseCode(status)
-    return send_body(request, b"application/json", json.dumps(value, ensure_ascii=False).encode())
-
-
-def send_body(request: Request, content_type: bytes, body: bytes) -> bytes:
-    """Set the headers of an answer, and return its body; for HEAD an empty one."""
-    request.setHeader(b"Content-Type", content_type)
-    request.setHeader(b"Content-Length", b"%d" % len(body))
-    if request.method == b"HEAD":
-        return b""
-    return body
-
-
-def peer_address(request: Request) -> str:
-    """Return the IP address that ``request`` comes from: that of its client, or of the nearest proxy."""
-    # The address of a Unix socket has no host.
-    return str(getattr(request.getClientAddress(), "host", ""))
-
-
-def _is_password(authorization: str) -> bool:
-    return authorization.lower().startswith(_PASSWORD_SCHEMES)
-
-
-def _is_browser_with_password(request: Request) -> bool:
-    is_browser = any(agent.startswith("Mozilla/") for agent in headers(request, "user-agent"))
-    has_password = any(_is_password(value) for value in headers(request, "authorization"))
-    return is_browser and has_password
-
-
-class Endpoint(Resource):
-    """A resource that answers GET, HEAD and OPTIONS. A subclass implements ``get``.
-
-    :cvar methods: the methods that ``get`` answers; ``None``: all.
-    :cvar log_source: the ``source`` of its log lines.
-    """
-
-    methods: ClassVar[frozenset[bytes] | None] = frozenset([b"GET", b"HEAD"])
-    log_source: ClassVar[str] = "site"
-
-    def __init__(self, admission: Admission, access: Access = Access.PROTECTED) -> None:
-        """
-        :param admission: the access rules of the daemon.
-        :param access: which of them apply to this endpoint.
-        """
-        super().__init__()
-        self._admission = admission
-        self._access = access
-
-    @property
-    def logger(self) -> Logger:
-        """The logger for errors of this endpoint."""
-        return Logger(f"vizd.{self.log_source}")
-
-    def get(self, request: Request) -> bytes | int:
-        """Answer a GET or HEAD request with a body or ``NOT_DONE_YET``.
-
-        :raises Refused: the request is refused.
-        :raises InvalidParameter: a parameter is invalid.
-        """
-        raise NotImplementedError
-
-    def client_of(self, request: Request) -> Client:
-        """Return the client of the request: its peer, or the client that trusted proxies have reported."""
-        return find_client(self._admission.trusted_proxies, peer_address(request), lambda name: headers(request, name))
-
-    def authorization_values(self, request: Request) -> list[str]:
-        """Return the tokens of the request, each as the value of an ``Authorization`` header.
-
-        If a proxy asks for a name and a password, the browser sends them in ``Authorization``. They are ignored, and
-        the token is then in ``TOKEN_HEADER``.
-        """
-        values = [value for value in headers(request, "authorization") if not _is_password(value)]
-        values += [f"Bearer {token}" for token in headers(request, TOKEN_HEADER)]
-        return values
-
-    def render(self, request: Request) -> bytes | int:
-        """Answer any request, with a JSON error if it fails."""
-        set_common_headers(request)
-        try:
-            return self._check_and_answer(request)
-        except Refused as why:
-            return self.send_refusal(request, why)
-        except InvalidParameter as why:
-            return self.send_refusal(request, Refused(400, "parameter", str(why)))
-        except Exception as error:
-            # Without the query, which may contain a token.
-            self.logger.failure("{method} {path} failed", method=request.method, path=request.path)
-            # This is a fault of the daemon too, but the likely cause is a value that no check has refused.
-            if isinstance(error, ValueError):
-                return self.send_refusal(request, Refused(400, "parameter", str(error)))
-            return self.send_refusal(request, internal_error())
-
-    def _check_and_answer(self, request: Request) -> bytes | int:
-        if self._access is not Access.UNCHECKED:
-            self._check_request(request)
-        # A CORS preflight request has no token.
-        if request.method == b"OPTIONS":
-            return self._answer_preflight(request)
-        if self._access is Access.PROTECTED:
-            self._admission.check_token(self.authorization_values(request), self.client_of(request).address)
-        if self.methods is not None and request.method not in self.methods:
-            request.setHeader(b"Allow", _METHODS)
-            method = request.method[:20].decode("latin-1")
-            raise Refused(405, "method", f"{method} is not supported: use GET")
-        return self.get(request)
-
-    def _check_request(self, request: Request) -> None:
-        hosts = headers(request, "host")
-        if len(hosts) != 1:
-            raise Refused(400, "host", f"the request has {len(hosts)} Host headers: send one, as RFC 9112 requires")
-        host = hosts[0]
-        self._admission.check_host(host)
-        # Before the remaining checks, so that a page of an allowed origin can show their refusals.
-        self._check_origin(request, host)
-        if request.isSecure() and not is_loopback(host):
-            request.setHeader(b"Strict-Transport-Security", _HSTS)
-        if self._access is Access.PROTECTED:
-            self._admission.check_rate(self.client_of(request).address)
-        if getattr(request, "has_too_many_parameters", False):
-            raise Refused(400, "parameter", f"over {MAX_PARAMETERS} parameters: use fewer")
-
-    def _check_origin(self, request: Request, host: str) -> None:
-        """Check the Origin header, and set the CORS headers that let a page of an allowed origin read the answer."""
-        origin = header(request, "origin")
-        request.setHeader(b"Vary", b"Origin")
-        try:
-            self._admission.check_origin(origin, host, peer_address(request))
-        except Refused:
-            # A public answer is sent all the same, but without the CORS headers.
-            if self._access is Access.PUBLIC:
-                return
-            raise
-        if origin is not None:
-            request.setHeader(b"Access-Control-Allow-Origin", origin.encode("latin-1"))
-            request.setHeader(b"Access-Control-Expose-Headers", b"retry-after")
-
-    def _answer_preflight(self, request: Request) -> int:
-        request.setResponseCode(204)
-        request.setHeader(b"Allow", _METHODS)
-        request.setHeader(b"Access-Control-Allow-Methods", _METHODS)
-        request.setHeader(b"Access-Control-Allow-Headers", b"authorization, accept")
-        request.setHeader(b"Access-Control-Max-Age", b"%d" % _PREFLIGHT_MAX_AGE_S)
-        # A body, even an empty one, would add a Content-Length, which a 204 must not have.
-        request.finish()
-        return NOT_DONE_YET
-
-    def finish_with_refusal(self, request: Request, why: Refused) -> None:
-        """Refuse a request after ``get`` has returned ``NOT_DONE_YET``. Nothing may have been written."""
-        request.write(self.send_refusal(request, why))
-        request.finish()
-
-    def send_refusal(self, request: Request, why: Refused) -> bytes:
-        """Count a refusal, set the status and the headers of its answer, and return the body."""
-        self._admission.refusals[why.code] += 1
-        # A browser hides these answers from the page, so the log is the only place where a user finds the reason.
-        if why.code in ("host", "origin"):
-            client = self.client_of(request).address
-            _logger.warn("refused a request from {client}: {text}", client=client, text=why.text)
-
-        status = why.status
-        # After a 401, the browser would forget the password, which the proxy has accepted.
-        if status == 401 and _is_browser_with_password(request):
-            status = 403
-        if status == 401:
-            request.setHeader(b"WWW-Authenticate", b"Bearer")
-        # A client that sends too much also loses its connection, with the requests that are queued on it.
-        if status == 429:
-            request.setHeader(b"Connection", b"close")
-            request.channel.persistent = False
-        if why.retry_after_s is not None:
-            request.setHeader(b"Retry-After", b"%d" % why.retry_after_s)
-        # An error is not the requested file.
-        request.responseHeaders.removeHeader(b"Content-Disposition")
-        return send_json(request, status, {"error": {"code": why.code, "message": why.text}})
+__all__ = ["Root", "make_site", "with_gzip"]
 
 
 class _NotFoundEndpoint(Endpoint):
@@ -312,18 +106,20 @@ class Root(Resource):
 
 
 class _Site(Site):
-    """The factory of HTTP connections, with what they share.
-
-    :ivar connections: the open HTTP connections.
-    :ivar request_limit: limits the requests in a reactor iteration.
-    :ivar refusals: the number of refused requests, by reason.
-    """
+    """The factory of HTTP connections. ``http_channel.SharedLimits`` describes the attributes that they use."""
 
     # Twisted need not log the start and the stop, because the daemon does.
     noisy = False
-    connections: Connections
-    request_limit: IterationLimit
-    refusals: Counter[str]
+    displayTracebacks = False
+    protocol = HttpConnection  # type: ignore[assignment]
+
+    def __init__(
+        self, root: Root, reactor: IReactorTime, refusals: Counter[str], max_connections: Callable[[], int]
+    ) -> None:
+        super().__init__(root, requestFactory=BoundedRequest, timeout=REQUEST_TIMEOUT_S, reactor=reactor)
+        self.refusals = refusals
+        self.connections = Connections(max_connections, refusals)
+        self.request_limit = IterationLimit(REQUESTS_PER_ITERATION, reactor)
 
     def log(self, request: HTTPRequest) -> None:
         """Do nothing: health checks and polling clients would fill the log. Refusals are counted."""
@@ -344,10 +140,6 @@ def make_site(
     :param refusals: by reason; counts requests that are refused before they reach an endpoint.
     :param max_connections: returns the maximum number of connections that are not WebSockets.
     """
-    site = _Site(root, requestFactory=BoundedRequest, timeout=REQUEST_TIMEOUT_S, reactor=reactor)
-    site.protocol = HttpConnection  # type: ignore[assignment]
-    site.displayTracebacks = False
-    site.refusals = Counter() if refusals is None else refusals
-    site.connections = Connections(max_connections, site.refusals)
-    site.request_limit = IterationLimit(REQUESTS_PER_ITERATION, reactor)
-    return site
+    if refusals is None:
+        refusals = Counter()
+    return _Site(root, reactor, refusals, max_connections)

@@ -13,8 +13,8 @@ from twisted.web.server import NOT_DONE_YET, Request
 
 from vizd.archive.catalog import PARTS, Entry
 from vizd.web.admission import Admission, Refused
+from vizd.web.base_endpoint import Endpoint, internal_error
 from vizd.web.opened_files import OpenedFiles
-from vizd.web.site import Endpoint, internal_error
 from vizd.web.websocket.endpoint import subprotocol_tokens
 
 __all__ = ["PREFIX", "ArchiveEndpoint", "page_path", "select_part"]

@@ -20,8 +20,8 @@ from twisted.web.server import NOT_DONE_YET, Request
 import vizd
 from vizd.schema.openapi import Access
 from vizd.web.admission import Admission
+from vizd.web.base_endpoint import Endpoint, send_body
 from vizd.web.request_headers import accepts_gzip, header
-from vizd.web.site import Endpoint, send_body
 
 __all__ = ["STATIC_FOLDER", "FileEndpoint", "PageFile", "built_in_page", "page_files"]
 
