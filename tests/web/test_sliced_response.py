@@ -1,4 +1,4 @@
-"""Tests of ``vizd.web.responses``."""
+"""Tests of ``SlicedEndpoint`` in ``vizd.web.api_endpoint``."""
 
 import gzip
 import json
@@ -11,8 +11,8 @@ from tests.support.web.memory_http import Browser, step
 from tests.support.web.parts import some_parts
 from vizd.schema.openapi import Operation
 from vizd.web.admission import Admission
+from vizd.web.api_endpoint import SlicedEndpoint
 from vizd.web.query import FROM, TO, Query
-from vizd.web.responses import SlicedEndpoint
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Root, with_gzip
 

@@ -19,8 +19,8 @@ from vizd.archive.directory import describe_error
 from vizd.archive.service import Archive
 from vizd.incident_file.chunks import MAX_FILE_BYTES
 from vizd.web.admission import Refused
+from vizd.web.api_endpoint import BUSY_RETRY_S
 from vizd.web.lock import IterativeLock
-from vizd.web.responses import BUSY_RETRY_S
 
 __all__ = ["OpenedFiles", "ServedFile", "report_unreadable"]
 

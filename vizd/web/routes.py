@@ -12,6 +12,7 @@ from twisted.web.server import Request
 from vizd.schema.asyncapi import asyncapi_document
 from vizd.schema.openapi import Access, Operation, openapi_document
 from vizd.schema.schema import STRING
+from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_body
 from vizd.web.endpoints import (
     archive,
@@ -27,7 +28,6 @@ from vizd.web.endpoints import (
 from vizd.web.endpoints.static_files import page_files
 from vizd.web.opened_files import OpenedFiles
 from vizd.web.parts import DaemonParts
-from vizd.web.responses import ApiEndpoint
 from vizd.web.site import Root, with_gzip
 from vizd.web.websocket.endpoint import EventsEndpoint
 

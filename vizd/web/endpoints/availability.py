@@ -11,10 +11,10 @@ from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import STRING, array, object_with, ref, string_enum
 from vizd.util.time_units import DAY_MS
+from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_body, send_json
 from vizd.web.parts import STALE
 from vizd.web.query import FROM, TO, Query, instant, invalid_value
-from vizd.web.responses import ApiEndpoint
 
 __all__ = ["AvailabilityEndpoint"]
 

@@ -22,10 +22,11 @@ from vizd.stream.filter import Filter
 from vizd.stream.frames import select_events
 from vizd.stream.gaps import trimmed_gap
 from vizd.stream.history import PAGE_LIMITS, end_of_range
+from vizd.web.api_endpoint import PacedEndpoint
 from vizd.web.history_formats import IFormat, select_format
 from vizd.web.parts import OUTSIDE
 from vizd.web.query import FILTER, FROM, TO, number
-from vizd.web.responses import PacedEndpoint, PacedResponse
+from vizd.web.responses import PacedResponse
 
 __all__ = ["HistoryEndpoint"]
 

@@ -18,13 +18,14 @@ from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import STRING, string_enum
 from vizd.stream.history import end_of_range
 from vizd.web.admission import Refused
+from vizd.web.api_endpoint import PacedEndpoint
 from vizd.web.endpoints.archive import select_part
 from vizd.web.endpoints.incidents import ID, find_incident
 from vizd.web.file_export import NoWindows, write_file
 from vizd.web.opened_files import report_unreadable
 from vizd.web.query import FROM, TO, invalid_value
 from vizd.web.request_headers import header
-from vizd.web.responses import PacedEndpoint, PacedResponse
+from vizd.web.responses import PacedResponse
 
 __all__ = ["MARGIN_MS", "ExportEndpoint", "IncidentFileEndpoint"]
 

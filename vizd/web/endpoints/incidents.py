@@ -35,11 +35,12 @@ from vizd.schema.schema import (
 from vizd.stream.encoding import JSON
 from vizd.stream.position import position_to_text
 from vizd.web.admission import Refused
+from vizd.web.api_endpoint import ApiEndpoint, SlicedEndpoint
 from vizd.web.base_endpoint import send_body, send_json
 from vizd.web.endpoints.archive import page_path
 from vizd.web.parts import OUTSIDE, STALE, DaemonParts
 from vizd.web.query import AT, FROM, Query, flag, instant
-from vizd.web.responses import ApiEndpoint, SlicedEndpoint, json_items, last_fields
+from vizd.web.responses import json_items, last_fields
 
 __all__ = [
     "ID",

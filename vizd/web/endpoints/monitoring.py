@@ -7,9 +7,9 @@ from vizd.schema.daemon_stats import CLIENT_SCHEMA, PUBLISHER_FIELDS, STATS, fie
 from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Access, Operation
 from vizd.schema.schema import STRING, Schema, array, object_with, string_enum, with_description
+from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_body, send_json
 from vizd.web.request_headers import parse_weights
-from vizd.web.responses import ApiEndpoint
 
 __all__ = ["HealthEndpoint", "MetricsEndpoint", "ReadyEndpoint", "StatsEndpoint"]
 

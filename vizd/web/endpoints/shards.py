@@ -18,10 +18,11 @@ from vizd.schema.schema import COUNT, NUMBER, U32, Schema, array, nullable, obje
 from vizd.verdicts.shard_table import ShardStorage, ShardTable
 from vizd.verdicts.status import ShardStatus
 from vizd.web.admission import Refused
+from vizd.web.api_endpoint import BUSY_RETRY_S, PacedEndpoint
 from vizd.web.lock import IterativeLock
 from vizd.web.parts import STALE, DaemonParts
 from vizd.web.query import AT, SHARDS
-from vizd.web.responses import BUSY_RETRY_S, PacedEndpoint, PacedResponse, json_items, with_fields, write_slices
+from vizd.web.responses import PacedResponse, json_items, with_fields, write_slices
 from vizd.web.scheduling import ReadScheduler, Urgency
 
 __all__ = ["ShardsEndpoint"]

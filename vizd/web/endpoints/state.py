@@ -19,18 +19,10 @@ from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
 from vizd.verdicts.status import NodeStatus, ShardStatus, SubjectStatus, status_fields
 from vizd.web.admission import Refused
+from vizd.web.api_endpoint import BUSY_RETRY_S, PacedEndpoint, SlicedEndpoint
 from vizd.web.parts import OUTSIDE, STALE
 from vizd.web.query import AT, FILTER, FROM, TO, Query, number
-from vizd.web.responses import (
-    BUSY_RETRY_S,
-    PacedEndpoint,
-    PacedResponse,
-    SlicedEndpoint,
-    json_items,
-    last_fields,
-    with_fields,
-    write_slices,
-)
+from vizd.web.responses import PacedResponse, json_items, last_fields, with_fields, write_slices
 from vizd.web.scheduling import Urgency
 
 __all__ = ["ClusterEndpoint", "StateEndpoint"]

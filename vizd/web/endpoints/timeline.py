@@ -28,9 +28,10 @@ from vizd.schema.schema import (
 from vizd.state.coverage import COMPLETE, DISCONNECTED, LOSSY, Coverage
 from vizd.state.timeline.answer import REQUEST_COLUMNS, timeline_json
 from vizd.state.timeline.node import LIVENESS
+from vizd.web.api_endpoint import SlicedEndpoint
 from vizd.web.parts import OUTSIDE, STALE
 from vizd.web.query import FROM, NODES, TO, InvalidParameter, Query, number
-from vizd.web.responses import SlicedEndpoint, json_items
+from vizd.web.responses import json_items
 
 __all__ = ["CoverageEndpoint", "TimelineEndpoint"]
 

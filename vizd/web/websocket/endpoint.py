@@ -17,10 +17,10 @@ from vizd.stream.interfaces import IEncoder
 from vizd.stream.live import MAX_LAG_MS
 from vizd.stream.snapshot import StateRequest
 from vizd.web.admission import Refused
+from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.parts import DaemonParts
 from vizd.web.query import FILTER, Query, flag, invalid_value, number
 from vizd.web.request_headers import header, headers, list_header
-from vizd.web.responses import ApiEndpoint
 from vizd.web.websocket.options import ConnectionOptions
 from vizd.web.websocket.protocol import Upgrader
 
