@@ -160,7 +160,7 @@ class Vizd(MultiService):
             notifier,
             archive,
             clients,
-            BudgetWaker(log, self._sessions.conflated_streams, clients.schedule_wake, reactor),
+            BudgetWaker(log, self._sessions.conflated_streams, clients.waker.schedule_wake, reactor),
             self._coalescer,
             self._staleness,
             MemoryRelease(log, reactor, find_malloc_trim()),
@@ -198,13 +198,13 @@ class Vizd(MultiService):
         staleness = self._staleness.current
         self._sessions.updates.present.stale = None if staleness is None else staleness.fields()
         # While the daemon is stale, no new window wakes the clients.
-        self._sessions.clients.schedule_wake()
+        self._sessions.clients.waker.schedule_wake()
 
     def _cpu_times(self) -> CpuTimes:
         return CpuTimes(
             process_s=time.process_time(),
             reading_s=self._context.inbox.reading_s,
-            live_s=self._sessions.clients.cpu_s,
+            live_s=self._sessions.clients.waker.cpu_s,
             scheduled_s=self._sessions.read_scheduler.cpu_s,
         )
 

@@ -1,5 +1,6 @@
 """Tests of ``vizd.monitoring.health``."""
 
+import math
 from pathlib import Path
 from typing import Any
 
@@ -38,7 +39,9 @@ class StatusTests(SynchronousTestCase):
         self.log = memory_log()
         self.registry = Registry()
         inbox = Inbox()
-        clients = Clients(self.log, 10, self.clock, self.clock.seconds)
+        clients = Clients(
+            self.log, 10, self.clock, self.clock.seconds, count_updates=lambda: 0, reactor_limit=lambda: math.inf
+        )
         coalescer = some_coalescer(inbox, WindowBuilder(self.log, 0, 0), 50, self.clock, lambda: 0)
         coalescer.startService()
         self.ingest = ingest_service(self.registry, inbox, self.clock)

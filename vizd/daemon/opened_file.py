@@ -122,7 +122,8 @@ class OpenedFile(MultiService):
         self.parts = dataclasses.replace(parts, stored_folds=loaded.stored_folds)
         self.root = create_root(self.parts)
         sessions.clients.setServiceParent(self)
-        budget_waker = BudgetWaker(loaded.log, sessions.conflated_streams, sessions.clients.schedule_wake, reactor)
+        wake = sessions.clients.waker.schedule_wake
+        budget_waker = BudgetWaker(loaded.log, sessions.conflated_streams, wake, reactor)
         budget_waker.setServiceParent(self)
 
     @property

@@ -1,6 +1,7 @@
 """Dashboards with fake sockets and a fake clock; everything else is real."""
 
 import json
+import math
 from typing import Any
 
 import msgpack
@@ -121,7 +122,9 @@ class FakeSocketServer:
         self.turns = ReadScheduler(self.clock)
         frames, projection = FrameCache(self.log.epoch), followed(self.log)
         updates = updates_of(self.log, frames)
-        self.clients = Clients(self.log, max_clients, self.clock, self.clock.seconds, updates.change_count)
+        self.clients = Clients(
+            self.log, max_clients, self.clock, self.clock.seconds, updates.change_count, reactor_limit=lambda: math.inf
+        )
         self.clients.startService()
         self.around = DaemonServices(
             self.log,

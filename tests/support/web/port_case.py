@@ -1,5 +1,6 @@
 """The HTTP port of a daemon with real sockets, in the process of the test."""
 
+import math
 import socket
 import ssl
 from collections.abc import Callable
@@ -49,7 +50,14 @@ class PortCase(TestCase):
         turns = ReadScheduler(reactor)
         frames = FrameCache(self.log.epoch)
         updates = updates_of(self.log, frames)
-        self.clients = Clients(self.log, self.max_clients, reactor, self.clock.seconds, updates.change_count)
+        self.clients = Clients(
+            self.log,
+            self.max_clients,
+            reactor,
+            self.clock.seconds,
+            updates.change_count,
+            reactor_limit=lambda: math.inf,
+        )
         self.admission = Admission()
         around = DaemonServices(
             self.log,

@@ -1,5 +1,6 @@
 """Tests of ``vizd.web.websocket.clients``."""
 
+import math
 from typing import Any
 
 from twisted.internet.defer import ensureDeferred
@@ -9,7 +10,8 @@ from tests.support.web.fake_sockets import FakeSocketClient, FakeSocketServer
 from tests.support.web.memory_http import step
 from vizd.stream.traffic import Traffic
 from vizd.web.admission import Refused
-from vizd.web.websocket.clients import DRAIN_TIMEOUT_S, SLICE_S, Clients
+from vizd.web.websocket.client_waker import SLICE_S
+from vizd.web.websocket.clients import DRAIN_TIMEOUT_S, Clients
 
 
 class _Faulty:
@@ -155,7 +157,9 @@ class OverloadTests(SynchronousTestCase):
         server = FakeSocketServer()
         now_s = [0.0]
         woken: list[_Slow] = []
-        clients = Clients(server.log, 100, server.clock, lambda: now_s[0])
+        clients = Clients(
+            server.log, 100, server.clock, lambda: now_s[0], count_updates=lambda: 0, reactor_limit=lambda: math.inf
+        )
         slow = [_Slow(now_s, woken) for _ in range(10)]
         for each in slow:
             clients.add_client(each)
