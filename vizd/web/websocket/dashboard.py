@@ -11,10 +11,12 @@ there are no more or the socket is full. Then it waits for one of these:
 """
 
 from collections.abc import Callable
+from enum import Enum, auto
 from typing import Any, NamedTuple, Protocol
 
-from twisted.internet.defer import CancelledError, Deferred
+from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.internet.interfaces import IDelayedCall
+from twisted.internet.task import deferLater
 from twisted.logger import Logger
 from twisted.python.failure import Failure
 
@@ -72,32 +74,27 @@ class _Message(NamedTuple):
     is_binary: bool
 
 
-class _LogWait:
-    """Waits until the log has reached the position of a new client, for at most the log's ``peer_lag_s``.
+class _Stage(Enum):
+    """The stages of a connection, in their order. It can skip any but the last."""
 
-    :ivar messages: what the client has sent meanwhile. These are few, because reading stops during the wait.
-    """
+    WAITING_FOR_LOG = auto()
+    """The log has not reached the position of the client. The session has not started, and nothing is read."""
+    STREAMING = auto()
+    """The frames of the session are sent."""
+    FINISHING = auto()
+    """The daemon is shutting down. The rest of the stream is sent, and then a close frame."""
+    CLOSING = auto()
+    """No more frames are sent, and messages of the client are ignored."""
 
-    def __init__(self, services: DaemonServices, position: str, on_end: Callable[[list[_Message]], None]) -> None:
-        """:param on_end: is called with ``messages`` when the wait is over."""
-        self.messages: list[_Message] = []
-        self._services = services
-        self._position = position
-        self._on_end = on_end
-        self._deadline_s = services.monotonic() + services.log.peer_lag_s
-        self._timer = services.reactor.callLater(START_RETRY_S, self._check)
 
-    def cancel(self) -> None:
-        """End the wait without calling ``on_end``."""
-        if self._timer.active():
-            self._timer.cancel()
+_SENDING_STAGES = (_Stage.STREAMING, _Stage.FINISHING)
 
-    def _check(self) -> None:
-        services = self._services
-        if is_after_head(services.log, self._position) and services.monotonic() < self._deadline_s:
-            self._timer = services.reactor.callLater(START_RETRY_S, self._check)
-        else:
-            self._on_end(self.messages)
+
+async def _wait_for_log(services: DaemonServices, position: str) -> None:
+    """Wait until the log has reached ``position``, for at most the log's ``peer_lag_s``."""
+    deadline_s = services.monotonic() + services.log.peer_lag_s
+    while is_after_head(services.log, position) and services.monotonic() < deadline_s:
+        await deferLater(services.reactor, START_RETRY_S)
 
 
 class Dashboard:
@@ -131,17 +128,14 @@ class Dashboard:
             on_failed=self._on_read_failed,
         )
         self._liveness = Liveness(services.monotonic())
+        self._stage = _Stage.STREAMING
         self._is_full = False
         # The next call of ``_send_frames``.
         self._timer: IDelayedCall | None = None
-
-        # The start: the client may have to wait for the log, and then for its turn.
-        self._log_wait: _LogWait | None = None
-        self._start_turn: Deferred[None] | None = None
-
-        # The end: the rest of the stream is sent, then a close frame, and then the connection ends.
-        self._is_finishing = False
-        self._is_closing = False
+        # A new client may have to wait for the log, and then for its turn.
+        self._start_wait: Deferred[None] | None = None
+        # What it has sent while it waits for the log. These are few, because reading stops during the wait.
+        self._early_messages: list[_Message] = []
         self._disconnected: Deferred[None] = Deferred()
 
     # The start.
@@ -156,18 +150,21 @@ class Dashboard:
         log = self._services.log
         position = self._requested_position
         if position is not None and log.peer_lag_s > 0 and is_after_head(log, position):
+            self._stage = _Stage.WAITING_FOR_LOG
             self._socket.set_reading(is_reading=False)
-            self._log_wait = _LogWait(self._services, position, self._start_after_log_wait)
+            log_wait = ensureDeferred(_wait_for_log(self._services, position))
+            self._continue_after(log_wait, self._start_after_log_wait)
         else:
             self._start_session()
 
-    def _start_after_log_wait(self, early_messages: list[_Message]) -> None:
-        self._log_wait = None
+    def _start_after_log_wait(self) -> None:
+        self._stage = _Stage.STREAMING
         self._start_session()
         if not self._is_full:
             self._socket.set_reading(is_reading=True)
-        for message in early_messages:
+        for message in self._early_messages:
             self.on_message(message.payload, message.is_binary)
+        self._early_messages.clear()
 
     def _start_session(self) -> None:
         services = self._services
@@ -192,27 +189,29 @@ class Dashboard:
         assert greeting is not None  # noqa: S101 -- ``start_stream`` has just queued it
         self._socket.send(greeting)
         self._services.clients.waker.stop_waking(self)
-        self._start_turn = self._services.read_scheduler.schedule_read(Urgency.START)
-        self._start_turn.addCallbacks(self._on_start_turn, lambda failure: failure.trap(CancelledError))
+        turn = self._services.read_scheduler.schedule_read(Urgency.START)
+        self._continue_after(turn, self._continue_alone)
 
-    def _on_start_turn(self, _: None) -> None:
-        self._start_turn = None
-        self._continue_alone()
+    def _continue_after(self, wait: Deferred[None], next_step: Callable[[], None]) -> None:
+        """Call ``next_step`` when ``wait`` fires, unless ``_cancel_start_wait`` is called before."""
+        self._start_wait = wait
+        wait.addCallbacks(lambda _: next_step(), lambda failure: failure.trap(CancelledError))
 
-    def _cancel_start_turn(self) -> None:
-        turn = self._start_turn
-        self._start_turn = None
-        if turn is not None:
-            turn.cancel()
+    def _cancel_start_wait(self) -> None:
+        wait = self._start_wait
+        if wait is not None:
+            self._start_wait = None
+            # This does nothing if it has fired.
+            wait.cancel()
 
     # Called by the socket.
 
     def on_message(self, payload: bytes, is_binary: bool) -> None:
         """Process a message of the client."""
         self.record_activity()
-        if self._log_wait is not None:
-            self._log_wait.messages.append(_Message(payload, is_binary))
-        elif not self._is_closing:
+        if self._stage is _Stage.WAITING_FOR_LOG:
+            self._early_messages.append(_Message(payload, is_binary))
+        elif self._stage in _SENDING_STAGES:
             self.leave_group()
             self._session.receive(payload, is_binary, self._services.wall_ms())
             self._send_frames()
@@ -260,10 +259,10 @@ class Dashboard:
 
     def _send_frames(self) -> None:
         """Send the available frames until the socket is full, or this client has had its share of the iteration."""
-        if self._is_closing or self._log_wait is not None:
+        if self._stage not in _SENDING_STAGES:
             return
         # A client that still waits for its turn gets here if it has sent a message, or the daemon is shutting down.
-        self._cancel_start_turn()
+        self._cancel_start_wait()
         session = self._session
         monotonic_ms = self._services.monotonic() * 1000
         sent_bytes = 0
@@ -295,7 +294,7 @@ class Dashboard:
             # Waking a thousand blocked clients would leave no time for their reads.
             if self._session.is_blocked:
                 waker.stop_waking(self, until_update=self._session.has_updates)
-        elif self._is_finishing:
+        elif self._stage is _Stage.FINISHING:
             # The rest of the stream has been sent.
             self._close(GOING_AWAY, "the daemon is shutting down")
         else:
@@ -362,19 +361,19 @@ class Dashboard:
                 self._close(TOO_SLOW, f"read nothing for {INACTIVITY_TIMEOUT_S:g} s")
         elif liveness.is_silent(now_s):
             self._close(TOO_SLOW, f"sent nothing for {INACTIVITY_TIMEOUT_S:g} s, not even a pong")
-        elif liveness.is_ping_due(now_s) and not self._is_closing:
+        elif liveness.is_ping_due(now_s) and self._stage is not _Stage.CLOSING:
             liveness.record_ping(now_s)
             self._socket.ping()
 
     def drain_and_close(self) -> Deferred[None]:
         # A client that still waits for the log has received nothing, so it can resume elsewhere with its position.
-        if self._log_wait is not None:
+        if self._stage is _Stage.WAITING_FOR_LOG:
             self._close(GOING_AWAY, "the daemon is shutting down")
-            return self._disconnected
-        self._is_finishing = True
-        self.leave_group()
-        self._session.finish()
-        self._send_frames()
+        elif self._stage is _Stage.STREAMING:
+            self._stage = _Stage.FINISHING
+            self.leave_group()
+            self._session.finish()
+            self._send_frames()
         return self._disconnected
 
     def abort(self) -> None:
@@ -385,16 +384,14 @@ class Dashboard:
 
     def _stop_sending(self) -> None:
         """Cancel all that could send a frame."""
-        self._is_closing = True
-        if self._log_wait is not None:
-            self._log_wait.cancel()
+        self._stage = _Stage.CLOSING
         self._cancel_timer()
-        self._cancel_start_turn()
+        self._cancel_start_wait()
         self._reads.cancel()
         self.leave_group()
 
     def _close(self, code: int, reason: str) -> None:
-        if not self._is_closing:
+        if self._stage is not _Stage.CLOSING:
             self._stop_sending()
             # Otherwise the answer to the close frame would not be read.
             self._socket.set_reading(is_reading=True)
