@@ -1,4 +1,4 @@
-"""Makes the messages to clients, each only once for all clients that receive the same one.
+"""Makes the messages to clients. Batches and updates are made only once for all clients that receive the same one.
 
 A batch of events is made in two steps. ``select_events`` applies a filter to one window of the log; its result is
 called a *part*. ``make_batch`` joins the parts of one or more windows into a ``Frame``: one encoded message.
