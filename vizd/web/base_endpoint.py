@@ -13,10 +13,7 @@ from twisted.web.server import NOT_DONE_YET, Request
 from vizd.access.forwarded import Client, find_client
 from vizd.schema.openapi import Access
 from vizd.web.admission import Admission, Refused, is_loopback
-from vizd.web.http_channel import (
-    MAX_PARAMETERS,
-    set_common_headers,
-)
+from vizd.web.http_channel import MAX_PARAMETERS, set_common_headers
 from vizd.web.query import InvalidParameter
 from vizd.web.request_headers import header, headers
 

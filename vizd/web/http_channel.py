@@ -102,7 +102,7 @@ class _Stage(Enum):
 
 
 class HttpConnection(HTTPChannel):
-    """An HTTP connection. Unlike in Twisted, data does not restart its timeouts, so single bytes do not keep it open."""
+    """An HTTP connection. Unlike in Twisted, data does not restart its timeouts, so single bytes can't keep it open."""
 
     MAX_LENGTH = MAX_HEADER_BYTES
     totalHeadersSize = MAX_HEADER_BYTES
@@ -220,6 +220,7 @@ class BoundedRequest(Request):
     """
 
     has_too_many_parameters = False
+    # Twisted replaces it by ``None`` when the request has ended.
     channel: HttpConnection
 
     def gotLength(self, length: int | None) -> None:

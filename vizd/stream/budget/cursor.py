@@ -1,6 +1,6 @@
 """The live stream of a client with a budget.
 
-The cursor is in one of these modes. Each is an object, and the cursor only changes between them:
+The cursor is in one of these modes, each of which is a class:
 
     CatchUp         behind the head: it sends the transitions after its position, and counts all other events
     InitialState    at the head: it sends the start of the state, if the client needs it

@@ -75,7 +75,7 @@ class _Message(NamedTuple):
 
 
 class _Stage(Enum):
-    """The stages of a connection, in their order. It can skip any but the last."""
+    """The stages of a connection, in their order. Most connections skip the first and the third."""
 
     WAITING_FOR_LOG = auto()
     """The log has not reached the position of the client. The session has not started, and nothing is read."""
