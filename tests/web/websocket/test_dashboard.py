@@ -72,6 +72,16 @@ class BeginTests(SynchronousTestCase):
         server.pass_time(10)
         self.assertEqual((peer.heard(), peer.socket.close_codes), ([], [1001]))
 
+    def test_an_error_after_the_wait_for_the_log_is_logged_and_ends_the_connection(self) -> None:
+        log = memory_log()
+        log.peer_lag_s = 0.1
+        server = FakeSocketServer(log)
+        peer = FakeSocketClient(server, position=position_to_text(log.epoch, Position(9, 9, 9_000)))
+        peer.socket.send = lambda frame: 1 / 0
+        server.pass_time(1)
+        self.assertEqual(peer.socket.did, ["abort"])
+        self.assertEqual(len(self.flushLoggedErrors(ZeroDivisionError)), 1)
+
     def test_connected_is_sent_before_the_first_batch(self) -> None:
         server = FakeSocketServer()
         peer = FakeSocketClient(server)

@@ -195,7 +195,12 @@ class Dashboard:
     def _continue_after(self, wait: Deferred[None], next_step: Callable[[], None]) -> None:
         """Call ``next_step`` when ``wait`` fires, unless ``_cancel_start_wait`` is called before."""
         self._start_wait = wait
-        wait.addCallbacks(lambda _: next_step(), lambda failure: failure.trap(CancelledError))
+        wait.addCallback(lambda _: next_step()).addErrback(self._on_start_failed)
+
+    def _on_start_failed(self, failure: Failure) -> None:
+        if not failure.check(CancelledError):
+            _logger.failure("cannot start the stream of {peer}, closing the connection", failure, peer=self._peer)
+            self.abort()
 
     def _cancel_start_wait(self) -> None:
         wait = self._start_wait
