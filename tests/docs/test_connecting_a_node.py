@@ -49,10 +49,12 @@ class ConnectingANode(SynchronousTestCase):
         [data] = re.findall(r"grpcurl -plaintext -d '(.*?)'", WRITING_A_PUBLISHER, re.DOTALL)
         requests = [json_format.Parse(line, PublishRequest()) for line in data.splitlines()]
 
-        welcome, ack = self.publish(requests)
+        welcome, *acks = self.publish(requests)
         self.assertEqual(welcome.WhichOneof("message"), "welcome")
-        self.assertEqual(ack.ack.stored_through, 2)
-        self.assertEqual([(event.seq, event.field) for event in ack.ack.rejected], [(2, "swim.kind")])
+        # There are two if a window ends between the Hello and the events.
+        self.assertIn(len(acks), (1, 2))
+        self.assertEqual([(event.seq, event.field) for event in acks[0].ack.rejected], [(2, "swim.kind")])
+        self.assertEqual(acks[-1].ack.stored_through, 2)
 
         [again] = self.publish(requests)
         self.assertEqual(again.welcome.stored_through, 2)
