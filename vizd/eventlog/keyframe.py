@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import TypeVar
 
 from vizd.eventlog.window import START, Position
-from vizd.eventlog.zstd import compress, decompress
+from vizd.eventlog.zstd import compress_with_checksum, decompress
 
 __all__ = ["BEGINNING", "STATE", "Keyframe", "MultipartKeyframe"]
 
@@ -75,7 +75,7 @@ class Keyframe:
         piece = self._take_next(self._remaining)
         if piece is None:
             return False
-        packed = compress(piece)
+        packed = compress_with_checksum(piece)
         self._packed.append(packed)
         self.memory_bytes += len(packed) + _PIECE_OVERHEAD_BYTES
         return True
@@ -116,7 +116,7 @@ class MultipartKeyframe(Keyframe):
         if pair is None:
             return False
         part, piece = pair
-        packed = compress(piece)
+        packed = compress_with_checksum(piece)
         self.parts.setdefault(part, []).append(packed)
         self.memory_bytes += len(packed)
         return True

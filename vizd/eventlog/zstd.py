@@ -4,14 +4,14 @@ import threading
 
 import zstandard
 
-__all__ = ["compress", "decompress"]
+__all__ = ["compress", "compress_with_checksum", "decompress"]
 
 LEVEL = 1
 """The fastest regular level. The default, 3, does not make blocks of events smaller."""
 
 
 class _ThreadCodecs(threading.local):
-    """The compressor and decompressor of each thread.
+    """The compressors and the decompressor of each thread.
 
     They must not be shared, because zstd lets other threads run while it works. Creating them for each call would take
     15 us, twice the time to compress a window of a quiet second.
@@ -19,6 +19,7 @@ class _ThreadCodecs(threading.local):
 
     def __init__(self) -> None:
         self.compress = zstandard.ZstdCompressor(level=LEVEL).compress
+        self.compress_with_checksum = zstandard.ZstdCompressor(level=LEVEL, write_checksum=True).compress
         self.decompress = zstandard.ZstdDecompressor().decompress
 
 
@@ -43,3 +44,8 @@ def compress(data: bytes) -> bytes:
     holes between the objects that the log keeps, which cost 12 bytes per event (``python -m bench --only memory``).
     """
     return bytes(memoryview(_codecs.compress(data)))
+
+
+def compress_with_checksum(data: bytes) -> bytes:
+    """Like ``compress``, with four more bytes by which ``decompress`` notices changed data."""
+    return bytes(memoryview(_codecs.compress_with_checksum(data)))

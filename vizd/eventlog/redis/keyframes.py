@@ -19,7 +19,7 @@ from twisted.logger import Logger
 from vizd.eventlog.keyframe import STATE, Keyframe, MultipartKeyframe
 from vizd.eventlog.redis.connection import RedisConnection, RedisError
 from vizd.eventlog.redis.reader import read_first_position
-from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES
+from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES, LOG, PRUNE_KEYFRAMES
 from vizd.eventlog.window import START, Position
 from vizd.eventlog.zstd import decompress
 
@@ -57,7 +57,7 @@ class KeyframeName:
     position: Position
 
     def text(self) -> str:
-        """Return the field in the hashes. The script ``CHANGE_EPOCH`` parses it too."""
+        """Return the field in the hashes. The scripts ``CHANGE_EPOCH`` and ``PRUNE_KEYFRAMES`` parse it too."""
         position = self.position
         return f"{self.epoch.hex()} {position.seq} {position.total_events} {position.end_ms}"
 
@@ -107,7 +107,8 @@ async def _read_parts(connection: RedisConnection, key: str, name: KeyframeName)
         return {}
     try:
         parts = msgspec.msgpack.decode(blob, type=dict[str, list[bytes]])
-        # The value has no checksum. A damaged piece has to be found now, while an earlier keyframe can still be chosen.
+        # A damaged piece has to be found now, while an earlier keyframe can still be chosen. Decompression checks the
+        # checksum of each piece. Those of version 0.1.0 have none, so only their structure is checked.
         for piece in chain.from_iterable(parts.values()):
             decompress(piece)
     except (msgspec.DecodeError, ValueError) as why:
@@ -126,8 +127,8 @@ class KeyframeUploader:
 
     The other keyframes have only the state, and stay in the daemon's memory.
 
-    :ivar needed_from_ms: the time of the newest keyframe in Redis; ``None`` if there is none yet. The stream has to
-        keep the later windows. A keyframe that could not be stored also counts, or the stream would grow without limit.
+    :ivar needed_from_ms: the stream has to keep the windows after this time; ``None``: all. It is that of the newest
+        keyframe that was due, even if it could not be stored. Otherwise the stream would grow without limit.
     """
 
     def __init__(self, epoch: bytes, max_age_ms: int, newest_ms: int | None) -> None:
@@ -204,19 +205,12 @@ class KeyframeUploader:
         name = KeyframeName(self._epoch, keyframe.position)
         await connection.call("HSET", KEYFRAMES, name.text(), state_blob)
         await connection.call("HSET", FOLDS, name.text(), folds_blob)
-        complete_names = await read_names(connection, FOLDS, self._epoch, first)
-        await _delete_all_but(connection, KEYFRAMES, [*state_names, name])
-        await _delete_all_but(connection, FOLDS, complete_names[-COMPLETE_KEYFRAMES:])
+        # One script decides and deletes, because another daemon may store a keyframe or change the epoch at any time.
+        arguments: list[str | bytes | int] = [self._epoch.hex(), first.seq, COMPLETE_KEYFRAMES]
+        await connection.run_script(PRUNE_KEYFRAMES, [LOG, KEYFRAMES, FOLDS], arguments)
         return keyframe.position
 
     def _adapt_interval(self, keyframe_bytes: int) -> None:
         """Set the time between two keyframes from their size."""
         interval_ms = keyframe_bytes * 1_000 // BYTES_PER_S
         self._interval_ms = min(max(interval_ms, MIN_INTERVAL_MS), self._longest_interval_ms)
-
-
-async def _delete_all_but(connection: RedisConnection, key: str, kept: Iterable[KeyframeName]) -> None:
-    kept_fields = {name.text().encode() for name in kept}
-    useless = [field for field in await connection.call("HKEYS", key) if field not in kept_fields]
-    if useless:
-        await connection.call("HDEL", key, *useless)

@@ -27,6 +27,7 @@ __all__ = [
     "MAX_NODES",
     "NODES",
     "OPEN",
+    "PRUNE_KEYFRAMES",
     "STREAM",
     "TRIM",
     "daemon_key",
@@ -128,6 +129,30 @@ for _, hash in ipairs({{keyframes, folds}}) do
     redis.call('HDEL', hash, name)
   end
 end
+return 'ok'
+"""
+
+PRUNE_KEYFRAMES = """
+-- Delete the keyframes that are not needed: those of another epoch, those before the first window, and the other parts
+-- of all but the newest ones. A daemon whose epoch has ended deletes nothing.
+local log, keyframes, folds = unpack(KEYS)
+local my_epoch, first_seq, complete_count = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3])
+if redis.call('HGET', log, 'epoch') ~= my_epoch then return 'epoch' end
+local function prune(hash, kept_count)
+  local usable = {}
+  for _, name in ipairs(redis.call('HKEYS', hash)) do
+    local epoch, seq = string.match(name, '^(%x+) (%d+) %d+ %d+$')
+    if epoch == my_epoch and tonumber(seq) >= first_seq then
+      usable[#usable + 1] = {name = name, seq = tonumber(seq)}
+    else
+      redis.call('HDEL', hash, name)
+    end
+  end
+  table.sort(usable, function(one, other) return one.seq > other.seq end)
+  for index = kept_count + 1, #usable do redis.call('HDEL', hash, usable[index].name) end
+end
+prune(keyframes, math.huge)
+prune(folds, complete_count)
 return 'ok'
 """
 
