@@ -54,7 +54,7 @@ ALLOWED_PACKAGES = {
     "watch": ("client", "events", "wire"),
     "incident_file": ("client", "events", "wire", "eventlog", "state", "folds", "legacy.export"),
     "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "notify.message", "notify.receivers",
-            "daemon.loaded_file", "daemon.opened_file", "incidents.report", "util.time_units"),
+            "daemon.loaded_file", "daemon.file_server", "incidents.report", "util.time_units"),
 }  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has
 the version, are always allowed. ``daemon`` and the modules directly in ``vizd`` may import everything."""

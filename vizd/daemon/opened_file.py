@@ -1,26 +1,16 @@
 """Serves a loaded incident file as a daemon serves its log: the page, the HTTP API and the WebSocket.
 
-``vizctl`` serves a file with ``run_server``, and a daemon opens the files of its archive with ``open_file``. The clock
-of an opened file stands still at its end.
+A daemon opens the files of its archive with ``open_file``, and ``file_server`` serves a single one for ``vizctl``. The
+clock of an opened file stands still at its end.
 """
 
 import dataclasses
-import importlib
-import sys
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, BinaryIO
 
 from twisted.application.service import MultiService
 from twisted.internet.defer import Deferred, ensureDeferred
-from twisted.logger import (
-    FilteringLogObserver,
-    LogLevel,
-    LogLevelFilterPredicate,
-    globalLogBeginner,
-    textFileLogObserver,
-)
-from twisted.web.resource import EncodingResourceWrapper
 from twisted.web.server import Request
 
 from vizd import __version__
@@ -37,18 +27,15 @@ from vizd.monitoring.tally import Tally
 from vizd.schema.daemon_stats import STATS, read_fields
 from vizd.web.admission import Admission
 from vizd.web.routes import create_root
-from vizd.web.service import HttpService
-from vizd.web.site import make_site
 from vizd.web.websocket.budget_waker import BudgetWaker
 from vizd.web.websocket.clients import Clients
 
-__all__ = ["OpenedFile", "open_file", "run_server"]
+__all__ = ["OpenedFile", "open_file"]
 
 MAX_CLIENTS = 100
 """WebSocket clients of one file: the people who look at one incident."""
 _SLICE_S = 0.002
 """How long a running daemon loads a file without a break, so that its live clients notice nothing."""
-_LOOPBACK = "127.0.0.1"
 
 
 async def open_file(
@@ -75,26 +62,6 @@ async def open_file(
     except StopIteration as done:
         # The steps are a generator, which delivers its result in this way.
         return OpenedFile(done.value, admission, reactor)
-
-
-def run_server(loaded: LoadedFile, port: int, announce: Callable[[str], None]) -> None:
-    """Run the reactor, and serve a file to this machine until SIGINT or SIGTERM. Errors go to standard error.
-
-    :param port: 0 selects a free one.
-    :param announce: is called with the URL when requests are answered.
-    :raises OSError: the port cannot be opened.
-    """
-    # Importing the reactor installs it, so this must not happen when the module is imported.
-    reactor: Any = importlib.import_module("twisted.internet.reactor")
-    errors = FilteringLogObserver(textFileLogObserver(sys.stderr), [LogLevelFilterPredicate(LogLevel.warn)])
-    globalLogBeginner.beginLoggingTo([errors], redirectStandardIO=False)
-    opened = OpenedFile(loaded, Admission([_LOOPBACK]), reactor)
-    http = HttpService(make_site(opened.root, reactor), [_LOOPBACK], port, reactor)
-    http.setServiceParent(opened)
-    opened.startService()
-    reactor.addSystemEventTrigger("before", "shutdown", opened.stopService)
-    reactor.callWhenRunning(announce, f"http://{_LOOPBACK}:{http.port}/")
-    reactor.run()
 
 
 class OpenedFile(MultiService):
@@ -143,13 +110,7 @@ class OpenedFile(MultiService):
 
         :param path: the endpoint of the file, such as ``/api/incidents``. It replaces the path of the request.
         """
-        request.path = path
-        # The root selects an endpoint by the whole path, and ignores the name of the child.
-        endpoint = self.root.getChildWithDefault(b"", request)
-        # Twisted sets up compression only for the resource that it has found itself.
-        if isinstance(endpoint, EncodingResourceWrapper):
-            request._encoder = endpoint.getEncoder(request)
-        request.render(endpoint)
+        self.root.render_at(path, request)
 
     def stopService(self) -> Deferred[Any]:
         """Close the WebSockets, and stop."""

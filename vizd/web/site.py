@@ -91,6 +91,15 @@ class Root(Resource):
         pattern = re.escape(prefix.encode()) + b".*"
         self._patterns.append((re.compile(pattern, re.DOTALL), endpoint))
 
+    def render_at(self, path: bytes, request: Request) -> None:
+        """Answer a request that another site has received, as if it were for ``path`` of this one."""
+        request.path = path
+        endpoint = self.getChildWithDefault(b"", request)
+        # Twisted sets up compression only for the resource that it has found itself.
+        if isinstance(endpoint, EncodingResourceWrapper):
+            request._encoder = endpoint.getEncoder(request)
+        request.render(endpoint)
+
     def getChildWithDefault(self, path: bytes, request: Request) -> IResource:
         """Return the endpoint at the whole path of the request."""
         # Without this, Twisted would look for children of the endpoint with the remaining segments.

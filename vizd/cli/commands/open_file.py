@@ -13,8 +13,8 @@ from vizd.cli.output import Output
 from vizd.cli.running import exit_with_error
 from vizd.cli.text import file_name_text, quantity_text
 from vizd.client.timestamps import time_text
+from vizd.daemon.file_server import run_server
 from vizd.daemon.loaded_file import LoadedFile, load_path
-from vizd.daemon.opened_file import run_server
 from vizd.incident_file.chunks import NotAnIncident
 
 __all__ = ["serve_file"]
