@@ -16,9 +16,7 @@ from vizd.eventlog.marks import CLOSED
 from vizd.eventlog.window import Position
 from vizd.incidents.spans import Span
 from vizd.verdicts.partitions import Link
-from vizd.verdicts.status import (
-    PARTITIONED,
-)
+from vizd.verdicts.status import PARTITIONED
 
 __all__ = [
     "BACK",

@@ -25,11 +25,13 @@ from vizd.verdicts.members import GONE, Members
 from vizd.verdicts.partitions import Link
 from vizd.verdicts.reports import CONFIRMED, Report
 from vizd.verdicts.status import (
+    ALIVE,
     DEAD,
     FORGOTTEN,
     LEFT,
     NOT_REPORTING,
     PARTITIONED,
+    SUSPECT,
     TALKING,
     UNREACHABLE,
     UP,
@@ -66,7 +68,7 @@ class Absences:
         return [self.newest[node] for node in nodes if node in self.newest]
 
     def restore(self, count: int, newest: Iterable[Absence], handovers: Iterable[Handover]) -> None:
-        """Restore the attributes from a keyframe."""
+        """Restore the attributes from a keyframe. No window may have been folded yet."""
         self.count = count
         self.newest = {absence.node: absence for absence in newest}
         self.handovers.waiting.extend(handovers)
@@ -132,23 +134,22 @@ class Absences:
         if away_ms is None or status.stream == INTERRUPTED:
             away_ms = status.changed_ms
 
-        absence = self._lasting_absence(status.node)
-        if absence is None:
-            absence = self._start(status.node, kind, away_ms)
-            absence.links.update(self._earlier_links(status.node))
-        elif absence.incarnation not in (None, member.incarnation):
-            # A new process has connected, and is not up either.
-            absence.end = self._milestone(NEW_PROCESS)
-            absence = self._start(status.node, kind, away_ms)
+        absence = self._absence_of_process(status.node, kind, away_ms)
         absence.kind = kind
         absence.since_ms = min(absence.since_ms, away_ms)
+        self._add_milestones(absence, status, kind, away_ms)
 
-        if status.stream in (CLOSED, SILENT) and kind != LEFT:
-            absence.milestone_by_kind.setdefault(status.stream, self._milestone(status.stream, away_ms))
-        # The milestone of a partition already says that Swim suspects the node.
-        has_milestone = absence.has_been(kind) or (kind == SUSPECTED and absence.has_been(PARTITIONED))
-        if not has_milestone:
-            absence.milestone_by_kind[kind] = self._milestone_of_new_kind(absence, status, away_ms)
+    def _absence_of_process(self, node: int, kind: str, away_ms: int) -> Absence:
+        """Return the absence of the present process of a node. If none lasts, start one of this kind."""
+        absence = self._lasting_absence(node)
+        if absence is None:
+            absence = self._start(node, kind, away_ms)
+            absence.links.update(self._earlier_links(node))
+        elif absence.incarnation not in (None, self._cluster.members.incarnation(node)):
+            # A new process has connected, and is not up either.
+            absence.end = self._milestone(NEW_PROCESS)
+            absence = self._start(node, kind, away_ms)
+        return absence
 
     def _lasting_absence(self, node: int) -> Absence | None:
         absence = self.newest.get(node)
@@ -162,21 +163,30 @@ class Absences:
         self.newest[node] = absence
         return absence
 
-    def _milestone_of_new_kind(self, absence: Absence, status: NodeStatus, away_ms: int) -> Milestone:
-        """Return the milestone for the kind that an absence has just got."""
-        members = self._cluster.members
-        confirmations_ms = []
-        if absence.kind in (DEAD, UNREACHABLE):
-            reports = members.reports.about(absence.node).values()
-            confirmations_ms = [report.since_ms for report in reports if report.state == CONFIRMED]
+    def _add_milestones(self, absence: Absence, status: NodeStatus, kind: str, away_ms: int) -> None:
+        """Add the milestones for the end of the stream and for ``kind``, unless the absence has them."""
+        milestones = absence.milestone_by_kind
+        if status.stream in (CLOSED, SILENT) and kind != LEFT:
+            milestones.setdefault(status.stream, self._milestone(status.stream, away_ms))
+        # The milestone of a partition already says that Swim suspects the node.
+        if absence.has_been(kind) or (kind == SUSPECTED and absence.has_been(PARTITIONED)):
+            return
+
+        confirmed_ms = self._confirmed_ms(status.node) if kind in (DEAD, UNREACHABLE) else None
         # The first milestone is at the start of the absence. A later one is when Swim or the daemon noticed the change.
-        if absence.milestone_by_kind:
-            noticed_ms = min(confirmations_ms, default=status.changed_ms)
-            at_ms = max(noticed_ms, absence.since_ms)
-        else:
+        if not milestones:
             at_ms = away_ms
-        is_refusing = absence.kind == DEAD and not confirmations_ms and members[absence.node].is_seen_from_outside
-        return self._milestone(REFUSING if is_refusing else absence.kind, at_ms)
+        elif confirmed_ms is None:
+            at_ms = max(status.changed_ms, absence.since_ms)
+        else:
+            at_ms = max(confirmed_ms, absence.since_ms)
+        is_refusing = kind == DEAD and confirmed_ms is None and self._cluster.members[status.node].is_seen_from_outside
+        milestones[kind] = self._milestone(REFUSING if is_refusing else kind, at_ms)
+
+    def _confirmed_ms(self, node: int) -> int | None:
+        """Return when Swim first confirmed that a node has failed; ``None`` if no report says so."""
+        reports = self._cluster.members.reports.about(node).values()
+        return min((report.since_ms for report in reports if report.state == CONFIRMED), default=None)
 
     def _end_of(self, absence: Absence, status: NodeStatus) -> str:
         """Return the way in which an absence ends with this status."""
@@ -185,7 +195,7 @@ class Absences:
             former = members.former.get(status.node)
             return REMOVED if former and former.by_operator else EXPIRED
         if status.stream != TALKING:
-            return BACK if status.state == "alive" else UNKNOWN_END
+            return BACK if status.state == ALIVE else UNKNOWN_END
         is_same_process = absence.incarnation in (None, members.incarnation(status.node))
         return BACK if is_same_process else NEW_PROCESS
 
@@ -243,7 +253,7 @@ def _kind_of(status: NodeStatus) -> str | None:
         return status.verdict
     if status.stream == CLOSED:
         return CLOSED
-    if status.state == "suspect":
+    if status.state == SUSPECT:
         return SUSPECTED
     # A node has a name if it has published, or if a watched node lists it. Of any other node, no data is expected.
     is_data_expected = status.name is not None

@@ -13,13 +13,13 @@ from vizd.eventlog.marks import INTERRUPTED
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.node_evidence import Member
 from vizd.verdicts.reports import Reports
-from vizd.verdicts.status import TALKING, UP, Statuses
+from vizd.verdicts.status import SUSPECT, TALKING, UP, Statuses
 
 __all__ = ["AbsentNodes"]
 
 _SWIM_NOTICES_MS = 10_000
 """Swim suspects a node that has failed within this time. In the recordings, it took up to 6 s."""
-_REPORTED_STATES = ("suspect", "dead", "left")
+_REPORTED_STATES = (SUSPECT, "dead", "left")
 """The states in which there already is evidence against a node."""
 
 

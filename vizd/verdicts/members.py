@@ -16,7 +16,7 @@ from vizd.verdicts.labels import Labels
 from vizd.verdicts.node_evidence import FormerMember, Member
 from vizd.verdicts.node_verdict import NodeJudge
 from vizd.verdicts.reports import Reachability, Reports, find_reachability
-from vizd.verdicts.status import DEAD, LEFT, TALKING, UP, NodeStatus, Statuses
+from vizd.verdicts.status import ALIVE, DEAD, LEFT, SUSPECT, TALKING, UP, NodeStatus, Statuses
 
 __all__ = ["GONE", "SEEN", "SILENCE_MS", "UNSEEN", "VOUCHED", "Members"]
 
@@ -314,8 +314,8 @@ def _liveness_of(status: NodeStatus) -> str:
     if status.verdict in (DEAD, LEFT):
         return GONE
     # A process that ends closes its stream. If it is also suspected, its shards need not wait for the confirmation.
-    if status.stream == CLOSED and status.state == "suspect":
+    if status.stream == CLOSED and status.state == SUSPECT:
         return GONE
-    if status.state == "alive":
+    if status.state == ALIVE:
         return VOUCHED
     return UNSEEN

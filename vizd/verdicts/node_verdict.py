@@ -16,12 +16,14 @@ from vizd.verdicts.node_evidence import Member
 from vizd.verdicts.partitions import find_isolated
 from vizd.verdicts.reports import CONFIRMED, Reports
 from vizd.verdicts.status import (
+    ALIVE,
     DEAD,
     ENDED,
     LEFT,
     NEVER_OPENED,
     NOT_REPORTING,
     PARTITIONED,
+    SUSPECT,
     TALKING,
     UNREACHABLE,
     UP,
@@ -31,7 +33,7 @@ from vizd.verdicts.status import (
 
 __all__ = ["NodeJudge"]
 
-_STATE_BY_VERDICT = {PARTITIONED: "suspect", UNREACHABLE: "dead", DEAD: "dead", LEFT: "left"}
+_STATE_BY_VERDICT = {PARTITIONED: SUSPECT, UNREACHABLE: "dead", DEAD: "dead", LEFT: "left"}
 """``NodeStatus.state``, for the verdicts that determine it."""
 
 
@@ -116,7 +118,7 @@ class NodeJudge:
         )
 
     def _reported_states(self, node: int) -> set[str]:
-        """Return ``SUSPECTED``, ``CONFIRMED``, both or none, from the reports about a node that count."""
+        """Return ``SUSPECT``, ``CONFIRMED``, both or none, from the reports about a node that count."""
         states = set()
         for report in self._reports.about(node).values():
             reporter = self._members.get(report.reporter)
@@ -157,13 +159,13 @@ class NodeJudge:
 def _state(verdict: str, member: Member, reported: set[str]) -> str:
     """Return the ``NodeStatus.state`` for a verdict. ``reported`` has the states of the reports that count."""
     if verdict == UP:
-        return "alive" if member.is_alive else "connected"
+        return ALIVE if member.is_alive else "connected"
     if verdict in _STATE_BY_VERDICT:
         return _STATE_BY_VERDICT[verdict]
     # Only the verdict ``not-reporting`` is left, so any report is a suspicion.
     if reported:
-        return "suspect"
+        return SUSPECT
     # A node that has never published is known only through Swim.
     if member.stream == NEVER_OPENED and member.is_alive:
-        return "alive"
+        return ALIVE
     return "disconnected"

@@ -14,11 +14,10 @@ from typing import Any, NamedTuple
 from vizd.verdicts.partitions import Sides, find_sides
 from vizd.verdicts.status import LEFT, TALKING, NodeStatus
 
-__all__ = ["CONFIRMED", "SUSPECTED", "EndedReport", "Reachability", "Report", "Reports", "find_reachability"]
+__all__ = ["CONFIRMED", "EndedReport", "Reachability", "Report", "Reports", "find_reachability"]
 
-# The states of a report. They equal the states of a node that such a report can cause.
-SUSPECTED = "suspect"
 CONFIRMED = "dead"
+"""A report is in this state, or in ``SUSPECT``. Both equal the states of a node that such a report can cause."""
 
 
 class Report(NamedTuple):
@@ -26,7 +25,7 @@ class Report(NamedTuple):
 
     :ivar reporter: the publisher of the Swim event.
     :ivar node: the node that the event is about.
-    :ivar state: ``SUSPECTED`` or ``CONFIRMED``.
+    :ivar state: ``SUSPECT`` or ``CONFIRMED``.
     :ivar since_ms: when the event happened, by the clock of the log.
     """
 

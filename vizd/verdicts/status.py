@@ -15,6 +15,7 @@ from vizd.eventlog.marks import CLOSED, FORGOTTEN, INTERRUPTED, SILENT
 from vizd.messages.fields import U32, Format, Ms
 
 __all__ = [
+    "ALIVE",
     "DEAD",
     "ENDED",
     "FORGOTTEN",
@@ -27,6 +28,7 @@ __all__ = [
     "SHARD_STATES",
     "STOPPED_REASONS",
     "STREAMS",
+    "SUSPECT",
     "TALKING",
     "UNOPENED_REASONS",
     "UNREACHABLE",
@@ -61,7 +63,9 @@ NEVER_OPENED = "none"
 """The node is known only from other nodes."""
 STREAMS = (TALKING, CLOSED, SILENT, INTERRUPTED, ENDED, NEVER_OPENED)
 
-NODE_STATES = ("alive", "connected", "disconnected", "suspect", "dead", "left", FORGOTTEN)
+ALIVE = "alive"
+SUSPECT = "suspect"
+NODE_STATES = (ALIVE, "connected", "disconnected", SUSPECT, "dead", "left", FORGOTTEN)
 """``forgotten`` is the last status of a node, or of a shard, that is not a part of the cluster any more."""
 SHARD_STATES = ("led", "none", "unknown", FORGOTTEN)
 """``none``: there is evidence that no node leads the shard. ``unknown``: no leader is known, but there may be one."""

@@ -13,8 +13,8 @@ from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.event_time import event_time_ms
 from vizd.verdicts.members import Members
 from vizd.verdicts.node_evidence import Member
-from vizd.verdicts.reports import CONFIRMED, SUSPECTED, Report
-from vizd.verdicts.status import NEVER_OPENED, TALKING
+from vizd.verdicts.reports import CONFIRMED, Report
+from vizd.verdicts.status import NEVER_OPENED, SUSPECT, TALKING
 
 __all__ = ["SwimEvents"]
 
@@ -55,7 +55,7 @@ class SwimEvents:
             if member.left_ms is None:
                 member.left_ms = at_ms
         elif reporter != node:
-            state = CONFIRMED if event.kind == "Confirm" else SUSPECTED
+            state = CONFIRMED if event.kind == "Confirm" else SUSPECT
             self._process_report(member, Report(reporter=reporter, node=node, state=state, since_ms=at_ms))
 
         # Without a stream, only Swim shows whether the node is away.
@@ -110,7 +110,7 @@ class SwimEvents:
         if member.stream in (TALKING, NEVER_OPENED):
             member.left_ms = None
             # A node refutes all suspicions at once, so those of other reporters end, too.
-            suspicions = [report for report in reports.values() if report.state == SUSPECTED]
+            suspicions = [report for report in reports.values() if report.state == SUSPECT]
             ended.update(report for report in suspicions if report.since_ms <= at_ms)
         self._members.reports.end(ended, at_ms)
 

@@ -8,7 +8,10 @@ const HEIGHT = 16;
 const MARGIN = 2;
 const LINE_WIDTH = 1.3;
 
-/** Paint `values` on a scale from 0 to the highest one; in amber if `isOver` a limit. Fewer than two hide `canvas`. */
+/**
+ * Paint `values` on a scale from 0 to the highest one. If there are fewer than two, `canvas` is hidden.
+ * @param isOver the values are over a limit, and are painted in amber
+ */
 export function paintSpark(canvas, width, values, isOver = false) {
   setHidden(canvas, values.length < 2);
   if (values.length < 2) return;
