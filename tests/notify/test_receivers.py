@@ -11,13 +11,14 @@ from logging.handlers import BufferingHandler
 from pathlib import Path
 from unittest import mock
 
+import requests
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.certificates import Authority
 from tests.support.processes import preloaded
 from tests.support.processes.daemon import TIMEOUT_S, environment
 from tests.support.web.webhook import SECRET, Webhook
-from vizd.notify.attempt import Attempt
+from vizd.notify.attempt import Attempt, observe_attempt, watch_libraries
 from vizd.notify.message import Message
 from vizd.notify.receivers import read_receivers
 
@@ -134,6 +135,19 @@ class ReceiverTests(SynchronousTestCase):
             error = self.attempt(proxy.url + query).error
             expected_error = None if is_sent else REDIRECTED
             self.assertEqual(error, expected_error)
+
+    def test_a_step_of_a_redirect_is_not_named_as_the_reason_of_a_failure(self) -> None:
+        first, second, target = self.webhook(307), self.webhook(307), self.webhook()
+        first.headers["Location"] = f"http://127.0.0.1:{second.port}/"
+        second.headers["Location"] = f"http://127.0.0.1:{target.port}/"
+
+        def reject_the_answer(_note_accepted: object) -> bool:
+            requests.post(f"http://127.0.0.1:{first.port}/", json={}, timeout=TIMEOUT_S)
+            return False
+
+        watch_libraries()
+        attempt = observe_attempt(reject_the_answer, trusts_redirects=True)
+        self.assertEqual((len(target.posts), attempt.error), (1, "it did not accept the message"))
 
     def test_retry_after_is_read_as_seconds_or_as_a_date(self) -> None:
         webhook = self.webhook(429)

@@ -145,15 +145,19 @@ def _send_observed(self: requests.Session, request: requests.PreparedRequest, **
 
     :raises _LostInRedirect: a redirect has lost the message. Apprise takes this for an error of the connection.
     """
-    response = _send_request(self, request, **options)
     attempt = getattr(_current, "attempt", None)
     if attempt is None:
-        return response
+        return _send_request(self, request, **options)
+    earlier_error = attempt.error
+    response = _send_request(self, request, **options)
     if response.status_code >= HTTPStatus.MULTIPLE_CHOICES:
         attempt.error = f"it answered with HTTP status {response.status_code}"
         attempt.retry_after_s = _retry_after_s(response)
-    elif response.history and not _current.trusts_redirects and _is_lost_in_redirect(request, response):
-        raise _LostInRedirect
+    elif response.history:
+        # ``requests`` has sent each further step of the redirect through this function. Their statuses are no errors.
+        attempt.error = earlier_error
+        if not _current.trusts_redirects and _is_lost_in_redirect(request, response):
+            raise _LostInRedirect
     return response
 
 
