@@ -1,8 +1,9 @@
-"""Asks a daemon about its nodes, so that a tool does not publish as one that is connected.
+"""Asks a daemon about its nodes, for programs that publish in the name of a node.
 
 If a program publishes as a node that is connected, the daemon treats it as a newer process of this node. It ends the
 stream of the running node, and refuses that node until it is restarted. The simulator and ``vizctl replay`` therefore
-check first. ``request_connected_nodes`` lists all connected nodes, and ``request_node`` describes a single one.
+check first with ``request_connected_nodes``. A watcher asks with ``request_node``, from its event loop, whether a node
+publishes by itself.
 """
 
 from collections.abc import Callable, Collection, Mapping
@@ -34,7 +35,7 @@ __all__ = ["FORCE_ADVICE", "ListingNotOffered", "conflict_message", "request_con
 LIST_METHOD = f"{SERVICE}/ListConnectedNodes"
 DESCRIBE_METHOD = f"{SERVICE}/DescribeNode"
 FORCE_ADVICE = ": use another daemon, or --force"
-"""The ``advice`` of a ``conflict_message``, for a tool that refuses to publish."""
+"""The end of a ``conflict_message`` for a tool that refuses to publish. Version 0.1.0 has made it the default."""
 MAX_NAMES = 5
 """An error message names this many nodes, and counts the others."""
 _NOT_OFFERED = (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.PERMISSION_DENIED)
@@ -111,7 +112,7 @@ def conflict_message(
 
     :param connected: the result of ``request_connected_nodes`` for ``target``.
     :param nodes: the numbers under which a tool wants to publish.
-    :param advice: is appended to the message.
+    :param advice: is appended to the message as it is, so it starts with its own punctuation.
     """
     conflicts = [f"{_printable(connected[node])} ({node})" for node in sorted(nodes) if node in connected]
     if not conflicts:

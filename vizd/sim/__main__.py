@@ -106,9 +106,10 @@ def main(
         return _fail(name, _no_daemon_text(options.grpc, [str(error)]))
 
     cluster = _create_cluster(options)
-    conflict = conflict_message(options.grpc, connected, cluster.names, advice="")
+    advice = FORCE_ADVICE if refuses_connected else ""
+    conflict = conflict_message(options.grpc, connected, cluster.names, advice)
     if conflict and refuses_connected:
-        return _fail(name, conflict + FORCE_ADVICE)
+        return _fail(name, conflict)
     if conflict:
         _log.warning("warning: %s", conflict)
 

@@ -1,7 +1,8 @@
 """Tells the errors of a damaged database from those of its environment, such as a full disk.
 
 An error of the environment must not cause a repair, which drops the rows that it can't read, and invalidates all
-positions. At the start, any other error causes one. A running daemon requests one only if ``is_damage`` is true.
+positions. At the start, any other error causes a repair. A running daemon requests a repair only if ``is_damage`` is
+true.
 """
 
 import sqlite3
