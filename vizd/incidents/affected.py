@@ -10,7 +10,7 @@ from vizd.incidents.problem import Problem, nodes_of, shards_of
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.members import SILENCE_MS
 from vizd.verdicts.phrases import shard_count
-from vizd.verdicts.status import STOPPED_REASONS, Statuses
+from vizd.verdicts.status import STOPPED_REASONS, Statuses, WritesReason
 
 __all__ = ["AT_RISK", "STOPPED", "AffectedShards", "risk_clause", "stake_of"]
 
@@ -19,7 +19,7 @@ _NO_STAKE = 0
 AT_RISK = 1
 STOPPED = 2
 
-_UNSEEN_REASONS = ("leader-unseen", "majority-unseen")
+_UNSEEN_REASONS: tuple[WritesReason, ...] = ("leader-unseen", "majority-unseen")
 
 
 def stake_of(stopped_count: int, at_risk_count: int) -> int:
@@ -60,7 +60,7 @@ class AffectedShards:
 
     def __init__(self, cluster: Cluster, shards: Iterable[int]) -> None:
         self._cluster = cluster
-        self.alike: dict[tuple[str, tuple[int, ...]], list[int]] = {}
+        self.alike: dict[tuple[WritesReason, tuple[int, ...]], list[int]] = {}
         self.at_risk: list[int] = []
         for shard in sorted(shards):
             status = cluster.statuses.shards.get(shard)
@@ -81,7 +81,7 @@ class AffectedShards:
         nodes.update(absence.node for absence in absences)
         return cls(cluster, shards_of(lasting) | cluster.shards.affected_by(nodes))
 
-    def with_reason(self, *reasons: str) -> list[int]:
+    def with_reason(self, *reasons: WritesReason) -> list[int]:
         """Return those that have one of these values of ``writes_reason``, and are not at risk."""
         return [shard for (reason, _), shards in self.alike.items() if reason in reasons for shard in shards]
 

@@ -14,7 +14,7 @@ from vizd.incidents.problem import Problem
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.partitions import Sides
 from vizd.verdicts.phrases import MAX_LISTED, shard_count, shards_text
-from vizd.verdicts.status import UNREACHABLE
+from vizd.verdicts.status import UNREACHABLE, WritesReason
 
 __all__ = ["MAX_NUMBERS", "effects_of"]
 
@@ -52,7 +52,7 @@ class _ReplicaCount(NamedTuple):
     :ivar size: the number of all replicas.
     """
 
-    reason: str
+    reason: WritesReason
     remaining: int
     size: int
 

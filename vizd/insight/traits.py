@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass
 
+from vizd.verdicts.status import WritesReason
+
 __all__ = ["Traits"]
 
 
@@ -35,7 +37,7 @@ class Traits:
     is_sign_of_partition: bool = False
     explains_absence: bool = False
     is_outage: bool = False
-    writes_reason: str | None = None
+    writes_reason: WritesReason | None = None
     explains_shards: bool = False
     shows_outage: bool = False
     stops_node: bool = False

@@ -13,7 +13,7 @@ from vizd.verdicts.quorum import Quorum
 from vizd.verdicts.shard_evidence import Shard
 from vizd.verdicts.shard_recovery import MAX_RECOVERY_MS
 from vizd.verdicts.shard_writes import WRITING_CHECK_MS, writing_replicas
-from vizd.verdicts.status import UNOPENED_REASONS, WRITES_REASONS, ShardStatus
+from vizd.verdicts.status import UNOPENED_REASONS, WRITES_REASONS, ShardStatus, WritesReason
 
 __all__ = ["RiskJudge"]
 
@@ -35,7 +35,7 @@ class RiskJudge:
         self._client_writes = client_writes
         self._disks = disks
 
-    def judge_risk(self, shard: Shard, quorum: Quorum, leader: int | None, reason: str) -> bool:
+    def judge_risk(self, shard: Shard, quorum: Quorum, leader: int | None, reason: WritesReason) -> bool:
         """Return whether a shard is at risk. If time alone can change the answer, also call ``shard.judge_again``.
 
         :param leader: its known leader, if it has one.

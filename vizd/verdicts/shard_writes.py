@@ -15,7 +15,7 @@ from vizd.verdicts.quorum import Quorum
 from vizd.verdicts.shard_evidence import Shard
 from vizd.verdicts.shard_leader import LeaderState
 from vizd.verdicts.shard_recovery import RecoveryJudge
-from vizd.verdicts.status import LEFT, ShardStatus, Statuses
+from vizd.verdicts.status import LEFT, ShardStatus, Statuses, WritesReason
 from vizd.verdicts.write_failures import NOT_LEADER
 
 __all__ = ["WRITING_CHECK_MS", "Writes", "WritesJudge", "majority_lost_ms", "writing_replicas"]
@@ -42,7 +42,7 @@ _VOTE_DELAY_MS = 2_000
 class Writes(NamedTuple):
     """A verdict about the writes of a shard: its ``ShardStatus.writes_reason`` and ``ShardStatus.writes_detail``."""
 
-    reason: str
+    reason: WritesReason
     detail: str = ""
 
 
@@ -111,7 +111,7 @@ class WritesJudge:
                 return self._verdict("recovering", "it has a leader again, but its replicas may still be catching up")
         return writes
 
-    def _verdict(self, reason: str, template: str, nodes: tuple[int, ...] = ()) -> Writes:
+    def _verdict(self, reason: WritesReason, template: str, nodes: tuple[int, ...] = ()) -> Writes:
         """Return a reason with its sentence. All shards with the same sentence share one string.
 
         :param template: ``{node}`` stands for ``nodes``, and ``[is|are]`` has the forms for one and for several.
@@ -218,7 +218,7 @@ class WritesJudge:
         if quorum.may_have_unseen_leader:
             return self._verdict("leader-unseen", "a node that sends no data may lead it")
         if state == "unknown":
-            writes = self._without_need_of_election(shard, quorum)
+            writes = self._needing_no_election(shard, quorum)
             if writes is not None:
                 return writes
 
@@ -233,7 +233,7 @@ class WritesJudge:
             return self._verdict("no-leader", "it has never elected a leader")
         return self._verdict("no-leader", "it has no leader")
 
-    def _without_need_of_election(self, shard: Shard, quorum: Quorum) -> Writes | None:
+    def _needing_no_election(self, shard: Shard, quorum: Quorum) -> Writes | None:
         """Return the verdict if no report of an election is to be expected; ``None`` if one is."""
         opened = [
             replica

@@ -7,7 +7,7 @@ Findings, incidents, ``/api/state``, ``/api/cluster``, metrics, the page and ``v
 from collections import Counter, deque
 from collections.abc import Iterable
 from itertools import chain, islice
-from typing import Annotated, Any, ClassVar
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal
 
 import msgspec
 
@@ -41,6 +41,7 @@ __all__ = [
     "ShardStatus",
     "Statuses",
     "SubjectStatus",
+    "WritesReason",
     "is_new_election",
     "status_fields",
 ]
@@ -74,7 +75,30 @@ SHARD_REASONS = ("elected", "returned", "stepped-down", "dead", "left", "restart
 means that no election was reported. The other values say what has happened to the last leader."""
 WRITES = ("yes", "no", "unknown")
 """The answers to whether a shard takes writes."""
-WRITES_REASONS = {
+
+# With this type, mypy finds a misspelt reason in a comparison. When a status is decoded, any text has to be accepted: a
+# newer daemon may have stored it.
+if TYPE_CHECKING:
+    WritesReason = Literal[
+        "majority",
+        "no-majority",
+        "no-leader",
+        "left",
+        "electing",
+        "leader-unseen",
+        "majority-unseen",
+        "stalled",
+        "failing",
+        "quiet",
+        "recovering",
+        "unreported",
+        "partly-open",
+        "not-open",
+    ]
+else:
+    WritesReason = str
+
+WRITES_REASONS: dict[WritesReason, str] = {
     "majority": "yes",
     "no-majority": "no",
     "no-leader": "no",
@@ -91,11 +115,11 @@ WRITES_REASONS = {
     "not-open": "unknown",
 }
 """Each ``writes_reason`` of a shard, with the value of ``writes`` that follows from it."""
-STOPPED_REASONS = ("no-majority", "no-leader")
+STOPPED_REASONS: tuple[WritesReason, ...] = ("no-majority", "no-leader")
 """The reasons of shards that take no writes, except those whose nodes have all left in order."""
-UNOPENED_REASONS = ("not-open", "partly-open")
+UNOPENED_REASONS: tuple[WritesReason, ...] = ("not-open", "partly-open")
 """The reasons of shards that too few nodes have open for an election. NoriKV opens a shard at its first request."""
-UNUSED_REASONS = (*UNOPENED_REASONS, "left")
+UNUSED_REASONS: tuple[WritesReason, ...] = (*UNOPENED_REASONS, "left")
 """The reasons of shards that no client uses."""
 
 
@@ -132,7 +156,7 @@ class ShardStatus(msgspec.Struct, frozen=True, array_like=True, tag="shard"):
     term: Annotated[int | None, Format.U64, "that of the newest election or StepDown; null if it is not known"] = None
     candidates: Annotated[int, "nodes that requested or granted votes since the last leader, up to a limit"] = 0
     writes: Annotated[str, WRITES, "whether the shard takes writes"] = "unknown"
-    writes_reason: Annotated[str, tuple(WRITES_REASONS)] = "unreported"
+    writes_reason: Annotated[WritesReason, tuple(WRITES_REASONS)] = "unreported"
     writes_detail: Annotated[str, "the reason as a sentence; empty if the shard takes writes"] = ""
     replicas: Annotated[tuple[U32, ...], "the nodes that report its storage or have it open, in order"] = ()
     changed_ms: Annotated[Ms, "when the daemon came to this status"] = 0
