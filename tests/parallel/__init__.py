@@ -29,8 +29,8 @@ from twisted.trial.runner import TestLoader, TrialRunner
 from tests.support.paths import ROOT
 from tests.support.programs import MissingProgramError
 
-PROCESSES_PER_CORE = 3
-"""More than one, because tests also wait for processes, sockets and browsers."""
+PROCESSES_PER_CORE = 2
+"""More than one, because tests also wait for processes, sockets and browsers. With more, each needs more CPU time."""
 SLOW_GROUPS = (
     ("tests.system.test_night",),
     ("tests.page.test_live", "tests.page.test_past", "tests.page.test_history", "tests.page.test_token"),
