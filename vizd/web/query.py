@@ -183,7 +183,9 @@ class Query:
 
         :raises InvalidParameter: one of them is invalid.
         """
-        types, nodes, shards = self[_TYPES], self[NODES], self[SHARDS]
+        types = self[_TYPES]
+        nodes = self[NODES]
+        shards = self[SHARDS]
         try:
             return Filter.of(types, nodes, shards)
         except ValueError as why:
