@@ -2,7 +2,6 @@
 
 import asyncio
 import socket
-import threading
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
@@ -13,6 +12,7 @@ from tests.support.certificates import Authority
 from tests.support.events.protobuf import fsyncs
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.tcp_proxy import Proxy
+from tests.support.web.scripted_daemon import serve_once
 from vizd.client import api as api_module
 from vizd.client import http_client
 from vizd.client.api import Api
@@ -44,22 +44,6 @@ class ApiTests(TestCase):
             self.ask(port, question, **options)
         self.assertNotIn("\n", str(refused.exception))
         return refused.exception
-
-    def serve_once(self, answer: bytes) -> int:
-        """Return a port that sends ``answer`` to the first client and closes the connection."""
-        listening = socket.create_server(("127.0.0.1", 0))
-        self.addCleanup(listening.close)
-
-        def serve() -> None:
-            connection, _ = listening.accept()
-            with connection:
-                connection.recv(1 << 16)
-                connection.sendall(answer)
-
-        thread = threading.Thread(target=serve)
-        thread.start()
-        self.addCleanup(thread.join)
-        return int(listening.getsockname()[1])
 
     def test_each_endpoint_has_a_method(self) -> None:
         daemon = self.daemon()
@@ -146,16 +130,16 @@ class ApiTests(TestCase):
         refused = self.error_of(1, lambda api: api.stats())
         self.assertEqual(str(refused), "no daemon at http://127.0.0.1:1: Connection refused")
         page = b"HTTP/1.1 200 OK\r\nContent-Length: 13\r\n\r\n<html></html>"
-        self.assertRegex(str(self.error_of(self.serve_once(page), lambda api: api.stats())), "the answer is not JSON")
+        self.assertRegex(str(self.error_of(serve_once(self, page), lambda api: api.stats())), "the answer is not JSON")
         absent = b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"
-        self.assertRegex(str(self.error_of(self.serve_once(absent), lambda api: api.stats())), "is this norikv-vizd")
-        self.assertRegex(str(self.error_of(self.serve_once(b"SSH-2.0\r\n"), lambda api: api.stats())), "/api/stats")
+        self.assertRegex(str(self.error_of(serve_once(self, absent), lambda api: api.stats())), "is this norikv-vizd")
+        self.assertRegex(str(self.error_of(serve_once(self, b"SSH-2.0\r\n"), lambda api: api.stats())), "/api/stats")
         listing = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n[]"
-        self.assertRegex(str(self.error_of(self.serve_once(listing), lambda api: api.stats())), "not a JSON object")
+        self.assertRegex(str(self.error_of(serve_once(self, listing), lambda api: api.stats())), "not a JSON object")
 
     def serve_body(self, body: bytes, status: int = 200, missing_bytes: int = 0) -> int:
         length = len(body) + missing_bytes
-        return self.serve_once(b"HTTP/1.1 %d \r\nContent-Length: %d\r\n\r\n%s" % (status, length, body))
+        return serve_once(self, b"HTTP/1.1 %d \r\nContent-Length: %d\r\n\r\n%s" % (status, length, body))
 
     def test_an_answer_that_ends_early_may_be_requested_again(self) -> None:
         for body in (b'{"events":[]}\n', b'{"events":[]}\n{"total_ev'):
@@ -183,7 +167,7 @@ class ApiTests(TestCase):
 
     def test_an_older_daemon_without_incidents_is_reported(self) -> None:
         body = b'{"error":{"code":"not_found","message":"there is no /api/incidents: see /, /health"}}'
-        port = self.serve_once(b"HTTP/1.1 404 Not Found\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+        port = serve_once(self, b"HTTP/1.1 404 Not Found\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
         older = self.error_of(port, lambda api: api.incidents())
         self.assertEqual(
             (str(older), older.status),
@@ -192,7 +176,7 @@ class ApiTests(TestCase):
 
     def test_an_older_daemon_without_availability_is_also_reported_for_csv(self) -> None:
         body = b'{"error":{"code":"not_found","message":"there is no /api/availability: see /, /health"}}'
-        port = self.serve_once(b"HTTP/1.1 404 Not Found\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+        port = serve_once(self, b"HTTP/1.1 404 Not Found\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
         older = self.error_of(port, lambda api: api.availability_csv())
         self.assertIn("an older version without /api/availability", str(older))
 

@@ -25,7 +25,7 @@ from tests.support.host_names import install_hosts
 from tests.support.processes.daemon import Daemon
 from tests.support.stepped_loop import SteppedLoop, run_stepped
 from tests.support.tcp_proxy import Proxy
-from tests.support.web.scripted_daemon import ScriptedDaemon, closing
+from tests.support.web.scripted_daemon import ScriptedDaemon, closing, serve_once
 from vizd.client.errors import DaemonError
 from vizd.client.follower import ConnectionEnded, Follower
 from vizd.client.messages import Batch, Connected, Disconnected, Gap, HistoryEnd, Message, Pong
@@ -61,22 +61,6 @@ class Cases:
         proxy = Proxy(port)
         self.addCleanup(proxy.close)  # type: ignore[attr-defined]
         return proxy
-
-    def serve_once(self, answer: bytes) -> str:
-        """Return the URL of a server that sends ``answer`` to the first client and closes the connection."""
-        listening = socket.create_server(("127.0.0.1", 0))
-        self.addCleanup(listening.close)  # type: ignore[attr-defined]
-
-        def serve() -> None:
-            connection, _ = listening.accept()
-            with connection:
-                connection.recv(1 << 16)
-                connection.sendall(answer)
-
-        thread = threading.Thread(target=serve)
-        thread.start()
-        self.addCleanup(thread.join)  # type: ignore[attr-defined]
-        return f"http://127.0.0.1:{listening.getsockname()[1]}"
 
     async def until(self, stream: Any, is_it: Callable[[Message], bool]) -> Message:
         """Return the next message for which ``is_it`` is true."""
@@ -299,14 +283,16 @@ class Cases:
 
     def test_a_connection_that_is_closed_before_the_answer_is_retried(self) -> Any:
         async def talk() -> None:
-            async with self.make(self.serve_once(b""), wait=True) as stream:
+            port = serve_once(self, b"")
+            async with self.make(f"http://127.0.0.1:{port}", wait=True) as stream:
                 self.assertIsInstance(await anext(aiter(stream)), Disconnected)
 
         return self.run_with(talk())
 
     def test_an_answer_that_is_not_http_is_not_retried(self) -> Any:
         async def talk() -> None:
-            async with self.make(self.serve_once(b"SSH-2.0-OpenSSH\r\n"), wait=True) as stream:
+            port = serve_once(self, b"SSH-2.0-OpenSSH\r\n")
+            async with self.make(f"http://127.0.0.1:{port}", wait=True) as stream:
                 with self.assertRaisesRegex(DaemonError, "is not a WebSocket endpoint"):
                     await anext(aiter(stream))
 
@@ -314,11 +300,11 @@ class Cases:
 
     def test_a_redirect_to_a_login_page_is_reported_as_a_refusal(self) -> Any:
         login = ScriptedDaemon(self).url.encode()
-        url = self.serve_once(b"HTTP/1.1 302 Found\r\nLocation: %s/login\r\nContent-Length: 0\r\n\r\n" % login)
+        port = serve_once(self, b"HTTP/1.1 302 Found\r\nLocation: %s/login\r\nContent-Length: 0\r\n\r\n" % login)
 
         async def talk() -> None:
             with self.assertRaisesRegex(DaemonError, "refused the request with status 302"):
-                await self.make(url).__aenter__()
+                await self.make(f"http://127.0.0.1:{port}").__aenter__()
 
         return self.run_with(talk())
 

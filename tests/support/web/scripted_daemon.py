@@ -1,6 +1,7 @@
 """A server with the answers that a test gives it, for cases that a real daemon has only by chance or after a fault."""
 
 import json
+import socket
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -66,3 +67,20 @@ class ScriptedDaemon:
 def closing(code: int, reason: str = "") -> Step:
     """Return the step that closes the connection."""
     return lambda connection: connection.close(code, reason)
+
+
+def serve_once(case: Any, answer: bytes) -> int:
+    """Return a port that sends ``answer``, which need not be HTTP, to the first client and closes the connection."""
+    listening = socket.create_server(("127.0.0.1", 0))
+    case.addCleanup(listening.close)
+
+    def serve() -> None:
+        connection, _ = listening.accept()
+        with connection:
+            connection.recv(1 << 16)
+            connection.sendall(answer)
+
+    thread = threading.Thread(target=serve)
+    thread.start()
+    case.addCleanup(thread.join)
+    return int(listening.getsockname()[1])
