@@ -17,7 +17,7 @@ from vizd.web.http_channel import MAX_PARAMETERS, set_common_headers
 from vizd.web.query import InvalidParameter
 from vizd.web.request_headers import header, headers
 
-__all__ = ["Endpoint", "internal_error", "peer_address", "send_body", "send_json"]
+__all__ = ["Endpoint", "internal_error", "peer_address", "send_body", "send_json", "uses_tls"]
 
 _METHODS = b"GET, HEAD, OPTIONS"
 TOKEN_HEADER = "vizd-token"  # noqa: S105 -- a name, no token
@@ -57,6 +57,13 @@ def peer_address(request: Request) -> str:
     """Return the IP address that ``request`` comes from: that of its client, or of the nearest proxy."""
     # The address of a Unix socket has no host.
     return str(getattr(request.getClientAddress(), "host", ""))
+
+
+def uses_tls(request: Request, client: Client) -> bool:
+    """Return whether the client has connected with TLS. A proxy may have terminated it."""
+    if client.scheme is None:
+        return bool(request.isSecure())
+    return client.scheme == "https"
 
 
 def _is_password(authorization: str) -> bool:

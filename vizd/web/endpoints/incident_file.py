@@ -19,6 +19,7 @@ from vizd.schema.schema import STRING, string_enum
 from vizd.stream.history import end_of_range
 from vizd.web.admission import Refused
 from vizd.web.api_endpoint import PacedEndpoint
+from vizd.web.base_endpoint import uses_tls
 from vizd.web.endpoints.archive import select_part
 from vizd.web.endpoints.incidents import ID, find_incident
 from vizd.web.file_export import NoWindows, write_file
@@ -84,9 +85,8 @@ class _DownloadEndpoint(PacedEndpoint):
         paced.finish()
 
     def _daemon_url(self, request: Request) -> str:
-        """Return the URL under which the client reaches the daemon. A proxy may have terminated its TLS."""
-        own_scheme = "https" if request.isSecure() else "http"
-        scheme = self.client_of(request).scheme or own_scheme
+        """Return the URL under which the client reaches the daemon."""
+        scheme = "https" if uses_tls(request, self.client_of(request)) else "http"
         host = header(request, "host") or ""
         return f"{scheme}://{host}"
 

@@ -18,6 +18,7 @@ from vizd.stream.live import MAX_LAG_MS
 from vizd.stream.snapshot import StateRequest
 from vizd.web.admission import Refused
 from vizd.web.api_endpoint import ApiEndpoint
+from vizd.web.base_endpoint import uses_tls
 from vizd.web.parts import DaemonParts
 from vizd.web.query import FILTER, Query, flag, invalid_value, number
 from vizd.web.request_headers import header, headers, list_header
@@ -131,12 +132,8 @@ def _read_options(query: Query) -> ConnectionOptions:
 
 
 def _websocket_url(request: Request, client: Client) -> str:
-    """Return the URL under which the client reaches the WebSocket. A proxy may have terminated its TLS."""
-    if client.scheme is None:
-        is_tls = request.isSecure()
-    else:
-        is_tls = client.scheme == "https"
-    scheme = "wss" if is_tls else "ws"
+    """Return the URL under which the client reaches the WebSocket."""
+    scheme = "wss" if uses_tls(request, client) else "ws"
     return f"{scheme}://{header(request, 'host')}/ws/events"
 
 
