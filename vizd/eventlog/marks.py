@@ -82,8 +82,8 @@ class SilenceRequest:
         The mark looks like that of a refused watcher, so all folds but ``Silences`` skip it. So does the last version
         without silences, which can therefore read a log or an incident file with such a mark.
         """
-        nobody = PublisherId(node=0, name="", incarnation=WATCHER)
-        return PublisherMark(nobody, first_seq=1, last_seq=0, refused=True, silence=self)
+        placeholder = PublisherId(node=0, name="", incarnation=WATCHER)
+        return PublisherMark(placeholder, first_seq=1, last_seq=0, refused=True, silence=self)
 
 
 @dataclass(frozen=True, slots=True)

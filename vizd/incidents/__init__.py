@@ -11,8 +11,8 @@
    ``report`` writes it as Markdown.
 3. What to say about the cluster: ``summary`` chooses among the ``topics``, which are all that is wrong now.
 
-``descriptions`` keeps what is said now, and ``version_writer`` stores it. ``store`` and ``versions`` keep what was said
-earlier, and ``answers`` reads the present and the past. ``keyframe`` saves the state for a restart. If that is lost,
+``descriptions`` has the current descriptions, and ``version_writer`` stores them. ``store`` and ``versions`` keep the
+earlier ones, and ``answers`` reads both. ``keyframe`` saves the state for a restart. If that is lost,
 ``rebuild`` makes the incidents from the findings.
 
 Sentences are made from templates such as ``{node} [is|are] back``. ``vizd.verdicts.labels`` fills in the subject, and

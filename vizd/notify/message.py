@@ -57,7 +57,7 @@ class Message(NamedTuple):
     :ivar kind: the type of notification in Apprise. ``success`` means that all is well again.
     :ivar alert: the key of the alert that it belongs to in a pager.
     :ivar closes_alert: a pager resolves that alert.
-    :ivar is_update: it only adds to that alert, and should wake nobody.
+    :ivar is_update: it only adds to that alert, and should not page anyone.
     """
 
     title: str

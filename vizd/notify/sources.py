@@ -75,7 +75,7 @@ class StalenessSource:
     def situation(self) -> Situation:
         incidents = self._folds.incidents
         summary = incidents.newest_summary()
-        # That the daemon stores again says nothing about the cluster. Its nodes may not even be connected.
+        # The daemon can store events again while the cluster is still down, or its nodes are not connected.
         shard_count = summary.shards["total"]
         is_all_well = summary.severity is None and shard_count > 0 and summary.shards["with_writes"] == shard_count
         open_count = sum(level_of(incident.severity) >= self._least_level for incident in incidents.newest_open())
