@@ -54,7 +54,7 @@ ALLOWED_PACKAGES = {
     "watch": ("client", "events", "wire"),
     "incident_file": ("client", "events", "wire", "eventlog", "state", "folds", "legacy.export"),
     "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "notify.message", "notify.receivers",
-            "daemon.loaded_file", "daemon.file_server", "incidents.report", "util.time_units"),
+            "daemon.loaded_file", "daemon.file_server", "incidents.text.report", "util.time_units"),
 }  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has
 the version, are always allowed. ``daemon`` and the modules directly in ``vizd`` may import everything."""
@@ -105,7 +105,7 @@ PURE = (
 )
 FORBIDDEN_IN_PURE = {"asyncio", "datetime", "selectors", "socket", "sqlite3", "subprocess", "threading", "time"}
 """Modules of the standard library. Clocks, threads and sockets are passed to pure packages as arguments."""
-EXCEPTIONS = {"vizd.eventlog.zstd": {"threading"}, "vizd.incidents.report": {"datetime"}}
+EXCEPTIONS = {"vizd.eventlog.zstd": {"threading"}, "vizd.incidents.text.report": {"datetime"}}
 """The first module starts no thread, but several threads use it. The second one only formats times."""
 NOT_LOADED_WITH_PURE = ("autobahn", "grpc", "sqlite3", "twisted", "txaio", "vizd.client", "vizd.ingest", "vizd.web")
 

@@ -25,8 +25,8 @@ from vizd.insight.thresholds import parse_thresholds
 from vizd.state import snapshots as copied_dict
 from vizd.state.stored_publishers import StoredPublishers
 from vizd.state.timeline import keyframe as timeline_keyframe
-from vizd.verdicts.members import Members
-from vizd.verdicts.shard_store import ShardStore
+from vizd.verdicts.nodes.members import Members
+from vizd.verdicts.shards.shard_store import ShardStore
 from vizd.verdicts.status import Statuses
 
 

@@ -5,8 +5,8 @@ from functools import partial
 
 from vizd.eventlog.window import START
 from vizd.events.catalogue import TYPES, Field, Kind
-from vizd.incidents.problem import CAUSES, RULES_BY_NAME, Problem
-from vizd.incidents.sentences import problem_clause
+from vizd.incidents.text.sentences import problem_clause
+from vizd.incidents.tracking.problem import CAUSES, RULES_BY_NAME, Problem
 from vizd.insight.rules import RULES
 from vizd.messages import incidents
 from vizd.monitoring.metric_definitions import METRICS

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.incidents.absences``."""
+"""Tests of ``vizd.incidents.tracking.absences``."""
 
 from tests.support.folds.scripted_cluster import ScriptedTests
 

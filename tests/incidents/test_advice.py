@@ -11,10 +11,10 @@ from tests.support.folds.windows import mark
 from vizd.cli.main import vizctl
 from vizd.eventlog.window import START
 from vizd.events.watchers import STAND_IN
-from vizd.incidents.advice import past_advice, present_advice
 from vizd.incidents.incident import Advice, Incident
-from vizd.incidents.node_advice import LostMajorities
-from vizd.incidents.problem import Problem
+from vizd.incidents.text.advice import past_advice, present_advice
+from vizd.incidents.text.node_advice import LostMajorities
+from vizd.incidents.tracking.problem import Problem
 from vizd.insight.rules import RULES
 
 

@@ -1,7 +1,7 @@
 """An incident is about its worst problem, and keeps its name."""
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
-from vizd.incidents.report import report
+from vizd.incidents.text.report import report
 
 
 def titles(cluster: ScriptedCluster) -> list[tuple[str, str, bool]]:

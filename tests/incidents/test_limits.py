@@ -3,9 +3,9 @@
 import json
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
-from vizd.incidents import record
+from vizd.incidents.history.store import IncidentStore
 from vizd.incidents.incident import Incident
-from vizd.incidents.store import IncidentStore
+from vizd.incidents.tracking import record
 from vizd.insight.thresholds import Thresholds
 
 MAX_BYTES = 64 * 1024

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.incidents.report`` and ``vizd.incidents.observation``."""
+"""Tests of ``vizd.incidents.text.report`` and ``vizd.incidents.tracking.observation``."""
 
 from dataclasses import replace
 
@@ -11,7 +11,7 @@ from tests.support.folds.windows import mark
 from tests.support.sim.recordings import played
 from tests.support.web.served_log import serve_file, serve_log
 from vizd.eventlog.marks import INTERRUPTED
-from vizd.incidents.report import report
+from vizd.incidents.text.report import report
 
 HOSTILE = (
     "@channel",

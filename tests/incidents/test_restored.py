@@ -12,14 +12,16 @@ from tests.support.search import examples, given
 from tests.support.sim.incidents import run
 from vizd.eventlog.window import Window
 from vizd.folds import Folds, Settings
-from vizd.incidents import keyframe, record, versions
-from vizd.incidents.grouping import Groups
-from vizd.incidents.store import IncidentStore
+from vizd.incidents import keyframe
+from vizd.incidents.history import versions
+from vizd.incidents.history.store import IncidentStore
+from vizd.incidents.tracking import record
+from vizd.incidents.tracking.grouping import Groups
 from vizd.insight.cases import Cases
 from vizd.insight.finding import FindingStore
 from vizd.insight.thresholds import parse_thresholds
 from vizd.state import snapshots
-from vizd.verdicts.reports import Reports
+from vizd.verdicts.nodes.reports import Reports
 
 KEPT_MS = 3_600_000
 

@@ -1,8 +1,8 @@
 """The summary of the cluster, now and at earlier instants."""
 
 from tests.support.folds.scripted_cluster import START_MS, ScriptedCluster, ScriptedTests
-from vizd.incidents import versions
-from vizd.incidents.summary import summarize_stored
+from vizd.incidents.history import versions
+from vizd.incidents.text.summary import summarize_stored
 from vizd.insight.thresholds import parse_thresholds
 
 

@@ -17,7 +17,7 @@ from vizd.insight.finding import SEVERITIES, Finding, FindingStore
 from vizd.insight.fold import Insight
 from vizd.insight.rule import Subjects
 from vizd.insight.rules import RULES
-from vizd.verdicts.members import Members
+from vizd.verdicts.nodes.members import Members
 
 
 class AnyStreamTests(SynchronousTestCase):

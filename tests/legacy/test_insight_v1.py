@@ -19,7 +19,7 @@ from vizd.eventlog.window import Position, Window, WindowDraft
 from vizd.folds import Folds, Settings
 from vizd.insight.keyframe import StoredInsight
 from vizd.legacy.insight_v1 import OldHeader, codec, read_insight
-from vizd.verdicts.leaders import RaftEvidence
+from vizd.verdicts.shards.leaders import RaftEvidence
 from vizd.verdicts.status import NodeStatus, ShardStatus
 
 KEYFRAME = Path(__file__).with_name("keyframe-1.msgpack")

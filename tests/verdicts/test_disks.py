@@ -1,4 +1,4 @@
-"""Tests of ``vizd.verdicts.disks``: the verdict ``yes`` needs evidence, and the end of a batch job wakes nobody.
+"""Tests of ``storage.disks``: the verdict ``yes`` needs evidence, and the end of a batch job wakes nobody.
 
 By default, a cluster has three nodes and 12 shards. ``write(20, 1, 2)`` lets nodes 1 and 2 store writes for 20 s.
 """

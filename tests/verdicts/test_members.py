@@ -1,4 +1,4 @@
-"""Tests of ``vizd.verdicts.members``, its sources of evidence and ``node_verdict``: the verdicts about nodes.
+"""Tests of ``vizd.verdicts.nodes.members``, its sources of evidence and ``node_verdict``: the verdicts about nodes.
 
 By default, a cluster has three nodes and 12 shards. ``report("Suspect", [2], [1])`` lets node 1 suspect node 2.
 """
@@ -7,7 +7,7 @@ from tests.support.folds.scripted_cluster import HOUR_MS, ScriptedCluster, Scrip
 from vizd.eventlog.marks import INTERRUPTED
 from vizd.ingest.publish import SILENT_AFTER_S
 from vizd.insight.thresholds import Thresholds
-from vizd.verdicts.members import SILENCE_MS, Members
+from vizd.verdicts.nodes.members import SILENCE_MS, Members
 
 DAY_S = 86_400
 ALL_UP = "All 3 nodes are up, all 12 shards take writes."

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.verdicts.partitions``: the sides of a partition.
+"""Tests of ``vizd.verdicts.nodes.partitions``: the sides of a partition.
 
 A pair such as ``(1, 3)`` is a report: node 1 can't reach node 3.
 """
@@ -7,7 +7,7 @@ from itertools import permutations, product
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.verdicts.partitions import find_isolated, find_sides
+from vizd.verdicts.nodes.partitions import find_isolated, find_sides
 
 NODES = (1, 2, 3, 4, 5)
 

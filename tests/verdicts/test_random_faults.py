@@ -19,7 +19,7 @@ from tests.support.search import SEARCH
 from tests.support.sim.daemon import Simulation
 from tests.support.sim.messages import Messages
 from tests.support.sim.score import SAMPLE_MS, Sample, Score, known_share, long_outages
-from vizd.verdicts.members import GONE, SEEN
+from vizd.verdicts.nodes.members import GONE, SEEN
 
 EXAMPLES = 12
 _TICK_MS = 250

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.verdicts.replicas``: a replica moves while a node is away.
+"""Tests of ``vizd.verdicts.shards.replicas``: a replica moves while a node is away.
 
 The daemon then does not see at once which nodes have the shard. ``write(5, 1, 4)`` lets nodes 1 and 4 store its writes
 for 5 s.

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.verdicts.shard_risk`` and ``absent_nodes``: a shard in doubt is either at risk, or only unseen.
+"""Tests of ``shard_risk`` and ``absent_nodes``: a shard in doubt is either at risk, or only unseen.
 
 By default, a cluster has three nodes and 12 shards. ``write(20, 1, 2)`` lets nodes 1 and 2 store writes for 20 s.
 """

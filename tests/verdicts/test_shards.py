@@ -1,4 +1,4 @@
-"""Tests of ``vizd.verdicts.shards`` and the modules that it uses: the verdict about each shard.
+"""Tests of ``vizd.verdicts.shards.shards`` and the modules that it uses: the verdict about each shard.
 
 By default, a cluster has three nodes and 12 shards. Node 1 leads shard 0, node 2 leads shard 1, and so on in turn.
 """
@@ -6,7 +6,7 @@ By default, a cluster has three nodes and 12 shards. Node 1 leads shard 0, node 
 from tests.support.folds.restored import Keyframes, fold
 from tests.support.folds.scripted_cluster import HOUR_MS, ScriptedCluster, ScriptedTests
 from vizd.insight.thresholds import Thresholds, parse_thresholds
-from vizd.verdicts.shard_store import ShardStore
+from vizd.verdicts.shards.shard_store import ShardStore
 
 
 class ShardTests(ScriptedTests):

@@ -15,22 +15,22 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from vizd.eventlog.window import Window
-from vizd.incidents.absences import Absences, current_links
-from vizd.incidents.answers import Answers, LiveAnswers, RewoundAnswers, ranked
-from vizd.incidents.descriptions import Descriptions
-from vizd.incidents.grouping import Groups
-from vizd.incidents.impact import count_outages
+from vizd.incidents.history.answers import Answers, LiveAnswers, RewoundAnswers, ranked
+from vizd.incidents.history.store import IncidentStore
+from vizd.incidents.history.version_writer import Listener, VersionWriter
 from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.keyframe import IncidentsHeader, StoredIncidents, keyframe_pieces, read_keyframe
-from vizd.incidents.measurements import Measurements
-from vizd.incidents.observation import Observer
-from vizd.incidents.rebuild import rebuild_from_findings
-from vizd.incidents.store import IncidentStore
-from vizd.incidents.topics import HeldTopics
-from vizd.incidents.version_writer import Listener, VersionWriter
+from vizd.incidents.text.descriptions import Descriptions
+from vizd.incidents.text.topics import HeldTopics
+from vizd.incidents.tracking.absences import Absences, current_links
+from vizd.incidents.tracking.grouping import Groups
+from vizd.incidents.tracking.impact import count_outages
+from vizd.incidents.tracking.measurements import Measurements
+from vizd.incidents.tracking.observation import Observer
+from vizd.incidents.tracking.rebuild import rebuild_from_findings
 from vizd.insight.fold import Insight
 from vizd.verdicts.cluster import Cluster
-from vizd.verdicts.reports import Reachability
+from vizd.verdicts.nodes.reports import Reachability
 
 __all__ = ["CLOSES_AFTER_MS", "Incidents"]
 

@@ -114,7 +114,7 @@ class Headline:
     :ivar lasted_ms: how long the problem in the title lasted; 0 if it has no single duration.
     :ivar is_notable: the summary repeats ``Incident.rest`` when it names this as the last incident.
     :ivar severity: that of the problems that last.
-    :ivar stake: how bad it is for writes, see ``stake_of`` in ``vizd.incidents.affected``.
+    :ivar stake: how bad it is for writes, see ``stake_of`` in ``vizd.incidents.text.affected``.
     :ivar hold_ms: for how long the summary keeps these sentences, so that they can be read; 0: it follows each change.
     :ivar has_timed_out: it has ended because a node was away for too long, and not by a recovery.
     """

@@ -11,14 +11,14 @@ from itertools import chain
 
 import msgspec
 
-from vizd.incidents.absence import Absence
-from vizd.incidents.handovers import Handover
+from vizd.incidents.history.versions import History
 from vizd.incidents.incident import Incident, Summary
-from vizd.incidents.observation import Observed
-from vizd.incidents.problem import RULES_BY_NAME
-from vizd.incidents.record import Record
-from vizd.incidents.topics import HeldTopics
-from vizd.incidents.versions import History
+from vizd.incidents.text.topics import HeldTopics
+from vizd.incidents.tracking.absence import Absence
+from vizd.incidents.tracking.handovers import Handover
+from vizd.incidents.tracking.observation import Observed
+from vizd.incidents.tracking.problem import RULES_BY_NAME
+from vizd.incidents.tracking.record import Record
 from vizd.state.codec import KeyframeCodec, batched
 
 __all__ = ["VERSION", "IncidentsHeader", "StoredIncidents", "keyframe_pieces", "read_keyframe"]

@@ -22,14 +22,14 @@ from vizd.insight.finding import Finding, FindingStore
 from vizd.insight.rule import Rule
 from vizd.state.codec import KeyframeCodec, batched
 from vizd.state.snapshots import Entries
-from vizd.verdicts.client_writes import NodeWrites
 from vizd.verdicts.cluster import Cluster
-from vizd.verdicts.disks import NodeFsyncs
 from vizd.verdicts.event import LogTime
-from vizd.verdicts.node_evidence import FormerMember, Member
-from vizd.verdicts.reports import EndedReport, Report
-from vizd.verdicts.shard_evidence import Shard
+from vizd.verdicts.nodes.node_evidence import FormerMember, Member
+from vizd.verdicts.nodes.reports import EndedReport, Report
+from vizd.verdicts.shards.shard_evidence import Shard
 from vizd.verdicts.status import SubjectStatus
+from vizd.verdicts.storage.client_writes import NodeWrites
+from vizd.verdicts.storage.disks import NodeFsyncs
 
 __all__ = [
     "VERSION",

@@ -23,10 +23,10 @@ from vizd.state.newest.leadership import ShardTerm
 from vizd.state.nodes import Node
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.labels import short_name
-from vizd.verdicts.leaders import ENDED_PROCESS, Election, RaftEvidence
-from vizd.verdicts.node_evidence import Member
-from vizd.verdicts.reports import EndedReport, Report
-from vizd.verdicts.shard_evidence import Shard
+from vizd.verdicts.nodes.node_evidence import Member
+from vizd.verdicts.nodes.reports import EndedReport, Report
+from vizd.verdicts.shards.leaders import ENDED_PROCESS, Election, RaftEvidence
+from vizd.verdicts.shards.shard_evidence import Shard
 from vizd.verdicts.status import (
     DEAD,
     ENDED,

@@ -8,8 +8,8 @@ from datetime import UTC, datetime
 
 import msgspec
 
-from vizd.incidents.impact import impact_sentences
 from vizd.incidents.incident import Incident
+from vizd.incidents.tracking.impact import impact_sentences
 from vizd.notify.stake import CRITICAL, ENDED, LONG_RECOVERY_S, NOTHING, Outage, Stake, level_of
 from vizd.verdicts.phrases import duration_text
 

@@ -13,16 +13,16 @@ from vizd.eventlog.window import Position, Window
 from vizd.events.facet import kind_table
 from vizd.state.coverage import COMPLETE, Coverage
 from vizd.state.timeline.fold import Timeline
-from vizd.verdicts.client_writes import ClientWrites
-from vizd.verdicts.daemon_load import update_load
 from vizd.verdicts.event import Event, LogTime, group_by_mark, read_event
-from vizd.verdicts.members import Members
-from vizd.verdicts.node_timeouts import NodeTimeouts
-from vizd.verdicts.shards import Shards
+from vizd.verdicts.nodes.daemon_load import update_load
+from vizd.verdicts.nodes.members import Members
+from vizd.verdicts.nodes.node_timeouts import NodeTimeouts
+from vizd.verdicts.nodes.stream_marks import ProcessChange, StreamMarks
+from vizd.verdicts.nodes.swim_events import SwimEvents
+from vizd.verdicts.nodes.watch_events import WatchEvents
+from vizd.verdicts.shards.shards import Shards
 from vizd.verdicts.status import Statuses
-from vizd.verdicts.stream_marks import ProcessChange, StreamMarks
-from vizd.verdicts.swim_events import SwimEvents
-from vizd.verdicts.watch_events import WatchEvents
+from vizd.verdicts.storage.client_writes import ClientWrites
 
 __all__ = ["Cluster"]
 

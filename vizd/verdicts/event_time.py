@@ -1,7 +1,7 @@
 """Converts the time of an event from the clock of its node, which may be wrong, to the clock of the log."""
 
 from vizd.verdicts.event import Event
-from vizd.verdicts.members import Members
+from vizd.verdicts.nodes.members import Members
 
 __all__ = ["event_time_ms"]
 

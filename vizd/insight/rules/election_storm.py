@@ -12,8 +12,8 @@ from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording
 from vizd.insight.traits import Traits
 from vizd.state.rounding import divide_up
 from vizd.verdicts.event import Event
-from vizd.verdicts.leaders import may_have_ended
 from vizd.verdicts.phrases import duration_text
+from vizd.verdicts.shards.leaders import may_have_ended
 
 __all__ = ["ElectionStorm"]
 

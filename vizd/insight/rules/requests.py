@@ -8,10 +8,10 @@ from typing import Literal, NamedTuple
 from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wording, after_s
 from vizd.insight.traits import Traits
 from vizd.state.rounding import round_down
-from vizd.verdicts.client_writes import has_operations
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
-from vizd.verdicts.write_failures import FAILED, NOT_LEADER, UNANSWERED, Failures
+from vizd.verdicts.storage.client_writes import has_operations
+from vizd.verdicts.storage.write_failures import FAILED, NOT_LEADER, UNANSWERED, Failures
 
 __all__ = ["WritesFailing", "RequestsFailing"]
 

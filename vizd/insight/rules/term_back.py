@@ -9,8 +9,8 @@ from vizd.eventlog.window import Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording
 from vizd.insight.traits import Traits
 from vizd.verdicts.event import Event
-from vizd.verdicts.leaders import may_be_reset
 from vizd.verdicts.phrases import duration_text
+from vizd.verdicts.shards.leaders import may_be_reset
 
 __all__ = ["TermBack"]
 

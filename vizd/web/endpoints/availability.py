@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from twisted.web.server import Request
 
 from vizd.availability.days import Totals, split_into_days
-from vizd.incidents.report import iso_time
+from vizd.incidents.text.report import iso_time
 from vizd.messages.availability import Times
 from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter

@@ -15,7 +15,7 @@ from twisted.web.server import Request
 from vizd.archive.catalog import PARTS, Entry
 from vizd.eventlog.interfaces import ILog
 from vizd.incidents.incident import Incident, Summary
-from vizd.incidents.report import iso_time, report
+from vizd.incidents.text.report import iso_time, report
 from vizd.messages import incidents as declared
 from vizd.messages.fields import Format
 from vizd.schema.messages import FORMATS, schema_of, summary_of

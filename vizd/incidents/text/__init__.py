@@ -1,0 +1,1 @@
+"""What to say about an incident and about the cluster. Start reading at ``describe`` and ``summary``."""

@@ -1,0 +1,199 @@
+"""What to do about an incident: first the actions that end it, then the checks that find its cause.
+
+The advice about nodes that are not up comes from ``node_advice``. Most other advice is the ``Guidance`` of the rules.
+"""
+
+import shlex
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from vizd.incidents.incident import Advice
+from vizd.incidents.text.node_advice import LostMajorities, logs_text, node_actions, node_checks
+from vizd.incidents.text.report import iso_time
+from vizd.incidents.text.sentences import past_kind, problem_clause, with_times
+from vizd.incidents.tracking.absence import Absence
+from vizd.incidents.tracking.problem import RULES_BY_NAME, Problem, group_by_rule, nodes_of, shards_of, start_of
+from vizd.insight.rule import Guidance, Rule
+from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.labels import Labels
+from vizd.verdicts.nodes.partitions import Sides
+from vizd.verdicts.phrases import MAX_LISTED
+from vizd.verdicts.status import LEFT, PARTITIONED
+
+__all__ = ["past_advice", "present_advice"]
+
+_MAX_ADVICE = 3
+"""An incident has at most this many items of advice. The runbook has more for each cause."""
+_AROUND_MS = 30_000
+"""A command shows the events of this time before and after the start of a problem."""
+_TERMS_GUIDANCE = Guidance(
+    action="", check="Look at the terms of {shard} around {since}. They rise while elections fail.", event_types="watch"
+)
+"""Replaces the advice to look at Raft events if all nodes are only watched. A watcher sees terms, but no votes."""
+
+
+def present_advice(
+    cluster: Cluster, lasting: Sequence[Problem], absences: Sequence[Absence], sides: Sides, lost: LostMajorities
+) -> tuple[Advice, ...]:
+    """Return the advice while problems last, the most urgent first.
+
+    :param sides: those of a partition; empty if there is none.
+    """
+    # Nobody has to start a node that is in a restart loop: its supervisor does.
+    looping_nodes = {problem.node for problem in lasting if problem.traits.explains_absence}
+    not_looping = [absence for absence in absences if absence.node not in looping_nodes]
+    # A node that has left in order is needed only if shards have no majority without it.
+    missed = [absence for absence in not_looping if absence.kind != LEFT or lost.shard_count]
+    actions = [*node_actions(cluster, missed, sides, lost), *_shard_actions(cluster, lasting)]
+
+    has_cause = bool(actions or looping_nodes) or any(problem.harms_writes_of_node for problem in lasting)
+    uncovered = _uncovered_problems(cluster, lasting, has_cause=has_cause)
+    of_rules = _advice_of_rules(cluster, uncovered)
+
+    in_order = [
+        *of_rules.against_data_loss,
+        *actions,
+        *of_rules.actions,
+        *node_checks(cluster, missed),
+        *of_rules.checks,
+    ]
+    without_repeats = dict.fromkeys(in_order)
+    return tuple(without_repeats)[:_MAX_ADVICE]
+
+
+def past_advice(cluster: Cluster, cause: str, problems: Sequence[Problem], absences: Sequence[Absence]) -> Advice:
+    """Return where to look for the cause after all problems have ended.
+
+    :param cause: the name of a rule.
+    :param absences: those that the title describes.
+    """
+    if absences:
+        is_network = all(past_kind(absence) == PARTITIONED for absence in absences)
+        return Advice(logs_text(cluster.members.labels, absences, is_network=is_network))
+    causes = [problem for problem in problems if problem.rule == cause]
+    return _rule_check(cluster, RULES_BY_NAME[cause], causes)
+
+
+# The advice of rules.
+
+
+class _RuleAdvice(NamedTuple):
+    """The advice of some rules, by its urgency."""
+
+    against_data_loss: list[Advice]
+    actions: list[Advice]
+    checks: list[Advice]
+
+
+def _advice_of_rules(cluster: Cluster, problems: Iterable[Problem]) -> _RuleAdvice:
+    """Return a check for each of the first rules of some problems, and its action if its condition still holds."""
+    labels = cluster.members.labels
+    advice = _RuleAdvice(against_data_loss=[], actions=[], checks=[])
+    for rule, of_rule in group_by_rule(problems)[:_MAX_ADVICE]:
+        current = [problem for problem in of_rule if _is_current(cluster, problem)]
+        if current:
+            actions = advice.against_data_loss if rule.traits.may_lose_data else advice.actions
+            actions.append(Advice(_fill_in(rule.advice.action, current, labels)))
+        advice.checks.append(_rule_check(cluster, rule, of_rule))
+    return advice
+
+
+def _uncovered_problems(cluster: Cluster, lasting: Sequence[Problem], *, has_cause: bool) -> Iterator[Problem]:
+    """Yield the problems that need the advice of their own rule, because they do not follow from others.
+
+    :param has_cause: a failure of nodes, or a known fault of NoriKV, explains the outages.
+    """
+    has_stopped_shards = any(problem.traits.writes_reason for problem in lasting)
+    for problem in lasting:
+        # Requests fail because of the shards that have stopped.
+        follows_from_shards = has_stopped_shards and problem.traits.shows_outage
+        follows_from_nodes = has_cause and _ends_with_its_cause(cluster, problem)
+        if not follows_from_shards and not follows_from_nodes:
+            yield problem
+
+
+def _ends_with_its_cause(cluster: Cluster, problem: Problem) -> bool:
+    """Return whether a problem is over when the failed nodes work again."""
+    # A shard that has enough replicas and still no leader needs more than the return of a node.
+    is_stuck = problem.traits.writes_reason == "no-leader" and _is_current(cluster, problem)
+    return problem.traits.is_absence or (problem.traits.is_outage and not is_stuck)
+
+
+def _is_current(cluster: Cluster, problem: Problem) -> bool:
+    """Return whether the condition of a problem holds now. A problem can last for longer, until its end is certain."""
+    status = None if problem.shard is None else cluster.statuses.shards.get(problem.shard)
+    if status is not None and problem.traits.writes_reason:
+        return status.writes_reason == problem.traits.writes_reason
+    if status is not None and problem.traits.is_outage:
+        return status.at_risk
+    return not problem.has_ceased
+
+
+def _usable_guidance(cluster: Cluster, rule: type[Rule]) -> Guidance:
+    """Return the guidance of a rule, or a substitute if it refers to events that no node of this cluster sends."""
+    # The substitute is about failed elections. It must not replace the check for a loss of data.
+    if rule.advice.event_types != "raft" or rule.traits.may_lose_data:
+        return rule.advice
+    are_all_watched = all(cluster.members[node].is_seen_from_outside for node in cluster.statuses.nodes)
+    return _TERMS_GUIDANCE if are_all_watched else rule.advice
+
+
+def _fill_in(template: str, problems: Sequence[Problem], labels: Labels) -> str:
+    """Fill in a template of ``Guidance`` for some problems of one rule."""
+    return problem_clause(with_times(template, [start_of(problems)]), problems, labels)
+
+
+def _rule_check(cluster: Cluster, rule: type[Rule], problems: Sequence[Problem]) -> Advice:
+    """Return where to look for the cause of some problems of one rule."""
+    labels = cluster.members.labels
+    guidance = _usable_guidance(cluster, rule)
+    text = _fill_in(guidance.check, problems, labels)
+    if not guidance.event_types:
+        return Advice(text)
+    return Advice(text, _history_command(guidance.event_types, problems, labels))
+
+
+def _history_command(event_types: str, problems: Sequence[Problem], labels: Labels) -> str:
+    """Return the command that lists the events around the start of some problems."""
+    words = ["vizctl", "history", "--types", event_types]
+    nodes = sorted(nodes_of(problems))
+    if 0 < len(nodes) <= MAX_LISTED:
+        words += ["--nodes", ",".join(_node_argument(node, labels) for node in nodes)]
+    shards = sorted(shards_of(problems))
+    if 0 < len(shards) <= MAX_LISTED:
+        words += ["--shards", ",".join(map(str, shards))]
+    since_ms = start_of(problems)
+    words += ["--from", iso_time(max(0, since_ms - _AROUND_MS))]
+    words += ["--to", iso_time(since_ms + _AROUND_MS)]
+    return shlex.join(words)
+
+
+def _node_argument(node: int, labels: Labels) -> str:
+    """Return the label of a node, or only its number if the label says no more."""
+    label = labels[node]
+    return str(node) if label == f"node {node}" else label
+
+
+# The advice about known faults of NoriKV.
+
+
+def _shard_actions(cluster: Cluster, lasting: Sequence[Problem]) -> Iterator[Advice]:
+    """Yield what to do about shards whose nodes are up, if their verdicts show the cause."""
+    evidence = cluster.shards.evidence
+    shards = shards_of(problem for problem in lasting if problem.traits.is_outage)
+    statuses = [cluster.statuses.shards[shard] for shard in shards if shard in cluster.statuses.shards]
+
+    is_leaderless = any(status.writes_reason == "no-leader" and len(status.replicas) > 1 for status in statuses)
+    if is_leaderless and all(shard.leadership.election is None for shard in evidence.values()):
+        yield Advice(
+            "Check the version of NoriKV. In commit 390efce, several nodes never elect a leader: Raft registers a peer"
+            " as node0, and addresses it as node0-shard0. Run a single node, or a version that corrects this."
+        )
+
+    unopened_nodes: set[int] = set()
+    for status in statuses:
+        if status.at_risk and status.writes_reason == "majority-unseen":
+            unopened_nodes.update(cluster.shards.quorums.of(evidence[status.shard]).unopened)
+    if unopened_nodes:
+        template = "Send {node} a request for a key of each shard. After a restart, only a client opens a shard."
+        yield Advice(cluster.members.labels.clause(template, unopened_nodes))

@@ -1,0 +1,232 @@
+"""Makes the description of an incident that clients receive, from its record and the current verdicts.
+
+While its problems last, an incident is described in the present tense. From their end on, it is described in the past
+tense, although it stays open for some time.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from vizd.incidents.incident import Advice, Effect, Headline, Impact, Incident
+from vizd.incidents.text.advice import past_advice, present_advice
+from vizd.incidents.text.affected import AffectedShards
+from vizd.incidents.text.cause import Cause, main_absences, past_cause, present_cause
+from vizd.incidents.text.changes import current_changes, describe_change
+from vizd.incidents.text.effects import MAX_NUMBERS, effects_of
+from vizd.incidents.text.node_advice import lost_majorities
+from vizd.incidents.text.steps import steps_of
+from vizd.incidents.text.titles import Text, past_text, present_text, recovery_text
+from vizd.incidents.tracking.absence import EXPIRED, Absence
+from vizd.incidents.tracking.impact import impact_clauses, impact_of
+from vizd.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, cause_of, nodes_of, shards_of, worst
+from vizd.incidents.tracking.record import Measured, Record
+from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.labels import Labels
+from vizd.verdicts.shards.shard_recovery import MAX_RECOVERY_MS
+from vizd.verdicts.status import LEFT, PARTITIONED
+
+__all__ = ["describe"]
+
+# These two limits keep a version small, however many shards fail. ``Incident.omitted`` counts what they leave out.
+_MAX_EFFECTS = 10
+_MAX_FINDINGS = 100
+
+_HOLD_MS = 10_000
+"""The summary keeps the sentences about a minor topic for this time: enough to read them and to look at a plot."""
+_PARTITION_HOLD_MS = 4_000
+"""The same for a partition that stops no writes. It is shorter, because the end of a partition is known at once."""
+
+
+class _Parts(NamedTuple):
+    """The parts of an incident that depend on whether its problems last."""
+
+    cause: str
+    text: Text
+    headline: Headline
+    impact: Impact
+    advice: tuple[Advice, ...]
+    measured: Sequence[Measured]
+    effects: Sequence[Effect] = ()
+
+
+def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool = True) -> Incident:
+    """Return an incident as it is now.
+
+    :param change: the number of its version.
+    :param is_open: false for its last version.
+    """
+    labels = cluster.members.labels
+    # Not the current time, so that the description does not change only because time passes.
+    at_ms = record.quiet_ms or record.changed_ms or 0
+    absences = main_absences(record.absences, at_ms)
+    cause = present_cause(record, absences, at_ms)
+    if cause is None:
+        parts = _past_parts(cluster, record, past_cause(record, absences, at_ms))
+    else:
+        parts = _present_parts(cluster, record, cause, absences)
+
+    steps, omitted_steps = steps_of(record, absences, labels)
+    findings = [problem.finding for problem in record.problems if problem.finding]
+    nodes = _involved_nodes(record, absences)
+    shards = _involved_shards(record, absences)
+    omitted = {
+        "findings": len(findings) - _MAX_FINDINGS,
+        "steps": record.dropped + omitted_steps,
+        "effects": len(parts.effects) - _MAX_EFFECTS,
+        "nodes": len(nodes) - MAX_NUMBERS,
+        "shards": len(shards) - MAX_NUMBERS,
+    }
+    headline = parts.headline
+    # A shard that takes no writes makes the incident critical before its rule has a finding.
+    severity = CRITICAL if headline.severity == CRITICAL else worst(record.rules)
+    from_ms = record.from_ms
+    if steps:
+        from_ms = min(from_ms, steps[0].at_ms)
+    to_ms = None if is_open else headline.ended_ms
+    return Incident(
+        id=record.id,
+        severity=severity,
+        title=labels.sentence(parts.text.title + parts.text.suffix),
+        rest=_further_sentences(parts, labels),
+        cause=parts.cause,
+        open=is_open,
+        from_ms=from_ms,
+        to_ms=to_ms,
+        steps=tuple(steps),
+        effects=tuple(parts.effects[:_MAX_EFFECTS]),
+        changes=tuple(describe_change(measured, labels) for measured in parts.measured),
+        findings=tuple(findings[:_MAX_FINDINGS]),
+        nodes=tuple(nodes[:MAX_NUMBERS]),
+        shards=tuple(shards[:MAX_NUMBERS]),
+        sides=parts.text.sides,
+        omitted={name: count for name, count in omitted.items() if count > 0},
+        change=change,
+        impact=parts.impact,
+        headline=headline,
+        advice=parts.advice,
+    )
+
+
+def _further_sentences(parts: _Parts, labels: Labels) -> str:
+    """Return the sentences after the title."""
+    clauses = [clause for clause in parts.text.rest if clause]
+    if parts.impact.may_have_lost_data:
+        clauses.append("writes may be lost")
+    return " ".join(map(labels.sentence, clauses))
+
+
+def _involved_nodes(record: Record, absences: Sequence[Absence]) -> list[int]:
+    """Return the nodes that an incident is about, without those that gossip has suspected for a moment."""
+    away = {absence.node for absence in absences}
+    only_suspected = {absence.node for absence in record.absences} - away
+    with_problems = nodes_of(record.problems) - only_suspected
+    return sorted(away | with_problems)
+
+
+def _involved_shards(record: Record, absences: Sequence[Absence]) -> list[int]:
+    shards = shards_of(record.problems) | record.stopped_shards | record.risk_shards
+    for absence in absences:
+        shards.update(absence.new_leaders)
+    return sorted(shards)
+
+
+# While a problem lasts.
+
+
+def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Sequence[Absence]) -> _Parts:
+    lasting = record.lasting
+    affected = AffectedShards.of_problems(cluster, lasting, cause.absences)
+    rule, text = _present_rule_and_text(cluster, record, cause, absences, affected)
+
+    severity = CRITICAL if affected.stopped else worst(record.lasting_rules)
+    is_urgent = severity == CRITICAL or affected.is_any_in_doubt
+    hold_ms = 0 if is_urgent else _hold_ms(cause.absences)
+    impact = impact_of(record, cluster.statuses)
+    at_risk_now = max(impact.at_risk_now, affected.count_long_at_risk())
+    return _Parts(
+        cause=rule,
+        text=text,
+        headline=Headline(text.title, text.since_ms, severity=severity, stake=affected.stake, hold_ms=hold_ms),
+        impact=replace(impact, at_risk_now=at_risk_now),
+        advice=present_advice(cluster, lasting, cause.absences, text.sides, lost_majorities(cluster, affected)),
+        measured=current_changes(record.measured, cluster),
+        effects=effects_of(cluster, affected, lasting, text.sides),
+    )
+
+
+def _present_rule_and_text(
+    cluster: Cluster, record: Record, cause: Cause, absences: Sequence[Absence], affected: AffectedShards
+) -> tuple[str, Text]:
+    """Return the rule after which the incident is named now, and its sentences."""
+    if not RULES_BY_NAME[cause.rule].traits.is_outage:
+        return cause.rule, present_text(cluster, cause, affected)
+
+    rule = _current_outage_rule(cluster, cause, affected)
+    text = present_text(cluster, cause._replace(rule=rule), affected)
+    # The shards recover some seconds after their nodes. The incident must not get another name for that time.
+    may_be_recovering = not text.absences and not affected.stopped and affected.is_any_in_doubt
+    if may_be_recovering:
+        now_ms = cluster.time.now_ms
+        original = past_cause(record, absences, now_ms)
+        if _has_just_ended(original, now_ms):
+            original_text = past_text(cluster, record, original, impact=(), ended_ms=now_ms)
+            return original.rule, recovery_text(original_text, affected)
+    return rule, text
+
+
+def _current_outage_rule(cluster: Cluster, cause: Cause, affected: AffectedShards) -> str:
+    """Return the name of the rule about outages that fits the verdicts now.
+
+    It can differ from the cause, because the problem of a shard lasts until the shard is known to take writes.
+    """
+    outages = [problem for problem in cause.problems if problem.traits.is_outage]
+    if affected.stopped:
+        reasons = {cluster.statuses.shards[shard].writes_reason for shard in affected.stopped}
+        fitting = [problem for problem in outages if problem.traits.writes_reason in reasons]
+    else:
+        # The rule about shards at risk has no reason of its own.
+        fitting = [problem for problem in outages if problem.traits.writes_reason is None]
+    return cause_of(fitting) if fitting else cause.rule
+
+
+def _has_just_ended(cause: Cause, now_ms: int) -> bool:
+    """Return whether an outage had a cause that ended so recently that the shards may still be recovering."""
+    ends_ms = [absence.end.at_ms for absence in cause.absences if absence.end]
+    failures = [problem for problem in cause.problems if not problem.traits.is_outage]
+    ends_ms += [problem.to_ms for problem in failures if problem.to_ms is not None]
+    return bool(ends_ms) and now_ms - max(ends_ms) <= MAX_RECOVERY_MS
+
+
+def _hold_ms(absences: Sequence[Absence]) -> int:
+    """Return how long the summary keeps the sentences about a warning that does not affect writes."""
+    kinds = {absence.kind for absence in absences} - {LEFT}
+    if not kinds:
+        return _HOLD_MS
+    if kinds == {PARTITIONED}:
+        return _PARTITION_HOLD_MS
+    # Statements about nodes that send no data are never delayed.
+    return 0
+
+
+# After the problems have ended.
+
+
+def _past_parts(cluster: Cluster, record: Record, cause: Cause) -> _Parts:
+    # A lesser problem that has ended later does not make the incident longer.
+    worst_problems = [problem for problem in record.problems if problem.rule_class.severity == record.severity]
+    ended_ms = max(problem.to_ms or 0 for problem in (*cause.problems, *worst_problems))
+    impact = impact_of(record, cluster.statuses)
+    text = past_text(cluster, record, cause, impact=list(impact_clauses(impact)), ended_ms=ended_ms)
+    headline = Headline(
+        clause=text.title,
+        since_ms=text.since_ms,
+        ended_ms=ended_ms,
+        lasted_ms=text.lasted_ms,
+        is_notable=text.is_notable,
+        has_timed_out=any(absence.has_ended_as(EXPIRED) for absence in record.absences),
+    )
+    advice = past_advice(cluster, cause.rule, cause.problems, text.absences)
+    return _Parts(
+        cause=cause.rule, text=text, headline=headline, impact=impact, advice=(advice,), measured=record.peaks
+    )

@@ -1,0 +1,184 @@
+"""Finds the open incidents that a new problem belongs to.
+
+This takes two steps. ``IncidentIndex`` finds the incidents that are related to the problem: they are about the same
+subject, about the same kind of problem at the same time, or about a cause or an effect of the problem. Then those are
+left out that must not absorb it, such as an old warning in which a new outage would go unnoticed.
+
+``docs/reference/incidents.md``, "Which findings belong together", lists the rules.
+"""
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Literal, NamedTuple
+
+from vizd.incidents.tracking.absence import Absence
+from vizd.incidents.tracking.problem import CRITICAL, Problem
+from vizd.incidents.tracking.record import Record
+from vizd.verdicts.event import NEVER_MS
+from vizd.verdicts.status import PARTITIONED, UNREACHABLE
+
+__all__ = ["NOTICED_LATE_MS", "TOGETHER_MS", "IncidentIndex"]
+
+TOGETHER_MS = 30_000
+"""Problems of one kind that start within this time are one incident."""
+NOTICED_LATE_MS = 5_000
+"""A node can explain the problem of a shard that started this long before, because its failure is noticed later."""
+_LONG_WARNING_MS = 120_000
+"""A critical problem that starts this long after a warning is news, and gets an incident of its own."""
+
+_Key = tuple[Literal["kind", "node", "shard", "explains", "suspect"], int | str]
+"""What an incident is about:
+
+- ``("kind", name)``: a kind of problem.
+- ``("node", number)``, ``("shard", number)``: the subject of a problem or an absence.
+- ``("explains", node)``: a failure of this node that can cause problems of its shards.
+- ``("suspect", node)``: a problem of a shard that a failure of this node could explain.
+"""
+_ABSENCE: _Key = ("kind", "absence")
+_PARTITION: _Key = ("kind", "partition")
+_OUTAGE: _Key = ("kind", "outage")
+
+
+class _Query(NamedTuple):
+    """Asks for the incidents that have a key within a range of times."""
+
+    key: _Key
+    from_ms: int = 0
+    to_ms: int = NEVER_MS
+
+
+class IncidentIndex:
+    """The open incidents by what they are about."""
+
+    def __init__(self, records: Iterable[Record], recent_ms: int) -> None:
+        """
+        :param recent_ms: problems and absences that have ended before this time are left out.
+        """
+        self._spans: dict[_Key, dict[Record, tuple[int, int]]] = {}
+        """For each key and incident, the first and the last time at which something with this key started."""
+        for record in records:
+            for problem in record.problems:
+                if problem.to_ms is None or problem.to_ms >= recent_ms:
+                    self.add_problem(record, problem)
+            for absence in record.absences:
+                if absence.end is None or absence.end.at_ms >= recent_ms:
+                    self.add_absence(record, absence)
+
+    def incidents_for(self, problem: Problem, absences: Sequence[Absence]) -> list[Record]:
+        """Return the incidents that a new problem with these absences belongs to, the oldest first."""
+        related = self._find(_queries(problem, absences))
+        return _fitting(related, problem, absences)
+
+    def add_problem(self, record: Record, problem: Problem) -> None:
+        """Note that an incident has a problem."""
+        keys = [_kind_key(problem)]
+        keys += [("suspect", node) for node in problem.suspects]
+        if problem.node is not None:
+            keys.append(("node", problem.node))
+            if problem.traits.explains_shards:
+                keys.append(("explains", problem.node))
+        elif problem.shard is not None:
+            keys.append(("shard", problem.shard))
+        self._add(record, keys, problem.from_ms)
+
+    def add_absence(self, record: Record, absence: Absence) -> None:
+        """Note that an incident has an absence."""
+        self._add(record, [("node", absence.node), ("explains", absence.node)], absence.since_ms)
+        # The next node of a rolling restart waits for this one, so it goes away soon after the end.
+        if absence.end and absence.is_restart:
+            self._add(record, [_ABSENCE], absence.end.at_ms)
+        if absence.has_been(PARTITIONED) or absence.has_been(UNREACHABLE):
+            self._add(record, [_PARTITION], absence.since_ms)
+
+    def _add(self, record: Record, keys: Iterable[_Key], at_ms: int) -> None:
+        for key in keys:
+            spans = self._spans.setdefault(key, {})
+            first_ms, last_ms = spans.get(record, (at_ms, at_ms))
+            spans[record] = (min(first_ms, at_ms), max(last_ms, at_ms))
+
+    def _find(self, queries: Iterable[_Query]) -> list[Record]:
+        """Return the incidents that match one of the queries, the oldest first."""
+        found = set()
+        for key, from_ms, to_ms in queries:
+            for record, (first_ms, last_ms) in self._spans.get(key, {}).items():
+                if last_ms >= from_ms and first_ms <= to_ms:
+                    found.add(record)
+        return sorted(found, key=lambda record: (record.from_ms, record.id))
+
+
+def _kind_key(problem: Problem) -> _Key:
+    if problem.traits.is_absence:
+        return _ABSENCE
+    if problem.traits.is_outage:
+        return _OUTAGE
+    # No sentence could list several other subjects, such as addresses. So each is a kind of its own.
+    if problem.node is None and problem.shard is None:
+        return "kind", f"{problem.rule}/{problem.key}"
+    return "kind", problem.rule
+
+
+def _queries(problem: Problem, absences: Iterable[Absence]) -> Iterator[_Query]:
+    """Yield the queries for the incidents that are related to a problem and its absences."""
+    at_ms = problem.from_ms
+    yield _Query(_kind_key(problem), from_ms=at_ms - TOGETHER_MS, to_ms=at_ms + TOGETHER_MS)
+    for absence in absences:
+        yield _Query(("node", absence.node))
+        # Gossip spreads the suspicions of a partition to nodes that are well.
+        if absence.kind == PARTITIONED:
+            yield _Query(_PARTITION)
+    if problem.node is not None:
+        yield _Query(("node", problem.node))
+        if problem.traits.shows_outage:
+            yield _Query(("suspect", problem.node))
+        elif problem.traits.explains_shards:
+            yield _Query(("suspect", problem.node), from_ms=at_ms - NOTICED_LATE_MS)
+    elif problem.shard is not None:
+        yield _Query(("shard", problem.shard))
+        for node in problem.suspects:
+            yield _Query(("explains", node), to_ms=at_ms + NOTICED_LATE_MS)
+
+
+# Choosing among the related incidents.
+
+
+def _fitting(related: Sequence[Record], problem: Problem, absences: Sequence[Absence]) -> list[Record]:
+    """Return those of the related incidents that a problem may join.
+
+    An incident keeps its start, and may keep its name. So a new outage must not disappear in an old warning.
+    """
+    related = [record for record in related if _can_continue(record, problem, absences)]
+    oldest_ms = problem.from_ms - _LONG_WARNING_MS
+    long_warnings = [record for record in related if record.severity != CRITICAL and record.from_ms < oldest_ms]
+    if problem.rule_class.severity == CRITICAL or any(record.severity == CRITICAL for record in related):
+        # The warning about a node that is away becomes critical with it, however long it has lasted.
+        getting_worse = {absence.incident for absence in absences}
+        left_out = [record for record in long_warnings if record.id not in getting_worse]
+    elif problem.traits.is_absence:
+        # It may be the first sign of an outage, which a long warning about something else must not name.
+        left_out = [record for record in long_warnings if not record.absences]
+    else:
+        left_out = []
+    return [record for record in related if record not in left_out]
+
+
+def _can_continue(record: Record, problem: Problem, absences: Sequence[Absence]) -> bool:
+    """Return ``False`` if an incident is critical and only waits for its end, and the problem is another failure.
+
+    The same kind of failure continues such an incident, and so does a problem of its recovery.
+    """
+    if record.severity != CRITICAL or record.quiet_ms is None or record.has_worst_problem:
+        return True
+    if problem.rule_class.severity != CRITICAL:
+        # If another warning becomes critical in time, its incident is merged with this one then.
+        return _is_part_of_loop(record, problem)
+    is_part_of_recovery = problem.from_ms <= record.quiet_ms + NOTICED_LATE_MS
+    # Either both are about nodes that are away, or neither is.
+    is_same_kind = bool(absences) == bool(record.absences)
+    return is_part_of_recovery or is_same_kind
+
+
+def _is_part_of_loop(record: Record, problem: Problem) -> bool:
+    """Return whether a problem is the restart loop of a node that was away in an incident, or one more crash in it."""
+    if problem.traits.explains_absence:
+        return any(absence.node == problem.node for absence in record.absences)
+    is_explained = any(other.traits.explains_absence and other.node == problem.node for other in record.lasting)
+    return problem.traits.is_absence and is_explained

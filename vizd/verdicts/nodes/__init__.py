@@ -1,0 +1,1 @@
+"""The evidence about nodes, and their verdicts. Start reading at ``members``."""

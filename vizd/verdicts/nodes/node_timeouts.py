@@ -1,0 +1,85 @@
+"""Turns the passing of time into evidence about nodes.
+
+No mark or event shows that a node has failed to reconnect, that a doubt about it has expired, or that it has been away
+for too long to stay a member.
+"""
+
+from collections.abc import Callable
+
+from vizd.eventlog.marks import INTERRUPTED, SILENT
+from vizd.verdicts.event import LogTime
+from vizd.verdicts.nodes.members import Members
+from vizd.verdicts.nodes.node_evidence import Member
+from vizd.verdicts.status import TALKING
+
+__all__ = ["NodeTimeouts"]
+
+_RECONNECT_MS = 10_000
+"""The time for a node to connect again after the daemon has ended its stream: twice the longest delay of publishers."""
+_HEALING_MS = 6_000
+"""When a confirmed node is back, the reports of Swim contradict each other for up to this time."""
+_CATCHING_UP_MS = 20_000
+"""A node that has restarted and has contact counts for majorities after this time, even if Swim still misses it. In a
+recording of watched nodes, its shards took writes again after up to 15 s."""
+
+
+class NodeTimeouts:
+    """Records in ``Members`` what has timed out."""
+
+    def __init__(self, time: LogTime, members: Members, has_replicas: Callable[[int], bool]) -> None:
+        """
+        :param has_replicas: returns whether any shard needs a node, so that the node must stay a member.
+        """
+        self._time = time
+        self._members = members
+        self._has_replicas = has_replicas
+
+    def process_second(self) -> None:
+        """Check the timeouts of all members and former members. Call it once a second, before they are judged."""
+        members = self._members
+        # A copy, because the loop may forget members.
+        for node, member in list(members.evidence.items()):
+            self._apply_deadlines(node, member)
+            if member.stream == TALKING:
+                continue
+            if member.stream == INTERRUPTED:
+                self._await_reconnect(node, member)
+            elif self._has_expired(node, member):
+                members.forget(node, by_operator=False)
+            elif members.absent.is_outdated(node):
+                members.reconsider_node(node)
+        members.expire_former()
+
+    def _apply_deadlines(self, node: int, member: Member) -> None:
+        """End the healing and the catching up of a member in time, and declare it dead if its port stays closed."""
+        now_ms = self._time.now_ms
+        if member.healed_ms is not None and now_ms - member.healed_ms >= _HEALING_MS:
+            member.healed_ms = None
+            self._members.reconsider_node(node)
+        # The Swim of NoriKV keeps a restarted node as failed, so no report would ever end these doubts.
+        is_doubted = member.is_unproven or bool(member.missed_by)
+        if is_doubted and member.has_contact and now_ms - member.process_ms >= _CATCHING_UP_MS:
+            member.is_unproven = False
+            member.missed_by = frozenset()
+            self._members.reconsider_node(node)
+        if not member.is_dead and member.keeps_refusing(now_ms):
+            member.is_dead = True
+            member.is_alive = False
+            self._members.reconsider_node(node)
+
+    def _await_reconnect(self, node: int, member: Member) -> None:
+        """Count a node as silent if it does not connect again after the daemon has ended its stream."""
+        expected_since_ms = max(member.stream_ms, self._time.listening_ms)
+        if self._time.now_ms - expected_since_ms >= _RECONNECT_MS:
+            self._members.set_stream(node, SILENT)
+            member.away_ms = expected_since_ms
+
+    def _has_expired(self, node: int, member: Member) -> bool:
+        """Return whether a node has been away for so long that it is no member any more."""
+        if member.away_ms is None or self._time.now_ms - member.away_ms < self._members.forget_after_ms:
+            return False
+        if member.has_left:
+            return True
+        # Time alone is no recovery. A node that is still needed stays a problem until an operator removes it.
+        is_needed = member.is_watched or bool(member.address) or self._has_replicas(node) or self._members.are_all_down
+        return not is_needed

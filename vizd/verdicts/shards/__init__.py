@@ -1,0 +1,1 @@
+"""The evidence about shards, and their verdicts. Start reading at ``shards``."""

@@ -1,0 +1,154 @@
+"""Turns events into evidence about shards.
+
+Storage events show the replicas of a shard and whether they write. Raft events show its leader. For nodes that are
+watched from outside, Watch events show the replicas and the leader. In this module, a ``number`` is the number of a
+shard.
+"""
+
+from collections.abc import Sequence
+from itertools import filterfalse
+
+from vizd.events.catalogue import OWNER_SHARD
+from vizd.events.facet import Facet
+from vizd.verdicts.event import Event, LogTime
+from vizd.verdicts.event_time import event_time_ms
+from vizd.verdicts.nodes.members import Members
+from vizd.verdicts.shards.leaders import read_claim, read_election
+from vizd.verdicts.shards.shard_evidence import Shard
+from vizd.verdicts.shards.shard_leader import LeaderJudge
+from vizd.verdicts.shards.shard_store import ShardStore
+from vizd.verdicts.status import Statuses
+from vizd.verdicts.storage.replica_fsyncs import FSYNC, ReplicaFsyncs
+
+__all__ = ["ShardEvents"]
+
+
+class ShardEvents:
+    """Updates the evidence in a ``ShardStore``, and notes there which shards need a new verdict."""
+
+    def __init__(
+        self, time: LogTime, statuses: Statuses, members: Members, store: ShardStore, fsyncs: ReplicaFsyncs
+    ) -> None:
+        self._time = time
+        self._statuses = statuses
+        self._members = members
+        self._store = store
+        self._fsyncs = fsyncs
+        self._leader_judge = LeaderJudge(time, statuses, members)
+        self._facets_of_second: set[Facet] = set()
+        """The facets that were already processed in the current second."""
+
+    # Evidence from storage events.
+
+    def process_facets(self, facets: Sequence[Facet]) -> None:
+        """Process the facets of a window: the kind, the nodes and the shard of each of its events."""
+        if self._time.is_new_second:
+            self._facets_of_second.clear()
+        # This is hot: a window can have thousands of events. They are filtered without a loop in Python, and each
+        # different facet costs time only once in a second.
+        new_facets = set(filterfalse(self._facets_of_second.__contains__, facets))
+        self._facets_of_second |= new_facets
+        # Sorted, because the order of a set differs between daemons, and their verdicts must not. Each tuple is
+        # (number, node, is_storage, is_fsync). The types of events with an ``OWNER_SHARD`` come from a storage engine.
+        occurrences = sorted(
+            (facet.shard, facet.nodes[0], facet.kind.type.shard == OWNER_SHARD, facet.kind is FSYNC)
+            for facet in new_facets
+            if facet.shard is not None
+        )
+        for number, node, is_storage, is_fsync in occurrences:
+            shard = self._store.note_occurrence(number)
+            if shard is not None and is_storage and node not in self._members.former:
+                self._process_storage(number, shard, node, is_fsync=is_fsync)
+        if self._store.index.recovering:
+            self._fsyncs.count_recovery_fsyncs(facets)
+
+    def forget_facets(self) -> None:
+        """Make ``process_facets`` process each facet again, even if it has already occurred in the current second."""
+        self._facets_of_second.clear()
+
+    def _process_storage(self, number: int, shard: Shard, node: int, *, is_fsync: bool) -> None:
+        """Process that a node reports the storage of a shard. This makes it a replica."""
+        second = self._time.second
+        replica = shard.group.replicas.get(node)
+        if replica is None:
+            replica = shard.group.add_replica(node, second)
+            if replica is None:
+                # The group is full.
+                return
+            self._store.to_judge.add(number)
+        elif not self._members.has_open(node, replica.seen_s):
+            # A new process of the node has opened the shard again.
+            replica.first_s = second
+            self._store.to_judge.add(number)
+        replica.seen_s = second
+        if is_fsync and replica.fsync_s != second:
+            self._fsyncs.process_fsync(number, shard, node)
+
+    # Evidence about leaders.
+
+    def process_raft_event(self, event: Event) -> None:
+        """Process a vote, an election or a step down. Those of a former member are ignored."""
+        if event.node in self._members.former:
+            return
+        number = event.data["shard"]
+        shard = self._store.note_occurrence(number)
+        if shard is None:
+            return
+        self._store.to_judge.add(number)
+        if event.kind in ("VoteReq", "VoteGranted"):
+            self._process_vote(shard, event)
+        else:
+            self._process_election(number, shard, event)
+
+    def _process_vote(self, shard: Shard, event: Event) -> None:
+        # A process that was replaced is no candidate any more.
+        if event.is_from_replaced_process:
+            return
+        candidate = event.data["from"] if event.kind == "VoteReq" else event.node
+        at_ms = event_time_ms(event, self._members, self._time.now_ms)
+        shard.leadership.add_vote(candidate, at_ms, is_led=self._leader_judge.is_led(shard))
+
+    def _process_election(self, number: int, shard: Shard, event: Event) -> None:
+        election = read_election(event, self._members, self._time.now_ms, known=shard.leadership.election)
+        shard.leadership.add_election(election)
+        if shard.leadership.election is election:
+            self._store.elected.add(number)
+
+    # Evidence from watchers.
+
+    def process_watch_event(self, event: Event) -> None:
+        """Process the role or the commit index in a Watch event. ``process_facets`` makes its node a replica."""
+        number = event.shard
+        if number is None or event.node not in self._members:
+            return
+        shard = self._store.note_occurrence(number)
+        if shard is None:
+            return
+        if event.kind == "Position":
+            shard.leadership.add_commit_index(event.node, event.data["commit_index"], self._time.second)
+            # A commit index that rises shows the majority that could not be seen.
+            status = self._statuses.shards.get(number)
+            if status is not None and status.writes_reason == "majority-unseen":
+                self._store.to_judge.add(number)
+        elif event.kind in ("Leads", "Follows"):
+            self._process_claim(number, shard, event)
+
+    def _process_claim(self, number: int, shard: Shard, event: Event) -> None:
+        claim = read_claim(event, self._members, self._time.now_ms)
+        shard.leadership.add_claim(claim)
+        self._store.to_judge.add(number)
+        if shard.leadership.election is claim:
+            self._store.elected.add(number)
+
+    def refresh_watched(self) -> None:
+        """Count the open shards of watched nodes as reported. A watcher reports only once that a shard is open."""
+        members = self._members
+        for node, numbers in self._store.index.by_node.items():
+            if not (members.is_talking(node) and members.is_watched(node)):
+                continue
+            for number in numbers:
+                shard = self._store.evidence[number]
+                replica = shard.group.replicas.get(node)
+                if replica is not None and members.has_open(node, replica.seen_s):
+                    shard.seen_s = self._time.second
+                    replica.seen_s = self._time.second

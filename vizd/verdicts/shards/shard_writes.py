@@ -1,0 +1,288 @@
+"""Whether a shard takes writes, and why.
+
+The answer depends first on whether the shard has enough replicas, and then on whether it has a leader.
+``docs/reference/verdicts.md`` has the table of reasons.
+"""
+
+from typing import NamedTuple
+
+from vizd.eventlog.window import Position
+from vizd.verdicts.event import LogTime
+from vizd.verdicts.nodes.members import SEEN, Members
+from vizd.verdicts.shards.quorum import Quorum
+from vizd.verdicts.shards.shard_evidence import Shard
+from vizd.verdicts.shards.shard_leader import LeaderState
+from vizd.verdicts.shards.shard_recovery import RecoveryJudge
+from vizd.verdicts.status import LEFT, ShardStatus, Statuses, WritesReason
+from vizd.verdicts.storage.client_writes import ClientWrites
+from vizd.verdicts.storage.disks import Disks
+from vizd.verdicts.storage.write_failures import NOT_LEADER
+
+__all__ = ["WRITING_CHECK_MS", "Writes", "WritesJudge", "majority_lost_ms", "writing_replicas"]
+
+_FIRST_ELECTION_MS = 15_000
+"""The time for the first election of a shard. Its nodes may start in turn, or may be about to report an old one."""
+_RESTART_ELECTION_MS = 7_000
+"""The time for an election after the leader has restarted. The others first have to miss its heartbeats."""
+_MAX_ELECTION_LAG_MS = 60_000
+"""The time for an election is longer by the lag of the replicas' messages, up to this limit. A clock that was set back
+looks like a lag, and could otherwise put off the verdict for hours."""
+_WRITING_S = 2
+"""A replica is seen writing for this time after an fsync."""
+WRITING_CHECK_MS = 1_000
+"""A verdict that rests on recent writes is made again after this time, because no event shows that they have ended."""
+_VOTING_MS = 5_000
+"""For this time after a vote, fsyncs may store votes and not writes."""
+_OPENING_S = 5
+"""For this time after an engine has opened, its fsyncs may come from its startup and not from writes."""
+_VOTE_DELAY_MS = 2_000
+"""A node can still have voted in an election that is reported up to this long after the node went away."""
+
+
+class Writes(NamedTuple):
+    """A verdict about the writes of a shard: its ``ShardStatus.writes_reason`` and ``ShardStatus.writes_detail``."""
+
+    reason: WritesReason
+    detail: str = ""
+
+
+_MAJORITY = Writes("majority")
+
+
+class WritesJudge:
+    """Decides whether shards take writes.
+
+    Some verdicts wait for something. That is recorded in the ``Shard``: in its ``leaderless`` or its ``recovery``,
+    and by a call of its ``judge_again`` with the time at which the verdict expires.
+    """
+
+    def __init__(
+        self,
+        time: LogTime,
+        statuses: Statuses,
+        members: Members,
+        client_writes: ClientWrites,
+        disks: Disks,
+        election_ms: int,
+    ) -> None:
+        """
+        :param election_ms: a shard that has had no leader for this time takes no writes.
+        """
+        self._time = time
+        self._statuses = statuses
+        self._members = members
+        self._client_writes = client_writes
+        self._disks = disks
+        self._election_ms = election_ms
+        self._recovery_judge = RecoveryJudge(time, disks)
+        self._details: dict[tuple[str, tuple[int, ...]], str] = {}
+        """The sentences made so far, by their template and their nodes."""
+
+    def clear_cache(self) -> None:
+        """Forget the sentences, which contain the labels of nodes. Call it when evidence about a node has changed."""
+        self._details.clear()
+
+    def judge_writes(
+        self, shard: Shard, quorum: Quorum, leader_state: LeaderState, before: ShardStatus | None, *, has_outage: bool
+    ) -> Writes:
+        """Return whether a shard takes writes, and update its ``leaderless`` and ``recovery``.
+
+        :param before: its last status.
+        :param has_outage: it has been in trouble for so long that it has to show its recovery.
+        """
+        # The waits for a leader and for a recovery end here, unless the new verdict continues one and stores it again.
+        leaderless = shard.leaderless
+        recovery = shard.recovery
+        shard.leaderless = None
+        shard.recovery = None
+
+        if not quorum.is_possible:
+            return self._without_majority(shard, quorum)
+        leader = leader_state.leader
+        if leader is None:
+            return self._without_leader(shard, quorum, leader_state.state, leaderless, before)
+        writes = self._with_leader(shard, quorum, leader)
+        failing = self._failing_nodes(shard, leader)
+        if failing and _do_failures_outrank(writes, quorum):
+            return self._verdict("failing", "many writes to {node} fail, and it is not known for which shards", failing)
+        if writes.reason == "majority" and has_outage:
+            shard.recovery = self._recovery_judge.continue_recovery(shard, quorum, leader, recovery)
+            if shard.recovery is not None:
+                return self._verdict("recovering", "it has a leader again, but its replicas may still be catching up")
+        return writes
+
+    def _verdict(self, reason: WritesReason, template: str, nodes: tuple[int, ...] = ()) -> Writes:
+        """Return a reason with its sentence. All shards with the same sentence share one string.
+
+        :param template: ``{node}`` stands for ``nodes``, and ``[is|are]`` has the forms for one and for several.
+        """
+        key = (template, nodes)
+        if key not in self._details:
+            labels = self._members.labels
+            self._details[key] = labels.sentence(labels.clause(template, nodes))
+        return Writes(reason, self._details[key])
+
+    # Too few replicas.
+
+    def _without_majority(self, shard: Shard, quorum: Quorum) -> Writes:
+        """Judge a shard of which too few replicas are left, even if all that can't be seen are alive."""
+        if self.was_elected_without(shard, quorum):
+            return self._verdict("majority-unseen", "it has elected a leader, but too few replicas can be seen")
+        if self._have_all_left(shard, quorum):
+            return self._verdict("left", "all its replicas have left")
+        template = f"it has {quorum.possible} of {quorum.size} replicas, and needs {quorum.needed}"
+        away = (*quorum.gone, *quorum.unseen)
+        if away:
+            template += ": {node} [is|are] missing"
+        return self._verdict("no-majority", template, away)
+
+    def _have_all_left(self, shard: Shard, quorum: Quorum) -> bool:
+        statuses = self._statuses.nodes
+        # If no replica is known, any member may be one.
+        nodes = quorum.voters if shard.group.replicas else statuses.keys()
+        return bool(nodes) and all(node in statuses and statuses[node].verdict == LEFT for node in nodes)
+
+    def was_elected_without(self, shard: Shard, quorum: Quorum) -> bool:
+        """Return whether a talking leader was elected after the missing replicas went away, and so without them."""
+        election = shard.leadership.election
+        if election is None or election.is_step_down or self._members.liveness(election.node) != SEEN:
+            return False
+        return election.at_ms > majority_lost_ms(shard, quorum) + _VOTE_DELAY_MS
+
+    # With a leader.
+
+    def _with_leader(self, shard: Shard, quorum: Quorum, leader: int) -> Writes:
+        """Judge a shard whose last elected leader still leads it."""
+        if self._members.liveness(leader) != SEEN:
+            return self._verdict("leader-unseen", "its leader, {node}, sends no data", (leader,))
+        if leader in quorum.stalled:
+            return self._verdict("stalled", "its leader, {node}, stores no writes", (leader,))
+        if quorum.is_majority(quorum.working):
+            return self._with_majority(shard, quorum, leader)
+        if self._is_seen_committing(shard, quorum, leader):
+            shard.judge_again(self._time.now_ms + WRITING_CHECK_MS)
+            return _MAJORITY
+
+        # No majority can be seen. Name the replicas that it lacks.
+        if quorum.stalled:
+            return self._verdict("stalled", "{node} [stores|store] no writes", quorum.stalled)
+        if quorum.unopened:
+            template = "its majority needs {node}, which [has|have] restarted and not opened it again"
+            return self._verdict("majority-unseen", template, quorum.unopened)
+        if quorum.unseen:
+            template = "its majority needs {node}, which [sends|send] no data"
+            return self._verdict("majority-unseen", template, quorum.unseen)
+        return self._verdict("majority-unseen", "its leader, {node}, may not reach a majority", (leader,))
+
+    def _with_majority(self, shard: Shard, quorum: Quorum, leader: int) -> Writes:
+        """Judge a shard whose leader and majority talk to the daemon. They can still store nothing."""
+        quiet = {node for node, replica in shard.group.replicas.items() if self._disks.is_quiet(node, replica.fsync_s)}
+        if not quiet:
+            return _MAJORITY
+        if leader in quiet or not quorum.is_majority(quorum.working - quiet):
+            return self._verdict("quiet", "its writes have ended: its clients may have stopped, or its disks hang")
+        return _MAJORITY
+
+    def _is_seen_committing(self, shard: Shard, quorum: Quorum, leader: int) -> bool:
+        """Return whether recent writes show a majority, whatever Swim reports."""
+        # The commit index of a leader rises only with a majority.
+        if self._time.second - shard.leadership.committed_s <= _WRITING_S:
+            return True
+        writing = writing_replicas(shard, self._time)
+        if leader not in writing:
+            return False
+        return quorum.is_majority(quorum.working | writing.difference(quorum.stalled))
+
+    def _failing_nodes(self, shard: Shard, leader: int) -> tuple[int, ...]:
+        """Return the nodes of a shard on which writes fail that may have been meant for this shard."""
+        failing = self._client_writes.failing
+        if not failing:
+            return ()
+        nodes = sorted(shard.nodes.intersection(failing))
+        # Only the leader can fail to store a write, but each replica can answer "not leader".
+        return tuple(node for node in nodes if node == leader or failing[node].outcome == NOT_LEADER)
+
+    # Without a leader.
+
+    def _without_leader(
+        self, shard: Shard, quorum: Quorum, state: str, leaderless: Position | None, before: ShardStatus | None
+    ) -> Writes:
+        """Judge a shard without a known leader.
+
+        :param state: its new ``ShardStatus.state``: ``none`` or ``unknown``.
+        :param leaderless: ``Shard.leaderless``, as of the last verdict.
+        :param before: its last status.
+        """
+        if quorum.may_lead:
+            return self._verdict("leader-unseen", "{node} [sends|send] no data, and may lead it", quorum.may_lead)
+        if quorum.may_have_unseen_leader:
+            return self._verdict("leader-unseen", "a node that sends no data may lead it")
+        if state == "unknown":
+            writes = self._needing_no_election(shard, quorum)
+            if writes is not None:
+                return writes
+
+        shard.leaderless = leaderless or self._time.position
+        # The wait for an election can start again, but a shard that is ``no-leader`` does not go back to ``electing``.
+        if before is None or before.writes_reason != "no-leader":
+            due_ms = self._election_due_ms(shard, quorum, state, shard.leaderless)
+            if self._time.now_ms < due_ms:
+                shard.judge_again(due_ms)
+                return self._verdict("electing", "no new leader has been reported yet")
+        if shard.leadership.election is None:
+            return self._verdict("no-leader", "it has never elected a leader")
+        return self._verdict("no-leader", "it has no leader")
+
+    def _needing_no_election(self, shard: Shard, quorum: Quorum) -> Writes | None:
+        """Return the verdict if no report of an election is to be expected; ``None`` if one is."""
+        opened = [
+            replica
+            for node, replica in shard.group.replicas.items()
+            if node not in quorum.gone and self._members.has_open(node, replica.seen_s)
+        ]
+        if not opened:
+            return self._verdict("not-open", "no node reports that it has it open")
+        if len(opened) < quorum.needed:
+            return self._verdict("partly-open", "too few nodes report that they have it open")
+        # A majority that stores writes must have a leader, even though no election was reported.
+        writing = [replica for replica in opened if replica.fsync_s >= replica.first_s + _OPENING_S]
+        if shard.leadership.election is None and len(writing) >= quorum.needed:
+            return self._verdict("unreported", "its replicas store writes, but no election was reported")
+        return None
+
+    def _election_due_ms(self, shard: Shard, quorum: Quorum, state: str, leaderless: Position) -> int:
+        """Return until when the report of an election may still arrive."""
+        wait_ms = self._election_ms
+        if shard.leadership.election is None:
+            wait_ms = max(wait_ms, _FIRST_ELECTION_MS)
+        elif state == "unknown":
+            # The last leader has not been seen to fail, as after a restart.
+            wait_ms = max(wait_ms, _RESTART_ELECTION_MS)
+        seen = [self._members[node] for node in quorum.voters if self._members.liveness(node) == SEEN]
+        lost_ms = max((member.lost_ms for member in seen), default=0)
+        lag_ms = max((member.lag_ms for member in seen), default=0)
+        # An election may have been lost with other events, or have happened while the daemon did not run.
+        from_ms = max(leaderless.end_ms or 0, lost_ms, self._time.listening_ms)
+        return from_ms + wait_ms + min(lag_ms, _MAX_ELECTION_LAG_MS)
+
+
+def _do_failures_outrank(writes: Writes, quorum: Quorum) -> bool:
+    """Return whether failing writes of clients turn this verdict about a shard into ``failing``."""
+    # If the shard has probably lost its majority, that is the better explanation.
+    if writes.reason == "majority-unseen":
+        return quorum.probable >= quorum.needed
+    return writes.reason in ("majority", "quiet")
+
+
+def writing_replicas(shard: Shard, time: LogTime) -> set[int]:
+    """Return the replicas that have just stored writes; none shortly after a vote, which causes fsyncs, too."""
+    if time.now_ms - shard.leadership.voted_ms <= _VOTING_MS:
+        return set()
+    return {node for node, replica in shard.group.replicas.items() if time.second - replica.fsync_s <= _WRITING_S}
+
+
+def majority_lost_ms(shard: Shard, quorum: Quorum) -> int:
+    """Return when the last missing replica went away, even if it has been forgotten since; 0 if none is missing."""
+    if shard.group.forgotten:
+        return max(quorum.away_ms, shard.group.forgotten_ms)
+    return quorum.away_ms

@@ -1,0 +1,298 @@
+"""The shards of the cluster: decides which of them need a new verdict, and answers questions about them.
+
+A cluster has thousands of shards. So a shard is judged again only if its verdict has expired, or if the evidence about
+the shard or about one of its nodes has changed. In this module, a ``number`` is the number of a shard.
+"""
+
+from collections.abc import Collection, Iterable
+
+from vizd.eventlog.window import Position
+from vizd.state.timeline.fold import Timeline
+from vizd.verdicts.event import LogTime
+from vizd.verdicts.nodes.members import GONE, Members
+from vizd.verdicts.shards.departures import Departures, last_reports_s
+from vizd.verdicts.shards.quorum import Quorums
+from vizd.verdicts.shards.replicas import Group
+from vizd.verdicts.shards.shard_events import ShardEvents
+from vizd.verdicts.shards.shard_evidence import Shard
+from vizd.verdicts.shards.shard_store import ShardStore
+from vizd.verdicts.shards.shard_verdict import ShardJudge
+from vizd.verdicts.status import FORGOTTEN, ShardStatus, Statuses
+from vizd.verdicts.storage.client_writes import ClientWrites
+from vizd.verdicts.storage.disk_pauses import PauseJudge
+from vizd.verdicts.storage.disks import Disks, NodeFsyncs
+from vizd.verdicts.storage.replica_fsyncs import ReplicaFsyncs
+
+__all__ = ["Shards"]
+
+_SWEEP_S = 60
+"""The interval of the search for ``Departures``. It visits all shards, and finds only what is minutes old."""
+_REFRESH_S = 10
+"""An engine reports at least this often. The open shards of a watched node count as reported at this interval."""
+_CAUSED_BY_ANY_MEMBER = ("no-majority", "majority-unseen", "leader-unseen")
+"""The values of ``writes_reason`` that a node can cause even if it is not known as a replica."""
+
+
+class Shards:
+    """All shards that have occurred in the log, until they or their nodes are forgotten.
+
+    :ivar evidence: what is known about each shard, by its number.
+    :ivar events: turns the events of a window into this evidence.
+    :ivar disks: the fsyncs of each node.
+    :ivar quorums: counts the replicas of a shard for a majority.
+    """
+
+    def __init__(
+        self,
+        time: LogTime,
+        statuses: Statuses,
+        members: Members,
+        client_writes: ClientWrites,
+        timeline: Timeline,
+        replication_factor: int | None,
+        election_ms: int,
+    ) -> None:
+        """
+        :param replication_factor: the number of replicas of each shard; ``None``: it is inferred.
+        :param election_ms: a shard that has had no leader for this time takes no writes.
+        """
+        self._time = time
+        self._statuses = statuses
+        self._members = members
+        self._store = ShardStore(time)
+        self.evidence = self._store.evidence
+        self.disks = Disks(time, members)
+        self.quorums = Quorums(members, self.disks, replication_factor)
+        self._fsyncs = ReplicaFsyncs(time, statuses, members, self.disks, self._store)
+        self.events = ShardEvents(time, statuses, members, self._store, self._fsyncs)
+        self._departures = Departures(time, statuses, members)
+        self._pause_judge = PauseJudge(time, statuses, members, self.disks, timeline)
+        self._judge = ShardJudge(
+            time=time,
+            statuses=statuses,
+            members=members,
+            client_writes=client_writes,
+            disks=self.disks,
+            quorums=self.quorums,
+            election_ms=election_ms,
+        )
+
+    @property
+    def incomplete(self) -> set[int]:
+        """The shards that may have replicas that are not known. Their verdicts depend on all members."""
+        return self._store.index.incomplete
+
+    @property
+    def is_full(self) -> bool:
+        """Whether further shards are ignored."""
+        return self._store.is_full
+
+    def of_node(self, node: int) -> set[int]:
+        """Return the shards of which a node is a replica or the last leader. The result must not be changed."""
+        return self._store.index.of_node(node)
+
+    def has_replicas(self, node: int) -> bool:
+        """Return whether a node is a replica or the last leader of any shard."""
+        return node in self._store.index.by_node
+
+    def affected_by(self, nodes: Collection[int]) -> set[int]:
+        """Return the shards whose majority can depend on these nodes, also if they are not known as replicas."""
+        if not nodes:
+            return set()
+        statuses = self._statuses.shards
+        affected = {number for number in self.incomplete if statuses[number].writes_reason in _CAUSED_BY_ANY_MEMBER}
+        for node in nodes:
+            affected |= self.of_node(node)
+        return affected
+
+    def led_by(self, node: int) -> list[int]:
+        """Return the shards that a node leads, in order."""
+        return sorted(number for number in self.of_node(node) if self._statuses.shards[number].leader == node)
+
+    def stopped_since(self, status: ShardStatus) -> tuple[int, Position]:
+        """Return since when a shard has taken no writes, and the position after the first window that shows it."""
+        return self._judge.stopped_since(status, self.evidence[status.shard])
+
+    # Evidence from findings.
+
+    def clear_stalled(self) -> None:
+        """Forget which engines store no writes."""
+        for number in list(self.evidence):
+            for node in self.evidence[number].stalled:
+                self.set_stalled(node, number, is_stalled=False)
+
+    def set_stalled(self, node: int, number: int, *, is_stalled: bool) -> None:
+        """Record whether the engine of a shard on a node stores no writes. The next window judges the shard."""
+        shard = self.evidence.get(number)
+        if shard is None or (node in shard.stalled) == is_stalled:
+            return
+        if is_stalled:
+            shard.stalled |= {node}
+        else:
+            shard.stalled -= {node}
+        # A keyframe may be made before the next window. It stores ``due_ms``, but would lose ``to_judge``.
+        shard.due_ms = self._time.now_ms
+        self._store.index.classify(number, shard, self.quorums.size_of(shard.group))
+
+    # Evidence about nodes.
+
+    def _process_nodes(self, nodes: set[int]) -> None:
+        """Process that the evidence about some nodes has changed."""
+        members = self._members
+        self._judge.clear_caches()
+        # A node may have restarted within this second, so that the same facet now shows an open shard.
+        self.events.forget_facets()
+        # Whether a shard is at risk also depends on nodes that have none of its replicas.
+        self._store.to_judge |= self.incomplete | self._statuses.shards_at_risk
+        if members.are_all_down:
+            self._store.to_judge.update(self.evidence)
+
+        for node in sorted(nodes):
+            self.disks.process_node(node)
+            # A node that is away, cut off or has just restarted may not have got the writes of its leaders.
+            if not members.is_up(node) or members[node].process_ms == self._time.now_ms:
+                self._fsyncs.excuse_missed_writes(node)
+            if node not in members:
+                self._forget_node(node)
+
+        affected: set[int] = set()
+        for node in nodes:
+            affected |= self.of_node(node)
+        for number in affected - self._store.to_judge:
+            if not self._keeps_writes(number, nodes):
+                self._store.to_judge.add(number)
+
+    def _forget_node(self, node: int) -> None:
+        """Remove the replicas of a node that is no member any more, and the shards that have no other node."""
+        former = self._members.former.get(node)
+        away_ms = former.away_ms if former else self._time.now_ms
+        self._store.to_judge |= self.of_node(node)
+        for number in sorted(self.of_node(node)):
+            shard = self.evidence[number]
+            shard.group.forget_replica(node, away_ms)
+            if not any(other in self._members for other in shard.nodes):
+                self._remove_shard(number)
+
+    def _keeps_writes(self, number: int, changed_nodes: set[int]) -> bool:
+        """Return whether a shard surely still takes writes after some nodes have changed. This saves a full verdict."""
+        status = self._statuses.shards[number]
+        if status.writes != "yes" or status.leader in changed_nodes:
+            return False
+        if number in self._store.index.oversized or number in self._store.index.due_ms:
+            return False
+        quorum = self.quorums.of(self.evidence[number])
+        return quorum.is_majority(quorum.working)
+
+    # Replicas that have moved, and shards that were deleted. No event reports either.
+
+    def _remove_replaced(self, group: Group) -> None:
+        """If a group has more replicas than its size, remove those that newer ones have clearly replaced."""
+        size = self.quorums.size_of(group)
+        if len(group.replicas) <= size:
+            return
+        away = [node for node in group.replicas if self._members.is_away(node)]
+        gone = [node for node in away if self._members.liveness(node) == GONE]
+        removed = group.remove_replaced(size, self._time.second, away=away, gone=gone)
+        if removed:
+            # If a removed replica reports again within this second, that has to be noticed.
+            self.events.forget_facets()
+
+    def _remove_departed(self) -> None:
+        """Remove the shards and the replicas that have not been reported for a long time."""
+        node_reports_s = last_reports_s(self.evidence.values())
+        for number, shard in list(self.evidence.items()):
+            if self._departures.is_deleted(number, shard):
+                self._remove_shard(number)
+                continue
+            for node in self._departures.moved_replicas(shard, node_reports_s):
+                # ``CopiedDict`` requires that a value is looked up by its key before it changes.
+                self.evidence[number].group.remove_moved(node)
+                self._store.to_judge.add(number)
+
+    def _remove_shard(self, number: int) -> None:
+        self._store.remove(number)
+        if number in self._statuses.shards:
+            now_ms = self._time.now_ms
+            status = ShardStatus(shard=number, state=FORGOTTEN, reason="unreported", since_ms=now_ms, changed_ms=now_ms)
+            self._statuses.append_status(status)
+
+    # Verdicts.
+
+    def settle(self, nodes: set[int]) -> None:
+        """Update the statuses at the end of a window, after those of the nodes.
+
+        :param nodes: the nodes whose evidence has changed in this window.
+        """
+        store = self._store
+        if nodes:
+            self._process_nodes(nodes)
+        if self._time.is_new_second:
+            self._process_second()
+        if self._time.now_ms >= store.index.next_due_ms:
+            store.to_judge.update(store.index.take_due(self._time.now_ms))
+        if not (store.to_judge or nodes or self._time.is_new_second):
+            return
+
+        # The verdicts depend on the usual size, so it has to include the new evidence first.
+        for number in store.to_judge:
+            store.index.place(number, self.evidence[number])
+        self._update_usual_size()
+        # Judging can change the size of a group. If that changes the usual size, all shards are judged again. The sizes
+        # soon stop changing, because no replica is added meanwhile.
+        while store.to_judge:
+            numbers = sorted(store.to_judge)
+            store.to_judge.clear()
+            for number in numbers:
+                self._judge_shard(number)
+            store.elected.clear()
+            self._update_usual_size()
+
+    def _process_second(self) -> None:
+        # In an oversized group, time alone can show which replica was replaced.
+        self._store.to_judge |= self._store.index.oversized
+        for node in self._pause_judge.judge_pauses(self._fsyncs.peers):
+            self.reconsider_node(node)
+        if self._is_new_interval(_REFRESH_S):
+            self.events.refresh_watched()
+        if self._is_new_interval(_SWEEP_S):
+            self._remove_departed()
+
+    def _is_new_interval(self, interval_s: int) -> bool:
+        """Return whether the time has crossed a multiple of ``interval_s`` since the previous window."""
+        return self._time.second // interval_s != self._time.previous_second // interval_s
+
+    def _update_usual_size(self) -> None:
+        """Tell the quorums which size most groups have. If it has changed, all shards need a new verdict."""
+        usual_size = self._store.index.usual_size()
+        if usual_size != self.quorums.usual_size:
+            self.quorums.usual_size = usual_size
+            self._store.to_judge.update(self.evidence)
+
+    def _judge_shard(self, number: int) -> None:
+        shard = self.evidence[number]
+        self._remove_replaced(shard.group)
+        self._judge.update_status(number, shard, is_elected=number in self._store.elected)
+        self._store.index.place(number, shard)
+        self._store.index.classify(number, shard, self.quorums.size_of(shard.group))
+
+    def reconsider_node(self, node: int) -> None:
+        """Make the next ``settle`` judge the shards of a node."""
+        self._store.to_judge |= self.of_node(node)
+
+    def reconsider_all(self) -> None:
+        """Make the next ``settle`` judge all shards."""
+        self._store.to_judge.update(self.evidence)
+
+    # Keyframes.
+
+    def restore(self, evidence: Iterable[tuple[int, Shard]], disks: Iterable[tuple[int, NodeFsyncs]]) -> None:
+        """Restore the shards from a keyframe, after the members."""
+        self.evidence.update(evidence)
+        self.disks.evidence.update(disks)
+        for number, shard in self.evidence.items():
+            self._store.index.place(number, shard)
+        self._update_usual_size()
+        # The stored verdicts were made with this size, so it is no reason to judge them again.
+        self._store.to_judge.clear()
+        for number, shard in self.evidence.items():
+            self._store.index.classify(number, shard, self.quorums.size_of(shard.group))

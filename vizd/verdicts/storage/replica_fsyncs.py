@@ -1,0 +1,101 @@
+"""Turns the fsyncs of replicas into evidence about shards and disks.
+
+A follower has to store what its leader stores. So each second in which a leader has an fsync counts as missed for its
+followers, until they have one too. ``Group`` keeps this count for each replica, and ``Disks`` for each node. In this
+module, a ``number`` is the number of a shard.
+"""
+
+from collections import Counter
+from collections.abc import Sequence
+
+from vizd.events.catalogue import KINDS
+from vizd.events.facet import Facet
+from vizd.verdicts.event import LogTime
+from vizd.verdicts.nodes.members import Members
+from vizd.verdicts.shards.replicas import Group
+from vizd.verdicts.shards.shard_evidence import Shard
+from vizd.verdicts.shards.shard_store import ShardStore
+from vizd.verdicts.status import Statuses
+from vizd.verdicts.storage.disks import Disks
+
+__all__ = ["FSYNC", "ReplicaFsyncs"]
+
+FSYNC = next(kind for kind in KINDS if str(kind) == "Wal.Fsync")
+_REOPENING_GRACE_MS = 20_000
+"""A node that has restarted has this time to open its shards. After that, their writes count as missed."""
+_CHANGED_BY_FSYNCS = ("leader-unseen", "majority-unseen", "stalled", "electing", "no-leader")
+"""The values of ``writes_reason`` that can end because replicas are seen writing."""
+
+
+class ReplicaFsyncs:
+    """Records which replicas store the writes of their shards, and which miss them."""
+
+    def __init__(self, time: LogTime, statuses: Statuses, members: Members, disks: Disks, store: ShardStore) -> None:
+        self._time = time
+        self._statuses = statuses
+        self._members = members
+        self._disks = disks
+        self._store = store
+
+    def process_fsync(self, number: int, shard: Shard, node: int) -> None:
+        """Process the first fsync of a replica in a second."""
+        status = self._statuses.shards.get(number)
+        may_end_doubt = status is not None and status.writes_reason in _CHANGED_BY_FSYNCS
+        if may_end_doubt or shard.group.has_missed_writes(node):
+            self._store.to_judge.add(number)
+        replica = shard.group.replicas[node]
+        replica.fsync_s = self._time.second
+        replica.missed = 0
+        was_disk_doubted = self._disks.count_fsync(node)
+        if was_disk_doubted:
+            self._store.to_judge |= self._store.index.of_node(node)
+        # No fsyncs are expected in an oversized group, where a follower without them may have been replaced.
+        is_leader = status is not None and status.leader == node
+        if is_leader and number not in self._store.index.oversized and self._members.is_up(node):
+            self._expect_fsyncs(number, shard.group, node)
+
+    def _expect_fsyncs(self, number: int, group: Group, leader: int) -> None:
+        """Expect an fsync of each follower, since its leader has had one. Misses count per node and per replica."""
+        members = self._members
+        opened = []
+        overdue = []
+        for node, replica in group.replicas.items():
+            if node == leader or node not in self._disks.evidence or not members.is_up(node):
+                continue
+            if not self._disks.can_compare(leader, node):
+                continue
+            if members.has_open(node, replica.seen_s):
+                opened.append(node)
+            elif self._time.now_ms - members[node].process_ms >= _REOPENING_GRACE_MS:
+                overdue.append(node)
+        # A follower that has not opened the shard again misses its writes, but this says nothing about its disk.
+        for node in self._disks.expect_fsyncs(opened):
+            self._store.to_judge |= self._store.index.of_node(node)
+        has_follower_stopped = group.expect_fsyncs(opened + overdue)
+        if has_follower_stopped:
+            self._store.to_judge.add(number)
+
+    def count_recovery_fsyncs(self, facets: Sequence[Facet]) -> None:
+        """Add the fsyncs of a window to the ``Recovery`` of each shard that has one."""
+        for facet, count in Counter(facets).items():
+            if facet.kind is FSYNC and facet.shard in self._store.index.recovering:
+                shard = self._store.evidence[facet.shard]
+                node = facet.nodes[0]
+                if shard.recovery is not None and node in shard.group.replicas:
+                    shard.recovery.fsyncs[node] = shard.recovery.fsyncs.get(node, 0) + count
+
+    def excuse_missed_writes(self, node: int) -> None:
+        """Reset the count of missed fsyncs of each replica of a node."""
+        for number in self._store.index.of_node(node):
+            replica = self._store.evidence[number].group.replicas.get(node)
+            if replica is not None:
+                replica.missed = 0
+
+    def peers(self, node: int, from_ms: int) -> set[int]:
+        """Return the replicas of the shards for which a node has had fsyncs since an instant."""
+        peers: set[int] = set()
+        for number in self._store.index.of_node(node):
+            replicas = self._store.evidence[number].group.replicas
+            if node in replicas and replicas[node].fsync_s >= from_ms // 1_000:
+                peers.update(replicas)
+        return peers
