@@ -19,6 +19,11 @@ from vizd.ingest.tls import ServerTls
 
 
 class AuthorizationTests(SynchronousTestCase):
+    def test_a_pasted_quote_is_named_and_the_token_is_not_shown(self) -> None:
+        error = self.assertRaises(ValueError, bearer_authorization, "\u201csecret\u201d")
+        self.assertIn("not printable ASCII", str(error))
+        self.assertNotIn("secret", str(error))
+
     def test_white_space_around_a_token_is_ignored(self) -> None:
         self.assertEqual(bearer_authorization(" secret \r\n"), "Bearer secret")
 

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from vizd.util.text_file import to_utf8
+from vizd.util.text_file import to_utf8, without_comments
 
 if TYPE_CHECKING:
     import grpc
@@ -25,8 +25,8 @@ def bearer_authorization(token: Token | None) -> str | None:
 
     White space around the token is ignored, such as the line break at the end of a file.
 
-    :raises ValueError: the token has several lines, or it is a function that raises this error, as ``first_token``
-        does for an unreadable file.
+    :raises ValueError: the token has several lines or an invalid character, or it is a function that raises this
+        error, as ``first_token`` does for an unreadable file.
     """
     if callable(token):
         token = token()
@@ -36,16 +36,19 @@ def bearer_authorization(token: Token | None) -> str | None:
         return None
     if len(lines) > 1:
         raise ValueError("the token has several lines: pass a single token, such as that of first_token")
+    if not (lines[0].isascii() and lines[0].isprintable()):
+        raise ValueError("the token has a character that is not printable ASCII, such as a curly quote: remove it")
     return f"Bearer {lines[0]}"
 
 
 def first_token(path: Path) -> str:
-    """Return the first token of a token file, which has one token per line.
+    """Return the first token of a token file, which has one token per line, and comments after ``#``.
 
     :raises ValueError: the file cannot be read, or has no token.
     """
     try:
-        tokens = to_utf8(path.read_bytes()).decode().split()
+        content = to_utf8(path.read_bytes())
+        tokens = without_comments(content).decode().split()
     except (OSError, UnicodeDecodeError) as error:
         raise ValueError(f"cannot read {str(path)!r}: {error}") from None
     if not tokens:

@@ -18,6 +18,7 @@ import secrets
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from concurrent.futures import Future
+from pathlib import Path
 from typing import Any
 
 import grpc
@@ -25,6 +26,7 @@ import grpc
 from vizd.client.backoff import Backoff
 from vizd.client.buffer import SendBuffer
 from vizd.client.credentials import Token
+from vizd.client.disk_probe import DiskProbe
 from vizd.client.encode import event_class_of, framed, framed_event
 from vizd.client.outbox import Outbox
 from vizd.client.reconnect import Reconnect
@@ -124,6 +126,7 @@ class Publisher:
         self._owns_thread = thread is None
         self._outbox = Outbox(buffer, self._thread.call_soon)
         self._sender = Sender(identity, self._outbox, settings, Reconnect(target, backoff), log)
+        self._disk_probe = DiskProbe(node, self.emit, now_ms)
         self._running: Future[None] | None = None
         """The call of ``Sender.run``; ``None`` before ``start``."""
 
@@ -157,6 +160,16 @@ class Publisher:
         """
         self._outbox.add([(framed(encoded), event_class) for encoded, event_class in events])
 
+    def probe_disk(self, directory: str | Path) -> None:
+        """Write and sync a small file in ``directory`` about once a second, until the publisher is closed.
+
+        Events report the duration and the free space, an error, or that the probe has not returned. No method waits
+        for the disk. A directory that does not exist is reported like any other error of the disk.
+
+        :raises RuntimeError: it was called before.
+        """
+        self._disk_probe.start(Path(directory))
+
     def flush(self, timeout_s: float) -> bool:
         """Wait until all events emitted so far are stored, rejected or dropped. Return whether they are.
 
@@ -175,7 +188,7 @@ class Publisher:
             ``stream.END_OF_STREAM_TIMEOUT_S`` longer.
         :raises RuntimeError: the call is from the publisher's own thread. Use ``wait_closed`` there.
         """
-        self._outbox.close()
+        self._end_emitting()
         flushed = self._run_on_thread(self.wait_closed, timeout_s)
         if self._owns_thread:
             self._thread.stop()
@@ -183,9 +196,13 @@ class Publisher:
 
     def cancel(self) -> None:
         """Abort the stream, as a lost connection does, and send nothing more. This does not wait."""
-        self._outbox.close()
+        self._end_emitting()
         if self._running is not None:
             self._running.cancel()
+
+    def _end_emitting(self) -> None:
+        self._disk_probe.stop()
+        self._outbox.close()
 
     def _run_on_thread(self, wait: Callable[[float], Coroutine[Any, Any, bool]], timeout_s: float) -> bool:
         """Block for the result of ``wait``. If the publisher does not run, return whether the outbox is empty."""
@@ -224,7 +241,7 @@ class Publisher:
 
     async def wait_closed(self, timeout_s: float) -> bool:
         """The same as ``close``, for code on the event loop of the publisher's thread. It does not stop the thread."""
-        self._outbox.close()
+        self._end_emitting()
         flushed = await self.wait_flushed(timeout_s)
         await self._sender.close()
         return flushed and not self._has_lost_events

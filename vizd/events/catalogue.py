@@ -5,7 +5,8 @@ in ``docs/reference/events.md`` all read ``TYPES``. A new kind needs one entry h
 then ``python tools/generate.py`` updates the generated files. ``definitions`` describes the parts of an entry,
 ``text_template`` the braces and brackets in its texts, and ``to_json`` how fields are read, checked and written.
 
-The first eight types are those of NoriKV's crate ``nori-observe``. ``vizd.watch`` publishes the other two.
+The first eight types are those of NoriKV's crate ``nori-observe``. ``vizd.watch`` publishes the other two. The
+publishers add the kinds of ``Lsm`` about the probe of the disk and about operations.
 """
 
 from vizd.events.definitions import LOG_AGE, OWNER_SHARD, EventClass, EventType, Field, Kind, parse_fields
@@ -186,6 +187,52 @@ _LSM = EventType(
             key="node shard",
             expires_after_ms=60_000,
             text="pressure {ratio}",
+        ),
+        # These are phases so that they do not wait behind the fsyncs of a busy node, and are not dropped with them.
+        _kind(
+            "DiskProbe",
+            PHASE,
+            fields="ms u32, free_bytes u64, total_bytes u64",
+            key="node",
+            lifecycle="probe",
+            expires_after_ms=60_000,
+            text="disk probe, {free_bytes:bytes} of {total_bytes:bytes} free, [{ms:ms}]",
+        ),
+        _kind(
+            "DiskProbePending",
+            PHASE,
+            fields="ms u32",
+            key="node",
+            lifecycle="probe",
+            expires_after_ms=60_000,
+            text="disk probe waits for [{ms:ms}]",
+        ),
+        _kind(
+            "DiskProbeFailed",
+            PHASE,
+            fields="ms u32, error string, full bool",
+            key="node",
+            lifecycle="probe",
+            expires_after_ms=60_000,
+            text="disk probe failed: {error}",
+        ),
+        _kind(
+            "Operations",
+            GAUGE,
+            fields="reads_begun u32, reads_ended u32, writes_begun u32, writes_ended u32",
+            key="node shard",
+            expires_after_ms=5_000,
+            text="reads: {reads_begun} begun, {reads_ended} ended; writes: {writes_begun} begun, {writes_ended} ended",
+            page_text="begun: reads {reads_begun}, writes {writes_begun}",
+        ),
+        # The publisher finds these. The sums of ``Operations`` would show false ones after each lost event.
+        _kind(
+            "WritesOverdue",
+            PHASE,
+            fields="count u32",
+            key="node shard",
+            expires_after_ms=60_000,
+            text="writes not ended after 5 s: [{count}]",
         ),
     ),
 )

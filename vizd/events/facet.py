@@ -13,7 +13,7 @@ from functools import cache
 
 from vizd.events.catalogue import KINDS, Kind
 
-__all__ = ["Facet", "FacetRow", "Facets", "kind_table", "kinds_of_types"]
+__all__ = ["STORED_FACETS", "Facet", "FacetMatches", "FacetRow", "Facets", "kind_table", "kinds_of_types"]
 
 FacetRow = tuple[str, tuple[int, ...], int | None]
 """The stored form of a facet: the name of its kind, its nodes, its shard."""
@@ -49,6 +49,15 @@ class Facet:
     def to_row(self) -> FacetRow:
         """Return the stored form."""
         return _KIND_NAMES[self.kind], self.nodes, self.shard
+
+
+class FacetMatches(dict[Facet, bool]):
+    """Whether a facet passes a filter.
+
+    :ivar shards: if there are any, no facet with another shard passes, so a reader need not look at those.
+    """
+
+    shards: frozenset[int] = frozenset()
 
 
 _Key = tuple[Kind, int | tuple[int, ...], int | None] | FacetRow
@@ -91,12 +100,13 @@ class Facets(dict[_Key, Facet]):
         # The decoder looks up a single node without a tuple, and both have to find the same facet.
         return self[kind, nodes[0], shard]
 
-    def facets_of_rows(self, rows: Iterable[FacetRow]) -> list[Facet]:
-        """Return the facets for their stored forms.
+    def facets_of_rows(self, rows: Iterable[FacetRow]) -> list[Facet | None]:
+        """Return the facets for their stored forms; ``None`` for a kind that only a newer version knows."""
+        return [self[row] if row[0] in _KINDS_BY_NAME else None for row in rows]
 
-        :raises LookupError: this version does not know a kind.
-        """
-        return list(map(self.__getitem__, rows))
+
+STORED_FACETS = Facets()
+"""For the readers of blocks and keyframes, which meet the same facets with each request."""
 
 
 def kind_table(value_of: Callable[[Kind], int]) -> bytes:

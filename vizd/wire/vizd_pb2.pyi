@@ -365,7 +365,7 @@ class CompEvt(_message.Message):
     def __init__(self, node: _Optional[int] = ..., level: _Optional[int] = ..., scheduled: _Optional[_Union[CompEvt.Scheduled, _Mapping]] = ..., start: _Optional[_Union[CompEvt.Start, _Mapping]] = ..., progress: _Optional[_Union[CompEvt.Progress, _Mapping]] = ..., finish: _Optional[_Union[CompEvt.Finish, _Mapping]] = ..., bandit_selection: _Optional[_Union[CompEvt.BanditSelection, _Mapping]] = ..., bandit_reward: _Optional[_Union[CompEvt.BanditReward, _Mapping]] = ..., guard_rebalance: _Optional[_Union[CompEvt.GuardRebalance, _Mapping]] = ...) -> None: ...
 
 class LsmEvt(_message.Message):
-    __slots__ = ("node", "flush_triggered", "flush_start", "flush_complete", "l0_stall", "l0_admission_start", "l0_admission_complete", "guard_adjustment", "write_pressure_update")
+    __slots__ = ("node", "flush_triggered", "flush_start", "flush_complete", "l0_stall", "l0_admission_start", "l0_admission_complete", "guard_adjustment", "write_pressure_update", "disk_probe", "disk_probe_pending", "disk_probe_failed", "operations", "writes_overdue")
     class FlushTriggered(_message.Message):
         __slots__ = ("reason", "memtable_bytes")
         REASON_FIELD_NUMBER: _ClassVar[int]
@@ -424,6 +424,45 @@ class LsmEvt(_message.Message):
         high: bool
         threshold: float
         def __init__(self, ratio: _Optional[float] = ..., high: _Optional[bool] = ..., threshold: _Optional[float] = ...) -> None: ...
+    class DiskProbe(_message.Message):
+        __slots__ = ("ms", "free_bytes", "total_bytes")
+        MS_FIELD_NUMBER: _ClassVar[int]
+        FREE_BYTES_FIELD_NUMBER: _ClassVar[int]
+        TOTAL_BYTES_FIELD_NUMBER: _ClassVar[int]
+        ms: int
+        free_bytes: int
+        total_bytes: int
+        def __init__(self, ms: _Optional[int] = ..., free_bytes: _Optional[int] = ..., total_bytes: _Optional[int] = ...) -> None: ...
+    class DiskProbePending(_message.Message):
+        __slots__ = ("ms",)
+        MS_FIELD_NUMBER: _ClassVar[int]
+        ms: int
+        def __init__(self, ms: _Optional[int] = ...) -> None: ...
+    class DiskProbeFailed(_message.Message):
+        __slots__ = ("ms", "error", "full")
+        MS_FIELD_NUMBER: _ClassVar[int]
+        ERROR_FIELD_NUMBER: _ClassVar[int]
+        FULL_FIELD_NUMBER: _ClassVar[int]
+        ms: int
+        error: str
+        full: bool
+        def __init__(self, ms: _Optional[int] = ..., error: _Optional[str] = ..., full: _Optional[bool] = ...) -> None: ...
+    class Operations(_message.Message):
+        __slots__ = ("reads_begun", "reads_ended", "writes_begun", "writes_ended")
+        READS_BEGUN_FIELD_NUMBER: _ClassVar[int]
+        READS_ENDED_FIELD_NUMBER: _ClassVar[int]
+        WRITES_BEGUN_FIELD_NUMBER: _ClassVar[int]
+        WRITES_ENDED_FIELD_NUMBER: _ClassVar[int]
+        reads_begun: int
+        reads_ended: int
+        writes_begun: int
+        writes_ended: int
+        def __init__(self, reads_begun: _Optional[int] = ..., reads_ended: _Optional[int] = ..., writes_begun: _Optional[int] = ..., writes_ended: _Optional[int] = ...) -> None: ...
+    class WritesOverdue(_message.Message):
+        __slots__ = ("count",)
+        COUNT_FIELD_NUMBER: _ClassVar[int]
+        count: int
+        def __init__(self, count: _Optional[int] = ...) -> None: ...
     NODE_FIELD_NUMBER: _ClassVar[int]
     FLUSH_TRIGGERED_FIELD_NUMBER: _ClassVar[int]
     FLUSH_START_FIELD_NUMBER: _ClassVar[int]
@@ -433,6 +472,11 @@ class LsmEvt(_message.Message):
     L0_ADMISSION_COMPLETE_FIELD_NUMBER: _ClassVar[int]
     GUARD_ADJUSTMENT_FIELD_NUMBER: _ClassVar[int]
     WRITE_PRESSURE_UPDATE_FIELD_NUMBER: _ClassVar[int]
+    DISK_PROBE_FIELD_NUMBER: _ClassVar[int]
+    DISK_PROBE_PENDING_FIELD_NUMBER: _ClassVar[int]
+    DISK_PROBE_FAILED_FIELD_NUMBER: _ClassVar[int]
+    OPERATIONS_FIELD_NUMBER: _ClassVar[int]
+    WRITES_OVERDUE_FIELD_NUMBER: _ClassVar[int]
     node: int
     flush_triggered: LsmEvt.FlushTriggered
     flush_start: LsmEvt.FlushStart
@@ -442,7 +486,12 @@ class LsmEvt(_message.Message):
     l0_admission_complete: LsmEvt.L0AdmissionComplete
     guard_adjustment: LsmEvt.GuardAdjustment
     write_pressure_update: LsmEvt.WritePressureUpdate
-    def __init__(self, node: _Optional[int] = ..., flush_triggered: _Optional[_Union[LsmEvt.FlushTriggered, _Mapping]] = ..., flush_start: _Optional[_Union[LsmEvt.FlushStart, _Mapping]] = ..., flush_complete: _Optional[_Union[LsmEvt.FlushComplete, _Mapping]] = ..., l0_stall: _Optional[_Union[LsmEvt.L0Stall, _Mapping]] = ..., l0_admission_start: _Optional[_Union[LsmEvt.L0AdmissionStart, _Mapping]] = ..., l0_admission_complete: _Optional[_Union[LsmEvt.L0AdmissionComplete, _Mapping]] = ..., guard_adjustment: _Optional[_Union[LsmEvt.GuardAdjustment, _Mapping]] = ..., write_pressure_update: _Optional[_Union[LsmEvt.WritePressureUpdate, _Mapping]] = ...) -> None: ...
+    disk_probe: LsmEvt.DiskProbe
+    disk_probe_pending: LsmEvt.DiskProbePending
+    disk_probe_failed: LsmEvt.DiskProbeFailed
+    operations: LsmEvt.Operations
+    writes_overdue: LsmEvt.WritesOverdue
+    def __init__(self, node: _Optional[int] = ..., flush_triggered: _Optional[_Union[LsmEvt.FlushTriggered, _Mapping]] = ..., flush_start: _Optional[_Union[LsmEvt.FlushStart, _Mapping]] = ..., flush_complete: _Optional[_Union[LsmEvt.FlushComplete, _Mapping]] = ..., l0_stall: _Optional[_Union[LsmEvt.L0Stall, _Mapping]] = ..., l0_admission_start: _Optional[_Union[LsmEvt.L0AdmissionStart, _Mapping]] = ..., l0_admission_complete: _Optional[_Union[LsmEvt.L0AdmissionComplete, _Mapping]] = ..., guard_adjustment: _Optional[_Union[LsmEvt.GuardAdjustment, _Mapping]] = ..., write_pressure_update: _Optional[_Union[LsmEvt.WritePressureUpdate, _Mapping]] = ..., disk_probe: _Optional[_Union[LsmEvt.DiskProbe, _Mapping]] = ..., disk_probe_pending: _Optional[_Union[LsmEvt.DiskProbePending, _Mapping]] = ..., disk_probe_failed: _Optional[_Union[LsmEvt.DiskProbeFailed, _Mapping]] = ..., operations: _Optional[_Union[LsmEvt.Operations, _Mapping]] = ..., writes_overdue: _Optional[_Union[LsmEvt.WritesOverdue, _Mapping]] = ...) -> None: ...
 
 class RaftEvt(_message.Message):
     __slots__ = ("shard", "term", "vote_req", "vote_granted", "leader_elected", "step_down")

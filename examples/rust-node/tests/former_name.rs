@@ -33,3 +33,12 @@ fn the_program_names_its_arguments() {
     let output = Command::new(env!("CARGO_BIN_EXE_rust-node")).output().unwrap();
     assert!(String::from_utf8_lossy(&output.stderr).contains("URL NUMBER NAME"));
 }
+
+/// This compiles only while the enum has no other variants than in release 1.0.0.
+const _: fn(rust_node::wire::lsm_evt::Kind) = |kind| {
+    use rust_node::wire::lsm_evt::Kind::*;
+    match kind {
+        FlushTriggered(_) | FlushStart(_) | FlushComplete(_) | L0Stall(_) => {}
+        L0AdmissionStart(_) | L0AdmissionComplete(_) | GuardAdjustment(_) | WritePressureUpdate(_) => {}
+    }
+};

@@ -1,9 +1,10 @@
 //! Adapts the events of NoriKV's engines for the daemon.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use crate::event::now_ms;
 use crate::node::node_number;
+use crate::operations::{Counts, OperationCounter};
 use crate::publisher::Publisher;
 use crate::wire::raft_evt::{Kind, LeaderElected, VoteGranted, VoteReq};
 use crate::wire::{CompEvt, LsmEvt, RaftEvt, SlotHeatEvt, SwimEvt, VizEvent, WalEvt, viz_event::Event};
@@ -16,6 +17,7 @@ pub struct EngineEvents {
     owner_shard: Option<u32>,
     /// Hashes of the node's name, and of the name under which it is a member of the shard's Raft group.
     own_hashes: [u32; 2],
+    counts: Option<Arc<Mutex<Counts>>>,
 }
 
 impl EngineEvents {
@@ -23,7 +25,19 @@ impl EngineEvents {
         let name = &publisher.node().name;
         let raft_name = owner_shard.map_or_else(|| name.clone(), |shard| format!("{name}-shard{shard}"));
         let own_hashes = [node_number(name), node_number(&raft_name)];
-        Self { publisher, owner_shard, own_hashes }
+        Self { publisher, owner_shard, own_hashes, counts: None }
+    }
+
+    /// As `new`, and the reads and writes of the shard are counted.
+    pub fn with_counters(publisher: Arc<Publisher>, shard: u32) -> Self {
+        let counts = Some(publisher.shared.counts.of(shard));
+        Self { counts, ..Self::new(publisher, Some(shard)) }
+    }
+
+    /// The counter of the operation that the labels of a metric name, if it is counted.
+    #[doc(hidden)]
+    pub fn operation_counter(&self, labels: &[(&str, &str)]) -> Option<OperationCounter> {
+        OperationCounter::for_labels(self.counts.as_ref()?, labels)
     }
 
     pub fn emit(&self, mut event: Option<Event>) {

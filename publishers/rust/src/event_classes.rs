@@ -3,7 +3,7 @@
 //! Generated from `vizd/events/catalogue.py`; do not edit. To update it, run `python tools/generate.py`.
 
 use crate::event::Class;
-use crate::wire::{viz_event::Event, *};
+use crate::protocol::{viz_event::Event, *};
 
 /// A newer transition replaces an older one with the same key.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -48,6 +48,11 @@ pub(crate) fn class_of(event: &VizEvent) -> Class {
             Some(lsm_evt::Kind::L0AdmissionComplete(_)) => Class::Log,
             Some(lsm_evt::Kind::GuardAdjustment(_)) => Class::Phase,
             Some(lsm_evt::Kind::WritePressureUpdate(_)) => Class::Gauge,
+            Some(lsm_evt::Kind::DiskProbe(_)) => Class::Phase,
+            Some(lsm_evt::Kind::DiskProbePending(_)) => Class::Phase,
+            Some(lsm_evt::Kind::DiskProbeFailed(_)) => Class::Phase,
+            Some(lsm_evt::Kind::Operations(_)) => Class::Gauge,
+            Some(lsm_evt::Kind::WritesOverdue(_)) => Class::Phase,
             None => Class::Log,
         },
         Some(Event::Raft(raft)) => match &raft.kind {

@@ -21,6 +21,7 @@
 //! and `report_swim!` publishes the events of nori-swim.
 
 mod buffer;
+mod disk_probe;
 #[cfg(feature = "nori-observe")]
 mod engine;
 mod event;
@@ -28,6 +29,8 @@ mod event_classes;
 #[cfg(feature = "nori-observe")]
 mod meter;
 mod node;
+#[cfg_attr(not(feature = "nori-observe"), allow(dead_code))]
+mod operations;
 mod publisher;
 mod rejected;
 mod shared;
@@ -37,6 +40,12 @@ mod stream;
 mod swim;
 mod transitions;
 mod windows;
+
+/// The messages as they are sent. `build.rs` says how they differ from `wire`.
+#[allow(clippy::all, dead_code)]
+mod protocol {
+    include!(concat!(env!("OUT_DIR"), "/protocol/norikv.viz.v1.rs"));
+}
 
 /// The messages of `norikv.viz.v1`.
 #[allow(clippy::all)]
@@ -48,6 +57,9 @@ pub mod wire {
 pub use engine::EngineEvents;
 pub use event::now_ms;
 pub use node::{Node, node_number};
+#[cfg(feature = "nori-observe")]
+#[doc(hidden)]
+pub use operations::OperationCounter;
 pub use publisher::Publisher;
 pub use rejected::Rejection;
 pub use stats::Stats;

@@ -4,7 +4,7 @@
 ///
 /// ```no_run
 /// # mod nori_observe { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nori_observe/mod.rs")); }
-/// # struct Config { node_id: String }
+/// # struct Config { node_id: String, data_dir: std::path::PathBuf }
 /// # async fn node(config: Config, shard_id: u32) -> Result<(), Box<dyn std::error::Error>> {
 /// # use std::{sync::Arc, time::Duration};
 /// use norikv_vizd_publisher::{Node, Publisher, nori_meter};
@@ -16,8 +16,11 @@
 /// publisher.on_rejected(|rejection| eprintln!("norikv-vizd: {rejection}"));
 /// let publisher = Arc::new(publisher);
 ///
+/// // When the data directory exists.
+/// publisher.probe_disk(&config.data_dir)?;
+///
 /// // For each shard: the meter of its engines.
-/// let meter = Arc::new(VizMeter::new(&publisher, shard_id));
+/// let meter = Arc::new(VizMeter::with_counters(&publisher, shard_id));
 ///
 /// // At the end of the process.
 /// publisher.close(Duration::from_secs(5)).await;
@@ -25,8 +28,9 @@
 /// # Ok(()) }
 /// ```
 ///
-/// `VizMeter::new(&publisher, None)` is for what belongs to no shard. Counters, gauges and histograms go to the
-/// `NoopMeter`. A kind that is new in nori-observe does not compile until it is here.
+/// `with_counters` also publishes the reads and writes that `lsm_ops_total` and `lsm_op_latency_ms` count.
+/// `VizMeter::new` does not, and takes `None` for what belongs to no shard. All other counters, gauges and histograms
+/// go to the `NoopMeter`. A kind that is new in nori-observe does not compile until it is here.
 #[macro_export]
 macro_rules! nori_meter {
     ($($observe:ident)::+) => {
@@ -34,6 +38,7 @@ macro_rules! nori_meter {
         #[derive(Clone)]
         pub struct VizMeter($crate::EngineEvents);
 
+        #[allow(dead_code)] // A node needs only one of the two.
         impl VizMeter {
             /// For the engines of `shard`; `None` for what belongs to no shard.
             pub fn new(
@@ -41,6 +46,11 @@ macro_rules! nori_meter {
                 shard: impl ::std::convert::Into<::std::option::Option<u32>>,
             ) -> Self {
                 Self($crate::EngineEvents::new(publisher.clone(), shard.into()))
+            }
+
+            /// As `new`, and it also reports the reads and writes of `shard`, and writes that do not end.
+            pub fn with_counters(publisher: &::std::sync::Arc<$crate::Publisher>, shard: u32) -> Self {
+                Self($crate::EngineEvents::with_counters(publisher.clone(), shard))
             }
         }
 
@@ -51,9 +61,27 @@ macro_rules! nori_meter {
 
             type Labels = &'static [(&'static str, &'static str)];
 
+            struct Operation($crate::OperationCounter);
+
+            impl nori::Counter for Operation {
+                // A batch adds the number of its keys, but ends only once. So it counts as one write.
+                fn inc(&self, _keys: u64) {
+                    self.0.begin();
+                }
+            }
+
+            impl nori::Histogram for Operation {
+                fn observe(&self, duration_ms: f64) {
+                    self.0.end(duration_ms);
+                }
+            }
+
             impl nori::Meter for VizMeter {
                 fn counter(&self, name: &'static str, labels: Labels) -> Box<dyn nori::Counter> {
-                    nori::Meter::counter(&nori::NoopMeter, name, labels)
+                    match self.0.operation_counter(labels) {
+                        Some(counter) if name == "lsm_ops_total" => Box::new(Operation(counter)),
+                        _ => nori::Meter::counter(&nori::NoopMeter, name, labels),
+                    }
                 }
                 fn gauge(&self, name: &'static str, labels: Labels) -> Box<dyn nori::Gauge> {
                     nori::Meter::gauge(&nori::NoopMeter, name, labels)
@@ -64,7 +92,10 @@ macro_rules! nori_meter {
                     buckets: &'static [f64],
                     labels: Labels,
                 ) -> Box<dyn nori::Histogram> {
-                    nori::Meter::histo(&nori::NoopMeter, name, buckets, labels)
+                    match self.0.operation_counter(labels) {
+                        Some(counter) if name == "lsm_op_latency_ms" => Box::new(Operation(counter)),
+                        _ => nori::Meter::histo(&nori::NoopMeter, name, buckets, labels),
+                    }
                 }
                 fn emit(&self, event: nori::VizEvent) {
                     self.0.emit(translate(event));

@@ -1,24 +1,33 @@
 //! The API that a node calls.
 
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use prost::Message;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::Endpoint;
 
+use crate::disk_probe;
+use crate::event::now_ms;
 use crate::node::Node;
+use crate::operations;
+use crate::protocol;
 use crate::rejected::Rejection;
 use crate::shared::Shared;
 use crate::stats::Stats;
 use crate::stream;
-use crate::wire::VizEvent;
+use crate::wire::{SwimEvt, SwimKind, VizEvent, viz_event::Event};
 
 /// One incarnation of one node: start one per process.
 pub struct Publisher {
-    shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
+    probes_disk: AtomicBool,
     task: AbortHandle,
     /// Closed when the task has ended.
     ended: watch::Receiver<()>,
@@ -39,11 +48,12 @@ impl Publisher {
         let shared = Arc::new(Shared::new(node, max_events));
         let (running, ended) = watch::channel(());
         let streams = stream::run(endpoint, authorization, shared.clone());
+        let reports = operations::report(shared.clone());
         let task = tokio::spawn(async move {
-            streams.await;
+            tokio::select! { () = streams => {}, never = reports => match never {} }
             drop(running);
         });
-        Self { shared, task: task.abort_handle(), ended }
+        Self { shared, probes_disk: AtomicBool::new(false), task: task.abort_handle(), ended }
     }
 
     /// Call `report` when the daemon rejects events. Replaces an earlier callback. Set it before the first `emit`.
@@ -57,7 +67,30 @@ impl Publisher {
     /// Queue `event` for delivery, from any thread. Never waits for the network or the daemon: it takes a
     /// lock that others hold only to copy a batch or to remove acked events.
     pub fn emit(&self, event: VizEvent) {
-        self.shared.emit(event);
+        let encoded = event.encode_to_vec();
+        // Both types come from one proto file, so this does not fail. An empty event would be reported as rejected.
+        let converted = protocol::VizEvent::decode(encoded.as_slice()).unwrap_or_default();
+        self.shared.emit(converted);
+    }
+
+    /// Report this node as `Alive`. NoriKV's dashboard lists only nodes with such an event, and a single node has no
+    /// Swim that would send one. One call is enough: the event is sent again to a daemon that has lost it.
+    pub fn report_alive(&self) {
+        let alive = SwimEvt { node: self.node().number, kind: SwimKind::Alive.into() };
+        self.emit(VizEvent { ts_ms: now_ms(), owner_shard: None, event: Some(Event::Swim(alive)) });
+    }
+
+    /// Write and sync a small file in `directory` about once a second, until the publisher is closed. Report the
+    /// duration and the free space, an error, or that the probe has not returned. No method waits for the disk.
+    ///
+    /// Fails if it was called before, the path is empty, or a thread can't be started. A directory that does not exist
+    /// is reported to the daemon like any other error of the disk.
+    pub fn probe_disk(&self, directory: impl AsRef<Path>) -> io::Result<()> {
+        let directory = std::path::absolute(directory)?;
+        if self.probes_disk.swap(true, Ordering::Relaxed) {
+            return Err(io::Error::other("the publisher already probes a directory: call probe_disk only once"));
+        }
+        disk_probe::start(self.shared.clone(), directory)
     }
 
     pub fn node(&self) -> &Node {
@@ -81,6 +114,8 @@ impl Publisher {
 
 impl Drop for Publisher {
     fn drop(&mut self) {
+        // Ends the probe of the disk.
+        self.shared.close();
         self.task.abort();
     }
 }

@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use crate::wire::{Ack, Rejected};
+use crate::protocol::Ack;
+use crate::wire::Rejected;
 
 /// Events that were rejected since the previous Ack. They indicate bugs in the node, and are not sent again.
 #[derive(Clone, Debug, PartialEq)]

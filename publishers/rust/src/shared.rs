@@ -8,9 +8,10 @@ use tonic::{Code, Status};
 use crate::buffer::Buffer;
 use crate::event::now_ms;
 use crate::node::Node;
+use crate::operations::CountsByShard;
+use crate::protocol::{Ack, Events, Hello, LsmEvt, VizEvent, Welcome, lsm_evt, viz_event::Event};
 use crate::rejected::Rejection;
 use crate::stats::Stats;
-use crate::wire::{Ack, Events, Hello, VizEvent, Welcome};
 
 pub(crate) const FULL_BATCH_EVENTS: usize = 1_000;
 
@@ -20,6 +21,7 @@ pub(crate) struct Shared {
     pub node: Node,
     /// A full batch waits.
     pub full: Notify,
+    pub counts: CountsByShard,
     incarnation: u64,
     state: Mutex<State>,
 }
@@ -36,7 +38,7 @@ impl Shared {
     pub fn new(node: Node, max_events: usize) -> Self {
         let (buffer, stats) = (Buffer::new(max_events), Stats::default());
         let state = Mutex::new(State { buffer, is_closed: false, report: None, stats });
-        Self { node, full: Notify::new(), incarnation: fastrand::u64(..), state }
+        Self { node, full: Notify::new(), counts: CountsByShard::default(), incarnation: fastrand::u64(..), state }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -50,10 +52,27 @@ impl Shared {
         if state.is_closed {
             return state.buffer.refuse();
         }
-        state.buffer.add(event);
-        if state.buffer.waiting() == FULL_BATCH_EVENTS {
+        self.add(&mut state.buffer, event);
+    }
+
+    /// Emit an event that this crate has made. After `close` it is not counted: the node has lost nothing.
+    pub fn emit_own(&self, owner_shard: Option<u32>, kind: lsm_evt::Kind) {
+        let event = Event::Lsm(LsmEvt { node: self.node.number, kind: Some(kind) });
+        let mut state = self.state();
+        if !state.is_closed {
+            self.add(&mut state.buffer, VizEvent { ts_ms: now_ms(), owner_shard, event: Some(event) });
+        }
+    }
+
+    fn add(&self, buffer: &mut Buffer, event: VizEvent) {
+        buffer.add(event);
+        if buffer.waiting() == FULL_BATCH_EVENTS {
             self.full.notify_one();
         }
+    }
+
+    pub fn is_closed(&self) -> bool {
+        self.state().is_closed
     }
 
     pub fn set_report(&self, report: Report) {

@@ -47,10 +47,9 @@ pub async fn publish_reports<E: Clone>(
     mut on_missed: impl FnMut(u64),
     translate: fn(E) -> Option<(String, SwimKind)>,
 ) {
-    let own = publisher.node().number;
+    publisher.report_alive(); // A healthy cluster has no other event that shows that Swim is reported.
     let engine = EngineEvents::new(publisher, None);
     let report = |node, kind: SwimKind| engine.emit(Some(Event::Swim(SwimEvt { node, kind: kind.into() })));
-    report(own, SwimKind::Alive); // A healthy cluster has no other event that shows that Swim is reported.
     loop {
         match events.recv().await {
             Ok(event) => {

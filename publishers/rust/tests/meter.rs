@@ -2,7 +2,7 @@
 #![cfg(feature = "nori-observe")]
 
 mod daemon;
-#[allow(dead_code)] // The tests count and measure nothing.
+#[allow(dead_code)] // The tests use no gauge.
 mod nori_observe;
 
 use std::sync::Arc;
@@ -189,4 +189,38 @@ async fn an_event_of_a_type_that_is_newer_than_the_crate_is_rejected_by_name() {
     assert!(publisher.close(daemon::TIMEOUT).await);
     let last_rejection = publisher.stats().last_rejection.unwrap();
     assert!(last_rejection.starts_with("seq 1, event: "), "{last_rejection}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs twistd with norikv-vizd in the PATH"]
+async fn only_a_meter_with_counters_reports_operations() {
+    let daemon = Daemon::start(0);
+    let publisher = Arc::new(daemon.publisher(Node::named("node-1", "")));
+    // As the engine does it. An operation that fails does not end.
+    let operate = |meter: VizMeter, labels, keys, succeeds| {
+        meter.counter("lsm_ops_total", labels).inc(keys);
+        if succeeds {
+            meter.histo("lsm_op_latency_ms", &[], labels).observe(0.0);
+        }
+    };
+    let counting = |shard| VizMeter::with_counters(&publisher, shard);
+    operate(VizMeter::new(&publisher, 0), &[("op", "put")], 1, false);
+    counting(0).counter("another_total", &[("op", "put")]).inc(1);
+    operate(counting(1), &[("op", "get")], 1, true);
+    operate(counting(2), &[("op", "delete")], 1, true);
+    operate(counting(3), &[("op", "write_batch")], 20, true);
+    operate(counting(4), &[("op", "put")], 1, false);
+
+    let history = daemon.wait_for("/api/history", r#"{"kind":"WritesOverdue","count":1}}},"shard":4"#);
+    let expected = [
+        (r#""shard":0"#, 0),
+        (r#""reads_begun":1,"#, 1),
+        (r#""reads_ended":1,"#, 1),
+        (r#""writes_begun":1,"#, 3),
+        (r#""writes_ended":1}"#, 2),
+        ("WritesOverdue", 1),
+    ];
+    for (text, count) in expected {
+        assert_eq!(history.matches(text).count(), count, "{text} in {history}");
+    }
 }

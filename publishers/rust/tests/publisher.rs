@@ -58,3 +58,13 @@ async fn a_node_is_told_which_events_are_rejected() {
     assert_eq!((rejection.count, rejection.events[0].seq, &*rejection.events[0].field), (1, 2, "raft.kind"));
     assert!(rejection.to_string().starts_with("events rejected: 1 (seq 2, raft.kind: "), "{rejection}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs twistd with norikv-vizd in the PATH"]
+async fn a_node_without_swim_reports_itself_as_alive() {
+    let daemon = Daemon::start(0);
+    let publisher = daemon.publisher(node());
+    publisher.report_alive();
+    let state = daemon.wait_for("/api/state?types=swim", "Alive");
+    assert!(state.contains(r#"{"type":"Swim","data":{"node":1,"kind":"Alive"}}"#), "{state}");
+}

@@ -1,8 +1,12 @@
 // The interface of NoriKV's crate nori-observe, for the tests of `nori_meter!`: that crate is not published.
 
-pub trait Counter {}
+pub trait Counter: Send + Sync {
+    fn inc(&self, value: u64);
+}
 pub trait Gauge {}
-pub trait Histogram {}
+pub trait Histogram: Send + Sync {
+    fn observe(&self, value: f64);
+}
 
 type Labels = &'static [(&'static str, &'static str)];
 
@@ -16,9 +20,13 @@ pub trait Meter: Send + Sync + 'static {
 pub struct NoopMeter;
 
 struct Noop;
-impl Counter for Noop {}
+impl Counter for Noop {
+    fn inc(&self, _: u64) {}
+}
 impl Gauge for Noop {}
-impl Histogram for Noop {}
+impl Histogram for Noop {
+    fn observe(&self, _: f64) {}
+}
 
 impl Meter for NoopMeter {
     fn counter(&self, _: &'static str, _: Labels) -> Box<dyn Counter> {
