@@ -1,4 +1,4 @@
-"""Appends the received events to the log every ``--coalesce-ms``.
+"""The aggregator: appends the received events to the log every ``--coalesce-ms``.
 
 One such step is a tick, and the events of a tick form a window. All that the daemon sends is made from windows.
 

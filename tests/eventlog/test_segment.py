@@ -47,6 +47,15 @@ class SegmentTests(SynchronousTestCase):
     def test_an_empty_segment_is_not_full(self) -> None:
         self.assertFalse(Segment().is_full(1))
 
+    def test_without_a_keyframe_and_a_table_a_size_is_assumed_for_them(self) -> None:
+        stored = block(Segment())
+        segment = Segment()
+        segment.ASSUMED_OWN_BYTES = stored.memory_bytes
+        for _ in range(Segment.MIN_BLOCKS_RATIO):
+            self.assertFalse(segment.is_full(1 << 40))
+            segment.add_block(stored)
+        self.assertTrue(segment.is_full(1 << 40))
+
     def test_it_is_full_at_the_maximum_size(self) -> None:
         segment = Segment(Keyframe(START, []))
         segment.MIN_BLOCKS_RATIO = 10**9

@@ -152,8 +152,8 @@ class WindowBuilderTests(TestCase):
         [window] = Bench().tick(received(5_000, 5_000), received(10_000, 5_000))
         self.assertEqual(len(window.fragments), 10_000)
 
-    def test_more_than_a_mebibyte_makes_several_windows(self) -> None:
-        windows = Bench().tick(*[received(number, size_bytes=1 << 19) for number in range(1, 6)])
+    def test_more_than_992_kib_make_several_windows(self) -> None:
+        windows = Bench().tick(*[received(number, size_bytes=496 << 10) for number in range(1, 6)])
         self.assertEqual([len(window.fragments) for window in windows], [2, 2, 1])
 
     def test_a_message_is_never_divided(self) -> None:

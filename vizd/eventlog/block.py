@@ -14,15 +14,17 @@ facets. A reader decompresses these through ``UnpackedEvents``.
 
 import itertools
 from array import array
-from collections.abc import Iterable, Sequence
+from bisect import bisect_right
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 from itertools import accumulate, chain
+from typing import Protocol
 
 import msgspec
 
 from vizd.eventlog.marks import PublisherMark
-from vizd.eventlog.window import Position, Window, WindowContents, known_counts, type_mask
+from vizd.eventlog.window import Position, Window, WindowContents, known_counts, split_events, type_mask
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.facet import Facet, kinds_of_types
 
@@ -41,6 +43,13 @@ _FACET_BYTES = 400
 """The size of a facet and its entries in a ``FacetTable``."""
 _SUMMARY_BYTES = 100
 """The size of a ``FacetSummary`` without its mask."""
+
+_SEARCH_COST = 20
+"""Finding one event in a text takes about as long as splitting off this many."""
+_MAX_SEARCHED_FACETS = 6
+"""With more facets, one lookup for each event of a block is faster than one search for each facet."""
+_EVENT_START = b'{"ts":'
+"""Nothing else in an event looks like this, as ``split_events`` explains."""
 
 _DIGIT_ONE = ord("1")
 _DIGIT_VALUES = bytes.maketrans(b"01", bytes([0, 1]))
@@ -134,6 +143,17 @@ class BlockHeader:
         return Position(self.before.seq + windows, self.before.total_events + events, self.ends[index])
 
 
+class BlockFacets(Protocol):
+    """The facets to which the events of a block refer by index."""
+
+    @property
+    def facets(self) -> list[Facet]:
+        """All of them, by index."""
+
+    def facets_of_shards(self, shards: frozenset[int]) -> dict[int, Facet]:
+        """Return those with one of these shards or without a shard, by index."""
+
+
 class FacetTable(dict[Facet, int]):
     """The facets of a segment. ``table[facet]`` returns the index of a facet and adds it if it is new.
 
@@ -145,6 +165,17 @@ class FacetTable(dict[Facet, int]):
     def __init__(self) -> None:
         self.facets: list[Facet] = []
         self._by_fields: dict[tuple[object, ...], int] = {}
+        self._last_search: tuple[frozenset[int], int] | None = None
+        self._last_found: dict[int, Facet] = {}
+
+    def facets_of_shards(self, shards: frozenset[int]) -> dict[int, Facet]:
+        """Return the result of ``BlockFacets``. It is kept, because a reader asks again for each block."""
+        search = (shards, len(self.facets))
+        if search != self._last_search:
+            wanted = {*shards, None}
+            self._last_found = {index: facet for index, facet in enumerate(self.facets) if facet.shard in wanted}
+            self._last_search = search
+        return self._last_found
 
     def __missing__(self, facet: Facet) -> int:
         # Facets are compared by identity, so the table may have another object with the same fields.
@@ -198,13 +229,11 @@ class FacetSummary:
 
     @property
     def nodes(self) -> frozenset[int]:
-        nodes, _ = _nodes_and_shards(self)
-        return nodes
+        return _nodes_of(self)
 
     @property
     def shards(self) -> frozenset[int | None]:
-        _, shards = _nodes_and_shards(self)
-        return shards
+        return _shards_of(self)
 
     @property
     def memory_bytes(self) -> int:
@@ -212,16 +241,17 @@ class FacetSummary:
         return _SUMMARY_BYTES + self._mask.bit_length() // 8
 
 
-@lru_cache(maxsize=32)
-def _nodes_and_shards(summary: FacetSummary) -> tuple[frozenset[int], frozenset[int | None]]:
-    """Return the nodes and the shards of a block.
+# These sets are too large to keep with each block. A few are cached, because many readers check the same blocks.
 
-    The sets are too large to keep with each block. A few are cached, because many readers check the same blocks.
-    """
-    facets = list(summary.facets())
-    nodes = frozenset[int]().union(*{facet.nodes for facet in facets})
-    shards = frozenset({facet.shard for facet in facets})
-    return nodes, shards
+
+@lru_cache(maxsize=32)
+def _nodes_of(summary: FacetSummary) -> frozenset[int]:
+    return frozenset[int]().union(*{facet.nodes for facet in summary.facets()})
+
+
+@lru_cache(maxsize=32)
+def _shards_of(summary: FacetSummary) -> frozenset[int | None]:
+    return frozenset([facet.shard for facet in summary.facets()])
 
 
 class UnpackedEvents:
@@ -229,15 +259,15 @@ class UnpackedEvents:
 
     def __init__(self, packed: "PackedEvents") -> None:
         self._packed = packed
+        # Where in ``_text`` and in ``_facets`` each window starts, and where the last one ends.
+        self._text_offsets = list(accumulate(packed.sizes, initial=0))
+        self._facet_offsets = list(accumulate(packed.counts, initial=0))
+        self._searched_shards: frozenset[int] | None = None
+        self._found: list[dict[int, Facet]] = []
 
     @cached_property
     def _text(self) -> bytes:
         return decompress(self._packed.events)
-
-    @cached_property
-    def _text_offsets(self) -> Sequence[int]:
-        """Where in ``_text`` each window starts, and where the last one ends."""
-        return list(accumulate(self._packed.sizes, initial=0))
 
     @cached_property
     def _facets(self) -> "array[int]":
@@ -245,22 +275,70 @@ class UnpackedEvents:
         indexes.frombytes(decompress(self._packed.facets))
         return indexes
 
-    @cached_property
-    def _facet_offsets(self) -> Sequence[int]:
-        """Where in ``_facets`` each window starts, and where the last one ends."""
-        return list(accumulate(self._packed.counts, initial=0))
-
-    def unpack_all(self) -> None:
-        """Decompress everything now, so that later calls do not block their thread."""
-        # Reading a ``cached_property`` computes it.
-        _ = self._text, self._facets
-
     def events_text(self, index: int) -> bytes:
         """Return the events of the window with this index, separated by commas."""
         start = self._text_offsets[index]
         # Without the comma after the last event. An empty window has none.
         end = max(start, self._text_offsets[index + 1] - 1)
         return self._text[start:end]
+
+    def events_at(self, index: int, event_indexes: Sequence[int]) -> list[bytes]:
+        """Return some events of the window with this index. If they are few, its text is not split."""
+        count = self._packed.counts[index]
+        if len(event_indexes) * _SEARCH_COST >= count:
+            events = split_events(self.events_text(index))
+            return list(map(events.__getitem__, event_indexes))
+        text = self._text
+        window_end = self._text_offsets[index + 1]
+        average_bytes = self._packed.sizes[index] // count
+        events = []
+        # The event ``current`` begins at ``start``.
+        current = 0
+        start = self._text_offsets[index]
+        for wanted in event_indexes:
+            # Jump to about the right place, count the events on the way, and go the rest one by one.
+            estimate = start + max(0, wanted - current) * average_bytes
+            near = text.rfind(_EVENT_START, start, estimate + len(_EVENT_START))
+            if 0 < window_end - near < near - start:
+                # The end of the window is closer.
+                current = count - text.count(_EVENT_START, near, window_end)
+            else:
+                current += text.count(_EVENT_START, start, near)
+            start = near
+            for _ in range(current, wanted):
+                start = text.find(_EVENT_START, start + 1)
+            for _ in range(wanted, current):
+                start = text.rfind(_EVENT_START, 0, start)
+            current = wanted
+            end = window_end if wanted == count - 1 else text.find(_EVENT_START, start + 1)
+            events.append(text[start : end - 1])
+        return events
+
+    def find_shards(self, shards: frozenset[int], table: BlockFacets) -> list[dict[int, Facet]]:
+        """Return for each window its events with these shards or without a shard: their facets by their indexes."""
+        if shards != self._searched_shards:
+            facets = table.facets_of_shards(shards)
+            self._found = [{} for _ in self._packed.counts]
+            for offset in self._offsets_of(facets):
+                index = bisect_right(self._facet_offsets, offset) - 1
+                self._found[index][offset - self._facet_offsets[index]] = facets[self._facets[offset]]
+            self._searched_shards = shards
+        return self._found
+
+    def _offsets_of(self, facet_indexes: Collection[int]) -> Iterable[int]:
+        """Return where ``_facets`` has one of these values, in order."""
+        if len(facet_indexes) > _MAX_SEARCHED_FACETS:
+            return itertools.compress(itertools.count(), map(facet_indexes.__contains__, self._facets))
+        encoded = self._facets.tobytes()
+        offsets = []
+        for facet_index in facet_indexes:
+            pattern = array("I", [facet_index]).tobytes()
+            start = -1
+            while (start := encoded.find(pattern, start + 1)) >= 0:
+                # Other matches consist of parts of two numbers.
+                if start % len(pattern) == 0:
+                    offsets.append(start // len(pattern))
+        return sorted(offsets)
 
     def facet_indexes(self, index: int) -> "array[int]":
         """Return for each event of the window with this index where its facet is in the table."""
@@ -324,7 +402,7 @@ class Block(BlockHeader):
     def __init__(
         self,
         header: BlockHeader,
-        table: FacetTable,
+        table: BlockFacets,
         events: PackedEvents,
         rare: PackedEvents | None,
         packed_marks: bytes,
@@ -374,6 +452,9 @@ class Block(BlockHeader):
             rare_summary = FacetSummary(chain.from_iterable(rare_indexes), rare_types, table)
             common = everything.without(rare_summary)
 
+        if any(window.skipped for window in windows):
+            # Positions are sums of these counts. Readers ignore a further column, like that of an unknown type.
+            window_counts = [(*window.counts, window.skipped) for window in windows]
         counts_by_type = array("I", chain.from_iterable(window_counts))
         header_bytes = (
             counts_by_type.itemsize * len(counts_by_type)

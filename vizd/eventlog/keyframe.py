@@ -118,12 +118,11 @@ class MultipartKeyframe(Keyframe):
         part, piece = pair
         packed = compress_with_checksum(piece)
         self.parts.setdefault(part, []).append(packed)
-        self.memory_bytes += len(packed)
+        # The other parts leave the memory when they are stored. They can be larger than the log, and must not trim it.
+        if part == STATE:
+            self.memory_bytes += len(packed)
         return True
 
     def drop_other_parts(self) -> None:
         """Drop all parts except ``STATE``, after they have been stored."""
-        for part, pieces in self.parts.items():
-            if part != STATE:
-                self.memory_bytes -= sum(map(len, pieces))
         self.parts = {STATE: self._packed}

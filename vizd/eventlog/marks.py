@@ -3,6 +3,7 @@
 A mark also stores the request of an operator to forget a node, or to start or end a silence.
 """
 
+from bisect import bisect_left
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
@@ -17,6 +18,7 @@ __all__ = [
     "PublisherMark",
     "SilenceRequest",
     "limit_marks",
+    "marks_of_kept_events",
 ]
 
 _MAX_NUMBER = 2**64 - 1
@@ -141,6 +143,21 @@ class PublisherMark:
     def is_of_node(self) -> bool:
         """Whether the publisher is a node of the cluster, and not a watcher's own stream."""
         return not is_watcher(self.publisher.incarnation)
+
+
+def marks_of_kept_events(marks: Sequence[PublisherMark], indexes: Sequence[int]) -> list[PublisherMark]:
+    """Return the marks for a window that keeps only the events with these indexes, which are in order.
+
+    Folds find the publisher of an event by the numbers of events in the marks.
+    """
+    corrected = []
+    start = 0
+    for mark in marks:
+        end = start + mark.events
+        kept_count = bisect_left(indexes, end) - bisect_left(indexes, start)
+        corrected.append(mark if kept_count == mark.events else replace(mark, events=kept_count))
+        start = end
+    return corrected
 
 
 def limit_marks(marks: Sequence[PublisherMark]) -> Sequence[PublisherMark]:

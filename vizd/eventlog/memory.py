@@ -1,6 +1,8 @@
 """The log in memory, limited by age and size. A daemon uses it if it has neither a data directory nor Redis.
 
 The log in Redis is built on it, because each daemon also keeps the shared windows in its own memory.
+
+Old windows make room for new ones, as in a ring buffer.
 """
 
 from collections.abc import Callable, Iterable

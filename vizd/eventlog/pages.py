@@ -7,24 +7,27 @@ other blocks become ``SealedWindow`` objects, which decompress a part of the blo
 from array import array
 from collections import Counter, OrderedDict
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import cached_property
 from itertools import compress
 
 from vizd.eventlog.block import Block, BlockHeader, PackedEvents, UnpackedEvents
 from vizd.eventlog.window import PageLimits, Position, Window, WindowContents, count_by_type, split_events, type_mask
-from vizd.events.facet import Facet
+from vizd.events.facet import Facet, FacetMatches
 
 __all__ = ["PageBuilder", "SealedWindow", "UnpackedCache"]
 
 SCANNED_PER_BLOCK = 100
 """For ``PageLimits.scanned``, a block counts as this many windows, because checking it can take about 70 us."""
+_EVENTS_PER_SCANNED = 5
+"""For ``PageLimits.scanned``, the stored facets of this many events count as one window."""
+MAX_SEARCHED_SHARDS = 8
+"""The events of up to this many shards are searched for. With more, testing all facets is faster."""
 
 
 class UnpackedCache:
     """A cache of the last decompressed blocks, because readers request the windows of a block one after the other.
 
-    :cvar MAX_KEPT: the number of blocks: one for each history that is read at the same time, and some for live readers
-        that are behind.
+    :cvar MAX_KEPT: the number of blocks: a few more than pages are read at the same time. Most pages end with a
+        block, so a reader that waits for its next page needs none.
     """
 
     MAX_KEPT = 12
@@ -35,19 +38,12 @@ class UnpackedCache:
 
     def unpack(self, packed: PackedEvents) -> UnpackedEvents:
         """Return ``packed.unpack()``, from the cache if it is there."""
-        unpacked = self._kept.get(id(packed))
-        if unpacked is None:
-            unpacked = packed.unpack()
-        self.add(packed, unpacked)
-        return unpacked
-
-    def add(self, packed: PackedEvents, unpacked: UnpackedEvents) -> None:
-        """Add ``unpacked``, the result of ``packed.unpack()``, to the cache."""
         # An entry that exists already moves to the end, so the least recently used one is dropped.
-        self._kept.pop(id(packed), None)
+        unpacked = self._kept.pop(id(packed), None) or packed.unpack()
         if len(self._kept) >= self.MAX_KEPT:
             self._kept.popitem(last=False)
         self._kept[id(packed)] = unpacked
+        return unpacked
 
 
 class SealedWindow(Window):
@@ -91,10 +87,16 @@ class SealedWindow(Window):
                 self.facets = list(map(self._block.table.facets.__getitem__, indexes))
             case "kinds":
                 self.kinds = bytes([facet.kind_index for facet in self.facets])
+            case "skipped":
+                before = self._block.position(self._index - 1)
+                self.skipped = self.position.total_events - before.total_events - sum(self.counts)
             case "marks":
                 self.marks = tuple(self._block.marks_of(self._index))
             case _:
                 super()._fill_slot(name)
+
+    def fragments_at(self, indexes: Sequence[int]) -> list[bytes]:
+        return self._unpacked.events_at(self._index, indexes) if indexes else []
 
     def _passing_indexes(self, indexes: "array[int]", matches: Mapping[Facet, bool]) -> set[int]:
         """Return those of the facet ``indexes`` that pass a filter. Each facet is looked up once."""
@@ -109,6 +111,13 @@ class SealedWindow(Window):
     def select_events(self, matches: Mapping[Facet, bool]) -> tuple[Sequence[bytes], Sequence[int]]:
         """Select the events by the indexes of their facets. If none passes, their JSON is not decompressed."""
         unpacked = self._unpacked
+        if isinstance(matches, FacetMatches) and 0 < len(matches.shards) <= MAX_SEARCHED_SHARDS:
+            candidates = unpacked.find_shards(matches.shards, self._block.table)[self._index]
+            selected = [index for index, facet in candidates.items() if matches[facet]]
+            if not selected:
+                return [], count_by_type(())
+            counts = count_by_type((candidates[index], 1) for index in selected)
+            return unpacked.events_at(self._index, selected), counts
         indexes = unpacked.facet_indexes(self._index)
         passing = self._passing_indexes(indexes, matches)
         if not passing:
@@ -139,11 +148,11 @@ class _SealedContents:
         self._block = block
         self.types = 0
 
-    @cached_property
+    @property
     def nodes(self) -> frozenset[int]:
         return self._block.everything.nodes
 
-    @cached_property
+    @property
     def shards(self) -> frozenset[int | None]:
         return self._block.everything.shards
 
@@ -210,6 +219,15 @@ class PageBuilder:
         self.position = header.position(self._end_index(header) - 1)
         return False
 
+    def count_stored_facets(self, header: BlockHeader) -> None:
+        """Count the work of decoding the facets of a block from disk. A reader of only its rare events has it, too."""
+        events = header.after.total_events - header.before.total_events
+        self._room_scanned -= events // _EVENTS_PER_SCANNED
+
+    def wants_block(self, header: BlockHeader) -> bool:
+        """Return whether a later block is in the range, and the reader wants anything of it."""
+        return header.before.seq < self._stop_seq and self._wanted(header.everything)
+
     def wants_common(self, header: BlockHeader) -> bool:
         """Return whether the reader wants events of the block that are not rare."""
         return self._wanted(header.common)
@@ -223,7 +241,6 @@ class PageBuilder:
 
         :param packed: the events of the block, or only the rare ones if the reader wants no others.
         """
-        # One object serves all windows, so the nodes and shards of the block are computed at most once.
         contents = _SealedContents(block)
         first_index = self.position.seq - block.before.seq
         for index in range(first_index, self._end_index(block)):
@@ -232,3 +249,7 @@ class PageBuilder:
             self._add_window(window, contents)
             if not self.has_more:
                 return
+        # The next block is probably like this one. If the page ended inside of it, it would be decompressed twice when
+        # there are more readers than ``UnpackedCache`` has blocks.
+        if self._room_bytes < sum(packed.sizes):
+            self._room_bytes = 0

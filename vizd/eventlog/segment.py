@@ -29,10 +29,13 @@ class Segment:
         position would be computed from more windows.
     :cvar MIN_BLOCKS_RATIO: the next segment starts earlier if the blocks are this many times as large as the keyframe
         and the table. With a lower ratio, keyframes and tables would fill the log.
+    :cvar ASSUMED_OWN_BYTES: stands for their size if there are none, as in the first segment on disk. It is that of a
+        cluster with 1,024 shards.
     """
 
     MAX_AGE_MS = 60_000
     MIN_BLOCKS_RATIO = 4
+    ASSUMED_OWN_BYTES = 200_000
 
     def __init__(self, keyframe: Keyframe | None = None) -> None:
         self.keyframe = keyframe
@@ -69,9 +72,8 @@ class Segment:
         """
         if self.memory_bytes >= max_bytes:
             return True
-        own_bytes = self.own_bytes
-        # With neither a keyframe nor a table, the ratio would make each segment full at its first block.
-        return own_bytes > 0 and self._blocks_bytes >= self.MIN_BLOCKS_RATIO * own_bytes
+        own_bytes = self.own_bytes or self.ASSUMED_OWN_BYTES
+        return self._blocks_bytes >= self.MIN_BLOCKS_RATIO * own_bytes
 
 
 class SegmentBoundaries:

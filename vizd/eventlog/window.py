@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from itertools import accumulate, compress
 from typing import TYPE_CHECKING, Protocol
 
-from vizd.eventlog.marks import PublisherMark, limit_marks
+from vizd.eventlog.marks import PublisherMark, limit_marks, marks_of_kept_events
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facet, kind_table
 
@@ -115,6 +115,7 @@ class WindowDraft:
 
     :ivar opened_ms: its start by the log's clock, in milliseconds since the Unix epoch.
     :ivar length_ms: its length by the same clock.
+    :ivar skipped: see ``Window``.
     """
 
     opened_ms: int
@@ -122,6 +123,30 @@ class WindowDraft:
     facets: Sequence[Facet]
     fragments: Sequence[bytes]
     marks: Sequence[PublisherMark]
+    skipped: int = 0
+
+    @classmethod
+    def from_stored(
+        cls,
+        opened_ms: int,
+        length_ms: int,
+        facets: Sequence[Facet | None],
+        fragments: Sequence[bytes],
+        marks: Sequence[PublisherMark],
+    ) -> "WindowDraft":
+        """Return a stored window without the events of unknown kinds, whose facets are ``None``.
+
+        :raises ValueError: the numbers of facets and events differ.
+        """
+        if len(facets) != len(fragments):
+            raise ValueError(f"{len(fragments)} events but {len(facets)} facets")
+        known_facets = list(filter(None, facets))
+        skipped = len(facets) - len(known_facets)
+        if not skipped:
+            return cls(opened_ms, length_ms, known_facets, fragments, marks)
+        known_indexes = [index for index, facet in enumerate(facets) if facet]
+        known_marks = marks_of_kept_events(marks, known_indexes)
+        return cls(opened_ms, length_ms, known_facets, list(compress(fragments, facets)), known_marks, skipped)
 
     def with_limited_marks(self) -> "WindowDraft":
         """Return the draft with marks that can be stored. ``limit_marks`` says why each log needs this."""
@@ -179,6 +204,8 @@ class Window:
     :ivar marks: in order of arrival. The first ``events`` events of the window belong to the first mark, and so on.
     :ivar counts: the number of events of each type, in the order of the catalogue.
     :ivar types: the types that occur. With this, ``nodes`` and ``shards``, a window is its own ``WindowContents``.
+    :ivar skipped: the number of events that are left out, because only a newer version knows their kinds. Positions
+        count them, so that they are the same in all versions.
     :ivar position: the position after the window.
     :ivar memory_bytes: the estimated size in memory, before ``join_events``.
     """
@@ -198,6 +225,7 @@ class Window:
         "position",
         "seq",
         "shards",
+        "skipped",
         "start_ms",
         "types",
     )
@@ -216,7 +244,8 @@ class Window:
         self.fragments = draft.fragments
         self.marks = tuple(draft.marks)
         self._joined: bytes | None = None
-        self.position = Position(seq, events_before + len(draft.fragments), self.end_ms)
+        self.skipped = draft.skipped
+        self.position = Position(seq, events_before + len(draft.fragments) + draft.skipped, self.end_ms)
         self.kinds = bytes([facet.kind_index for facet in draft.facets])
         self.counts = tuple(count_kinds_by_type(self.kinds))
         self.types = type_mask(self.counts)
@@ -276,7 +305,7 @@ class Window:
             index = is_wanted.find(1, index + 1)
         return indexes
 
-    def fragments_at(self, indexes: Iterable[int]) -> list[bytes]:
+    def fragments_at(self, indexes: Sequence[int]) -> list[bytes]:
         """Return some events as JSON. A joined text is not split for this."""
         if self._joined is None:
             return list(map(self.fragments.__getitem__, indexes))
@@ -346,7 +375,7 @@ class Gap:
 
 @dataclass(frozen=True, slots=True)
 class PageLimits:
-    """The limits of one page. The window that reaches a limit is the last one.
+    """The limits of one page. The window that reaches a limit is the last one. A page can also end earlier.
 
     The defaults keep the work for a page at about a millisecond, so that readers do not delay the reactor.
 

@@ -59,13 +59,14 @@ class WindowBuilder:
     :cvar QUIET_MS: after this time without a window there is an empty one, so that readers of the log see time pass in
         a silent cluster, too.
     :cvar MAX_WINDOW_EVENTS: the most events that a batch to a dashboard should have (``docs/reference/websocket.md``,
-        "Batches"). A received message is never divided, so one that exceeds a limit becomes a window of its own.
-    :cvar MAX_WINDOW_BYTES: the same limit for the size of their JSON.
+        "Batches"). A received message is never divided, so the receiver keeps each within both limits.
+    :cvar MAX_WINDOW_BYTES: the limit of their JSON. A window is never divided among batches, and a batch must fit in
+        1 MiB. The other 32 KiB are for its keys, and for the commas of up to 20,000 events.
     """
 
     QUIET_MS = 1_000
     MAX_WINDOW_EVENTS = 10_000
-    MAX_WINDOW_BYTES = 1 << 20
+    MAX_WINDOW_BYTES = (1024 - 32) << 10
 
     def __init__(self, log: ILog, now_ms: int, monotonic_ms: int) -> None:
         """The first window starts at ``now_ms``, or at the end of the newest window of the log if that is later.

@@ -4,7 +4,7 @@ import threading
 
 import zstandard
 
-__all__ = ["compress", "compress_with_checksum", "decompress"]
+__all__ = ["compress", "compress_with_checksum", "decompress", "decompressed_size"]
 
 LEVEL = 1
 """The fastest regular level. The default, 3, does not make blocks of events smaller."""
@@ -33,6 +33,17 @@ def decompress(data: bytes) -> bytes:
     """
     try:
         return _codecs.decompress(data)
+    except zstandard.ZstdError as why:
+        raise ValueError(f"invalid compressed data: {why}") from None
+
+
+def decompressed_size(data: bytes) -> int:
+    """Return how many bytes ``decompress`` would allocate.
+
+    :raises ValueError: ``data`` is invalid.
+    """
+    try:
+        return zstandard.frame_content_size(data)
     except zstandard.ZstdError as why:
         raise ValueError(f"invalid compressed data: {why}") from None
 

@@ -1,5 +1,6 @@
 """Tests of ``vizd.eventlog.disk.log``: what a log keeps when it is closed and opened again."""
 
+import random
 import shutil
 from pathlib import Path
 
@@ -100,13 +101,15 @@ class RestoredHistoryTests(SynchronousTestCase):
         self.patch(Segment, "MAX_AGE_MS", 1_000)
         self.directory = Path(self.mktemp())
         self.folded: list[int] = []
+        self.max_bytes = 1 << 30
+        self.large_parts: list[tuple[str, bytes]] = []
 
     def open(self) -> DiskLog:
         log = DiskLog(
             self.directory,
             origin="here",
             max_age_ms=HOUR_MS,
-            max_bytes=1 << 30,
+            max_bytes=self.max_bytes,
             reactor=Clock(),
             parts=self.parts,
             part_retention_ms={"newest": 0, "minute": 3_000},
@@ -118,7 +121,7 @@ class RestoredHistoryTests(SynchronousTestCase):
         """Return the seqs of all windows as the state, and the newest seq as each other part."""
         newest = b"%d" % self.folded[-1]
         state_pieces = [(STATE, b" ".join(b"%d" % seq for seq in self.folded[part::2])) for part in range(2)]
-        return [*state_pieces, ("newest", newest), ("minute", newest)]
+        return [*state_pieces, ("newest", newest), ("minute", newest), *self.large_parts]
 
     def append_and_close(self, windows: int) -> DiskLog:
         """Open the log, append windows, and close it."""
@@ -140,6 +143,12 @@ class RestoredHistoryTests(SynchronousTestCase):
                 self.assertEqual(state[-1], history.position.seq)
                 self.assertLess(len(later_seqs), 60, "only a few windows have to be processed")
             now(log.close())
+
+    def test_a_part_that_each_keyframe_replaces_does_not_trim_the_log(self) -> None:
+        self.max_bytes = 1 << 20
+        self.large_parts = [("newest", random.Random(0).randbytes(2 << 20))]
+        self.assertEqual(self.append_and_close(100).oldest.seq, 0)
+        self.assertEqual(self.append_and_close(5).oldest.seq, 0)
 
     def test_parts_of_keyframes_are_kept_for_their_time(self) -> None:
         self.append_and_close(300)

@@ -21,7 +21,7 @@ from vizd.eventlog.disk.rows import (
 )
 from vizd.eventlog.window import Position, Window, WindowDraft
 from vizd.events.catalogue import KINDS
-from vizd.events.facet import Facet, Facets
+from vizd.events.facet import Facet
 from vizd.stream.filter import Filter
 
 BEFORE = Position(41, 1_000, 7_000)
@@ -43,7 +43,7 @@ def block(drafts: list[list]) -> Block:
 def decoded(row: Row, column: str = "whole") -> Block:
     """Return the block of ``row``."""
     header = decode_header(row.seq, row.head)
-    return decode_block(header, row.rest, getattr(row, column), column, Facets())
+    return decode_block(header, row.rest, getattr(row, column), column)
 
 
 class RowTests(SynchronousTestCase):

@@ -10,6 +10,7 @@ from twisted.logger import capturedLogs, formatEvent
 from tests.support.certificates import Authority
 from tests.support.eventlog.redis import Logs, reactor
 from tests.support.host_names import install_hosts
+from vizd.access.client_certificate import ClientCertificate
 from vizd.eventlog.redis.connection import RedisError, refusal_text
 from vizd.eventlog.redis.connector import Connector
 from vizd.eventlog.redis.url import parse_address
@@ -54,6 +55,22 @@ class HostNameTests(Logs):
 
 class ServerTests(Logs):
     KEEPS = False
+
+    async def test_a_required_client_certificate_is_named_and_a_renewed_one_is_sent(self) -> None:
+        authority = Authority(Path.cwd() / self.mktemp())
+        trusted = [crypto.X509.from_cryptography(authority.certificate)]
+        for version in ("TLSv1.2", "TLSv1.3"):
+            options = ("--tls-auth-clients", "yes", "--tls-ca-cert-file", str(authority.path))
+            server = self.redis(*options, "--tls-protocols", version, tls=authority.signed("127.0.0.1"))
+            address = parse_address(server.url)
+            with self.assertRaisesRegex(RedisError, "set --redis-cert"):
+                await Connector(address, trusted, reactor).connect()
+            files = authority.signed("vizd", begins_days=-2, ends_days=-1)
+            connector = Connector(address, trusted, reactor, ClientCertificate("--redis-cert", *files).add_to)
+            for renewed, used in zip(authority.signed("vizd"), files, strict=True):
+                renewed.replace(used)
+            connection = await connector.connect()
+            await connection.close()
 
     async def test_a_policy_that_evicts_is_named_once(self) -> None:
         server = self.redis()

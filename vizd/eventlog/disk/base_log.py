@@ -13,7 +13,7 @@ from twisted.logger import Logger
 from vizd.eventlog.base_log import BaseLog
 from vizd.eventlog.block import BlockHeader
 from vizd.eventlog.disk.contents import Contents, LostBlocks
-from vizd.eventlog.disk.reader import BlockCache, Reader
+from vizd.eventlog.disk.reader import READ_AHEAD_BLOCKS, BlockCache, BlockRequest, Reader
 from vizd.eventlog.disk.restored_history import RestoredHistory
 from vizd.eventlog.disk.rows import Damaged, EventsColumn
 from vizd.eventlog.disk.store import Store
@@ -128,13 +128,15 @@ class BaseDiskLog(BaseLog):
         while page.has_more and page.position.seq < self.tail.seq:
             if page.position.seq < self.oldest.seq:
                 return None
-            header = self._headers[self._block_index(page.position.seq + 1)]
+            index = self._block_index(page.position.seq + 1)
+            header = self._headers[index]
             if isinstance(header, LostBlocks):
                 return header
             if not page.enter_block(header):
                 continue
+            following = self._wanted_after(index, page)
             try:
-                block = await self._block_cache.read_block(header, _needed_column(header, page))
+                block = await self._block_cache.read_block(header, _needed_column(header, page), following)
             except Damaged as why:
                 _logger.error("history is damaged: {why}", why=why)
                 return header
@@ -143,8 +145,15 @@ class BaseDiskLog(BaseLog):
                 is_trimmed = header.before.seq < self.oldest.seq
                 return None if is_trimmed else header
             page.add_block(block, block.events, self._block_cache.unpacker)
+            page.count_stored_facets(header)
         page.add_plain_windows(self._plain, self.tail)
         return None
+
+    def _wanted_after(self, index: int, page: PageBuilder) -> Iterator[BlockRequest]:
+        """Yield the blocks soon after the one with this index that the reader of ``page`` wants."""
+        for header in self._headers[index + 1 : index + 1 + READ_AHEAD_BLOCKS]:
+            if not isinstance(header, LostBlocks) and page.wants_block(header):
+                yield header, _needed_column(header, page)
 
     def _next_start_ms(self, position: Position) -> int | None:
         """Return the start of the window after ``position``.

@@ -11,13 +11,13 @@ This is a small part of the database. Damaged data is left out and reported:
 
 import sqlite3
 from array import array
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from vizd.eventlog.block import BlockHeader
 from vizd.eventlog.disk.rows import Damaged, StoredSummary, decode_block, decode_header, to_plain_window
 from vizd.eventlog.window import START, Position, Window
 from vizd.events.catalogue import TYPES
-from vizd.events.facet import Facets
 
 __all__ = ["Contents", "LostBlocks", "read_contents"]
 
@@ -81,16 +81,21 @@ class Contents:
         return self.windows[-1].position if self.windows else self.tail
 
 
-def read_contents(connection: sqlite3.Connection) -> Contents:
+def read_contents(connection: sqlite3.Connection, uncounted_parts: Sequence[str]) -> Contents:
     """Read the headers, the newest windows and the sizes of the keyframes.
 
+    :param uncounted_parts: the parts that the size of a keyframe does not include.
     :raises sqlite3.DatabaseError: the database can't be read.
     """
     contents = Contents()
     unsealed_seqs = _read_headers(connection, contents)
     _restore_windows(connection, contents, unsealed_seqs)
-    sizes = connection.execute("SELECT seq, total(length(pieces)) FROM keyframes GROUP BY seq ORDER BY seq")
-    contents.keyframe_bytes = {seq: int(size_bytes) for seq, size_bytes in sizes}
+    # The connection returns texts as bytes.
+    uncounted = {part.encode() for part in uncounted_parts}
+    for seq, part, size_bytes in connection.execute("SELECT seq, part, length(pieces) FROM keyframes ORDER BY seq"):
+        contents.keyframe_bytes.setdefault(seq, 0)
+        if part not in uncounted:
+            contents.keyframe_bytes[seq] += size_bytes or 0
     # A repair can keep a keyframe although it has lost the windows before it.
     if connection.execute("SELECT 1 FROM keyframes WHERE seq > ?", (contents.head.seq,)).fetchone():
         contents.damaged.append(f"the windows after {contents.head.seq} are missing")
@@ -131,19 +136,21 @@ def _read_headers(connection: sqlite3.Connection, contents: Contents) -> set[int
 
 def _restore_windows(connection: sqlite3.Connection, contents: Contents, unsealed_seqs: set[int]) -> None:
     """Replace the last headers of ``contents`` by their windows, back to a row that is sealed or damaged."""
-    facets = Facets()
     while contents.headers and contents.headers[-1].before.seq + 1 in unsealed_seqs:
         try:
-            window = _read_window(connection, contents.headers[-1], facets)
+            window = _read_window(connection, contents.headers[-1])
         except Damaged as why:
             contents.damaged.append(str(why))
+            break
+        if window.position != contents.headers[-1].after:
+            # It has events of unknown kinds. The row stays as it is, because sealing it would delete them.
             break
         contents.windows.append(window)
         contents.headers.pop()
     contents.windows.reverse()
 
 
-def _read_window(connection: sqlite3.Connection, header: BlockHeader, facets: Facets) -> Window:
+def _read_window(connection: sqlite3.Connection, header: BlockHeader) -> Window:
     """Return the only window of a row.
 
     :raises Damaged: the row is damaged.
@@ -155,5 +162,5 @@ def _read_window(connection: sqlite3.Connection, header: BlockHeader, facets: Fa
         # The scan for the headers has read this row, so the keys of the B-tree are wrong. SQLite does not notice that.
         raise sqlite3.DatabaseError(f"row {seq} can't be found by its key")
     rest, whole = row
-    block = decode_block(header, rest, whole, "whole", facets)
+    block = decode_block(header, rest, whole, "whole")
     return to_plain_window(block)

@@ -88,13 +88,13 @@ class DiskLog(BaseDiskLog):
         :raises UnusableDirectory: the directory can't be used.
         """
         self._store = Store(directory)
+        self._part_retention_ms = part_retention_ms
         contents = self._read_contents()
         create_boundaries = partial(SegmentBoundaries, parts, keyframe_class=MultipartKeyframe)
         super().__init__(origin, max_age_ms, max_bytes, self._store.epoch, create_boundaries)
         self._restore_contents(contents)
 
         self._reactor = reactor
-        self._part_retention_ms = part_retention_ms
         self._monotonic = monotonic
         self._min_free_bytes = min_free_bytes
         self._stall_detector = StallDetector(monotonic, "the disk is slow")
@@ -112,7 +112,9 @@ class DiskLog(BaseDiskLog):
 
     def _read_contents(self) -> Contents:
         """Read the stored log and report its damages."""
-        contents = self._store.load_contents()
+        # Only the newest keyframe has these parts, so trimming would not remove them. The writer leaves them out, too.
+        replaced_parts = [part for part, retention_ms in self._part_retention_ms.items() if retention_ms == 0]
+        contents = self._store.load_contents(uncounted_parts=replaced_parts)
         if contents.damaged:
             _logger.error(
                 "history is damaged in {places} places: {what}",

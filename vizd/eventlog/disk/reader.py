@@ -6,25 +6,34 @@ own threads, and keeps the blocks that were read last.
 
 import sqlite3
 from collections import OrderedDict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from functools import partial
+from itertools import islice
 from typing import NamedTuple, TypeVar
 
 import msgspec
 
-from vizd.eventlog.block import Block, BlockHeader, UnpackedEvents
+from vizd.eventlog.block import Block, BlockHeader
 from vizd.eventlog.disk.errors import SQLITE_ERRORS
-from vizd.eventlog.disk.rows import Damaged, EventsColumn, check_and_decode, decode_block
+from vizd.eventlog.disk.rows import Damaged, EventsColumn, NeedsAllEvents, check_and_decode, decode_block
 from vizd.eventlog.disk.store import Store
 from vizd.eventlog.disk.worker_thread import IWorkerThread
 from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.pages import UnpackedCache
-from vizd.events.facet import Facets
 
-__all__ = ["READER_THREADS", "BlockCache", "LoadedBlock", "Reader"]
+__all__ = ["READER_THREADS", "READ_AHEAD_BLOCKS", "BlockCache", "BlockRequest", "Reader"]
 
 READER_THREADS = 2
 """As many as a small machine has cores. With more than one, a block that takes long does not delay all other reads."""
+READ_AHEAD_BLOCKS = 12
+"""A read also fetches up to this many following blocks, because a change of threads costs as much as a block."""
+_MAX_AHEAD_BLOCK_BYTES = 128 << 10
+"""Larger blocks, about four times the usual size, are not read ahead. This limits the memory."""
+MAX_KEPT_AHEAD = 12 * READ_AHEAD_BLOCKS
+"""With this many unused blocks, usually 8 MB, nothing is read ahead. Dropping some would have them read twice."""
+ABANDONED_AFTER = 200 * READ_AHEAD_BLOCKS
+"""An unused block is dropped after this many requests. By then, each of 200 readers has reached its blocks."""
 
 _SELECT_BLOCK = {
     "whole": "SELECT rest, whole FROM blocks WHERE seq = ?",
@@ -33,13 +42,19 @@ _SELECT_BLOCK = {
 _decode_pieces = msgspec.msgpack.Decoder(list[bytes]).decode
 
 T = TypeVar("T")
+BlockRequest = tuple[BlockHeader, EventsColumn]
+_BlockKey = tuple[int, EventsColumn]
 
 
-class LoadedBlock(NamedTuple):
-    """A block from the database, and its decompressed events."""
+class _BlockAhead(NamedTuple):
+    """A block that was read ahead, and the number of the request at which it counts as abandoned."""
 
     block: Block
-    unpacked: UnpackedEvents
+    abandoned_at: int
+
+
+def _key_of(header: BlockHeader, column: EventsColumn) -> _BlockKey:
+    return header.before.seq, column
 
 
 class Reader:
@@ -48,16 +63,14 @@ class Reader:
     Any error of SQLite is raised as ``Damaged``, also an I/O error. It affects only that read, and causes no repair.
     """
 
-    def __init__(self, connection: sqlite3.Connection, facets: Facets | None = None) -> None:
-        """:param facets: may be shared between threads without a lock: at worst, two of them create the same facet."""
+    def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
-        self._facets = Facets() if facets is None else facets
 
     def close(self) -> None:
         """Close the connection."""
         self._connection.close()
 
-    def read_block(self, header: BlockHeader, column: EventsColumn) -> LoadedBlock | None:
+    def read_block(self, header: BlockHeader, column: EventsColumn) -> Block | None:
         """Return the block of ``header`` with the events of ``column``; ``None`` if its row has been deleted.
 
         :raises Damaged: the row is damaged.
@@ -66,10 +79,21 @@ class Reader:
         if row is None:
             return None
         rest, events = row
-        block = decode_block(header, rest, events, column, self._facets)
-        unpacked = block.events.unpack()
-        unpacked.unpack_all()
-        return LoadedBlock(block, unpacked)
+        try:
+            return decode_block(header, rest, events, column)
+        except NeedsAllEvents:
+            return self.read_block(header, "whole")
+
+    def read_blocks(self, first: BlockRequest, following: Iterable[BlockRequest]) -> dict[_BlockKey, Block]:
+        """Return those of the blocks that exist. Damage in a following one is reported when it is the first.
+
+        :raises Damaged: the first row is damaged.
+        """
+        blocks = {_key_of(*first): self.read_block(*first)}
+        for request in following:
+            with suppress(Damaged):
+                blocks[_key_of(*request)] = self.read_block(*request)
+        return {key: block for key, block in blocks.items() if block is not None}
 
     def read_keyframe(self, seq: int, part: str) -> list[bytes] | None:
         """Return the compressed pieces of a part of the keyframe after the window ``seq``; ``None`` if there are none.
@@ -114,10 +138,14 @@ class BlockCache:
     """
 
     def __init__(self, store: Store, threads: Sequence[IWorkerThread]) -> None:
-        facets = Facets()
-        self._readers = [(thread, Reader(store.connect_to_read(), facets)) for thread in threads]
+        self._readers = [(thread, Reader(store.connect_to_read())) for thread in threads]
         self._request_count = 0
-        self._blocks: OrderedDict[tuple[int, EventsColumn], Block] = OrderedDict()
+        self._blocks: OrderedDict[_BlockKey, Block] = OrderedDict()
+        self._block_requests = 0
+        self._ahead: OrderedDict[_BlockKey, _BlockAhead] = OrderedDict()
+        """The blocks that were read ahead, and have not been used yet, the oldest first."""
+        self._reserved_ahead = 0
+        """The number of blocks that threads are reading ahead."""
         self.unpacker = UnpackedCache()
 
     def close(self) -> None:
@@ -126,24 +154,47 @@ class BlockCache:
             thread.stop()
             reader.close()
 
-    async def read_block(self, header: BlockHeader, column: EventsColumn) -> Block | None:
+    async def read_block(
+        self, header: BlockHeader, column: EventsColumn, following: Iterable[BlockRequest]
+    ) -> Block | None:
         """Return the block of ``header`` with the events of ``column``; ``None`` if its row has been deleted.
 
+        :param following: what the caller will request next. It is only evaluated if the database has to be read.
         :raises Damaged: the row is damaged.
         """
-        key = (header.before.seq, column)
+        key = _key_of(header, column)
+        self._block_requests += 1
+        ahead = self._ahead.pop(key, None)
         # A block that is found is put back at the end, so the least recently used one is dropped.
-        block = self._blocks.pop(key, None)
+        block = self._blocks.pop(key, ahead.block if ahead else None)
         if block is None:
-            loaded = await self._run_in_thread(lambda reader: reader.read_block(header, column))
-            if loaded is None:
+            block = await self._read_with_following((header, column), following)
+            if block is None:
                 return None
-            block = loaded.block
-            self.unpacker.add(block.events, loaded.unpacked)
         self._blocks[key] = block
         if len(self._blocks) > UnpackedCache.MAX_KEPT:
             self._blocks.popitem(last=False)
         return block
+
+    async def _read_with_following(self, first: BlockRequest, following: Iterable[BlockRequest]) -> Block | None:
+        """Return the first block from the database, and read as many others ahead as there is room for."""
+        while self._ahead and next(iter(self._ahead.values())).abandoned_at <= self._block_requests:
+            self._ahead.popitem(last=False)
+        room = MAX_KEPT_AHEAD - len(self._ahead) - self._reserved_ahead
+        requests = list(islice(filter(self._is_worth_reading_ahead, following), room))
+        self._reserved_ahead += len(requests)
+        try:
+            blocks = await self._run_in_thread(lambda reader: reader.read_blocks(first, requests))
+        finally:
+            self._reserved_ahead -= len(requests)
+        first_block = blocks.pop(_key_of(*first), None)
+        for key, block in blocks.items():
+            self._ahead.setdefault(key, _BlockAhead(block, self._block_requests + ABANDONED_AFTER))
+        return first_block
+
+    def _is_worth_reading_ahead(self, request: BlockRequest) -> bool:
+        header, column = request
+        return header.memory_bytes <= _MAX_AHEAD_BLOCK_BYTES and _key_of(header, column) not in self._ahead
 
     async def read_keyframe(self, seq: int) -> list[bytes] | None:
         """Return the compressed pieces of the state after the window ``seq``; ``None`` if there are none.

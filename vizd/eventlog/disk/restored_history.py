@@ -72,14 +72,12 @@ class RestoredHistory:
         if isinstance(header, LostBlocks):
             return
         try:
-            loaded = self._reader.read_block(header, "whole")
+            block = self._reader.read_block(header, "whole")
         except Damaged as why:
             _logger.error("history is damaged: {why}", why=why)
             return
-        if loaded is None:
+        if block is None:
             return
-        block, unpacked = loaded
-        unpacker.add(block.events, unpacked)
         first_index = max(0, self.position.seq - header.before.seq)
         for index in range(first_index, len(header)):
             yield SealedWindow(block, index, block.events, unpacker)

@@ -10,7 +10,7 @@ written to the wrong place. The structs below are the stored format: their field
 """
 
 from array import array
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, Generic, Literal, TypeVar
@@ -19,14 +19,16 @@ from zlib import crc32
 import msgspec
 
 from vizd.eventlog.block import WINDOW_HEADER_BYTES, Block, BlockHeader, FacetTable, PackedEvents
+from vizd.eventlog.disk.stored_facets import StoredFacets
 from vizd.eventlog.window import Position, Window, WindowContents, WindowDraft, split_events
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.catalogue import TYPES
-from vizd.events.facet import FacetRow, Facets
+from vizd.events.facet import Facet, Facets
 
 __all__ = [
     "Damaged",
     "EventsColumn",
+    "NeedsAllEvents",
     "Row",
     "StoredSummary",
     "add_checksum",
@@ -40,6 +42,10 @@ __all__ = [
 EventsColumn = Literal["whole", "rare"]
 
 _CRC_BYTES = 4
+_ARRAY_OF_TWO = b"\x92"
+"""The first byte of a ``_Rest`` in MessagePack."""
+_ZSTD_MAGIC = b"\x28\xb5\x2f\xfd"
+"""The start of all compressed data."""
 _HEADER_BYTES = 1_000
 """The memory of a header with empty arrays: measured as about 900."""
 _WINDOW_BYTES = WINDOW_HEADER_BYTES + 4 * len(TYPES)
@@ -63,6 +69,10 @@ T = TypeVar("T")
 
 class Damaged(ValueError):
     """Stored data is damaged."""
+
+
+class NeedsAllEvents(Exception):
+    """A block has events of unknown kinds. Its counts and marks can only be corrected with the column ``whole``."""
 
 
 class StoredSummary(msgspec.Struct, frozen=True, array_like=True):
@@ -108,9 +118,9 @@ class _Header(msgspec.Struct, Generic[T], array_like=True):
 
 
 class _Rest(msgspec.Struct, array_like=True):
-    """The column ``rest``: the table of facets, and the compressed marks."""
+    """The column ``rest``: a list of ``FacetRow``, and the compressed marks."""
 
-    facets: list[FacetRow]
+    facets: msgspec.Raw
     packed_marks: bytes
 
 
@@ -172,7 +182,7 @@ def check_and_decode(stored: bytes | None, seq: int, column: str, decode: Callab
 def encode_row(block: Block) -> Row:
     """Return ``block`` as a row."""
     seq = block.before.seq + 1
-    facets = [facet.to_row() for facet in block.table.facets]
+    facets = msgspec.Raw(_encode([facet.to_row() for facet in block.table.facets]))
     rest = add_checksum(compress(_encode(_Rest(facets, block.packed_marks))), seq, "rest")
     whole = add_checksum(_encode_events(block.events), seq, "whole")
     size_bytes = len(rest) + len(whole) + _HEADER_BYTES + _WINDOW_BYTES * len(block)
@@ -254,22 +264,18 @@ def _intern(value: Hashable) -> Any:
     return value
 
 
-def decode_block(
-    header: BlockHeader, rest: bytes | None, events: bytes | None, column: EventsColumn, facets: Facets
-) -> Block:
-    """Return a block from its header and two more columns of its row.
+def decode_block(header: BlockHeader, rest: bytes | None, events: bytes | None, column: EventsColumn) -> Block:
+    """Return a block from its header and two more columns of its row, without the events of unknown kinds.
 
     :param events: the content of ``column``.
-    :param facets: are shared with other blocks.
     :raises Damaged: a column is damaged.
+    :raises NeedsAllEvents: ``column`` is not sufficient.
     """
     seq = header.before.seq + 1
-    stored_rest = check_and_decode(rest, seq, "rest", lambda body: _decode_rest(decompress(body)))
-    table = FacetTable()
-    try:
-        table.facets = facets.facets_of_rows(stored_rest.facets)
-    except LookupError as why:
-        raise Damaged(f"row {seq}, rest: unknown kind of event: {why}") from None
+    stored_rest = check_and_decode(rest, seq, "rest", _unpack_rest)
+    table = StoredFacets(bytes(stored_rest.facets))
+    if table.has_unknown_kinds and column == "rare":
+        raise NeedsAllEvents
     stored_events = check_and_decode(events, seq, column, _decode_events)
     packed = PackedEvents(
         events=stored_events.events,
@@ -277,18 +283,43 @@ def decode_block(
         sizes=array("I", stored_events.sizes),
         counts=array("I", stored_events.counts),
     )
-    return Block(header, table, events=packed, rare=None, packed_marks=stored_rest.packed_marks)
+    block = Block(header, table, events=packed, rare=None, packed_marks=stored_rest.packed_marks)
+    if not table.has_unknown_kinds:
+        return block
+    try:
+        windows = list(_plain_windows(block, Facets().facets_of_rows(table.rows())))
+    except (ValueError, LookupError) as why:
+        raise Damaged(f"row {seq}, rest: {why}") from None
+    return Block.from_windows(header.before, windows, FacetTable(), header.latest_before_ms)
+
+
+def _unpack_rest(body: bytes) -> _Rest:
+    encoded = decompress(body)
+    # The decoder has to step over each facet to reach the marks. Searching for their start is much faster.
+    marks_start = encoded.find(_ZSTD_MAGIC)
+    is_only_match = marks_start >= 0 and marks_start == encoded.rfind(_ZSTD_MAGIC)
+    if not (is_only_match and encoded.startswith(_ARRAY_OF_TWO)):
+        return _decode_rest(encoded)
+    packed_marks = encoded[marks_start:]
+    facets_end = len(encoded) - len(_encode(packed_marks))
+    return _Rest(msgspec.Raw(encoded[len(_ARRAY_OF_TWO) : facets_end]), packed_marks)
 
 
 def to_plain_window(block: Block) -> Window:
     """Return the only window of ``block``, decompressed."""
+    return next(_plain_windows(block, block.table.facets))
+
+
+def _plain_windows(block: Block, facets: Sequence[Facet | None]) -> Iterator[Window]:
     unpacked = block.events.unpack()
-    start_ms, end_ms = block.bounds(0)
-    draft = WindowDraft(
-        opened_ms=start_ms,
-        length_ms=end_ms - start_ms,
-        facets=[block.table.facets[index] for index in unpacked.facet_indexes(0)],
-        fragments=split_events(unpacked.events_text(0)),
-        marks=block.marks()[0],
-    )
-    return Window(block.before.seq + 1, start_ms, block.origins[0], draft, block.before.total_events)
+    for index, marks in enumerate(block.marks()):
+        start_ms, end_ms = block.bounds(index)
+        draft = WindowDraft.from_stored(
+            opened_ms=start_ms,
+            length_ms=end_ms - start_ms,
+            facets=[facets[facet_index] for facet_index in unpacked.facet_indexes(index)],
+            fragments=split_events(unpacked.events_text(index)),
+            marks=marks,
+        )
+        before = block.position(index - 1)
+        yield Window(before.seq + 1, start_ms, block.origins[index], draft, before.total_events)

@@ -13,7 +13,7 @@ import fcntl
 import os
 import secrets
 import sqlite3
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from twisted.logger import Logger
@@ -88,23 +88,24 @@ class Store:
         connection.execute("PRAGMA query_only = ON")
         return connection
 
-    def load_contents(self) -> Contents:
+    def load_contents(self, uncounted_parts: Sequence[str] = ()) -> Contents:
         """Read the headers and the newest windows of the log. If its end is damaged, delete that and change ``epoch``.
 
         A database that can't be read is replaced first.
 
+        :param uncounted_parts: as for ``read_contents``.
         :raises DamagedDatabase: its replacement can't be read either.
         :raises UnusableDirectory: the directory can't be used.
         """
         try:
-            return self._load_once()
+            return self._load_once(uncounted_parts)
         except DamagedDatabase as why:
             self._replace_damaged(str(why))
-            return self._load_once()
+            return self._load_once(uncounted_parts)
 
-    def _load_once(self) -> Contents:
+    def _load_once(self, uncounted_parts: Sequence[str]) -> Contents:
         with self._translating_errors(), contextlib.closing(self.connect()) as connection:
-            contents = read_contents(connection)
+            contents = read_contents(connection, uncounted_parts)
             if contents.lost_end:
                 self._delete_after(connection, contents.head)
         return contents

@@ -17,7 +17,7 @@ from twisted.python.failure import Failure
 from zope.interface import implementer
 
 from vizd.eventlog.redis.url import RedisAddress
-from vizd.util.tls_client import TlsClient
+from vizd.util.tls_client import AddCertificate, TlsClient
 
 __all__ = ["CONNECT_TIMEOUT_S", "RedisConnection", "RedisError", "RedisRefusal", "open_connection", "refusal_text"]
 
@@ -31,6 +31,9 @@ _ADVICE = {
     "SELECT is not allowed in cluster mode": "a Redis Cluster has only database 0: remove the number from --redis-url",
 }
 """What the user should do if an error of Redis contains the key."""
+_CERTIFICATE_ADVICE = (
+    "if Redis requires a client certificate (tls-auth-clients), set --redis-cert and --redis-key to one that it trusts"
+)
 _CREDENTIALS = re.compile(r"(?<=\bUser) \S+(?= has no permissions)|, with args beginning with.*", re.DOTALL)
 """The parts of errors that must not be logged.
 
@@ -57,6 +60,8 @@ class _Protocol(txredisapi.RedisProtocol):
 
     :ivar secured: fires when the TLS handshake is complete; fails if the connection is lost before.
     :ivar disconnected: fires when the connection is lost.
+    :ivar has_answered: the server has sent data.
+    :ivar tls_error: the error of TLS that has ended the connection, if any.
     """
 
     def __init__(self) -> None:
@@ -64,11 +69,19 @@ class _Protocol(txredisapi.RedisProtocol):
         super().__init__(charset=None, convertNumbers=False, replyTimeout=REPLY_TIMEOUT_S)
         self.secured: Deferred[None] = Deferred()
         self.disconnected: Deferred[None] = Deferred()
+        self.has_answered = False
+        self.tls_error: SSL.Error | None = None
+
+    def dataReceived(self, data: bytes, unpause: bool = False) -> None:
+        self.has_answered = True
+        super().dataReceived(data, unpause)
 
     def handshakeCompleted(self) -> None:
         self.secured.callback(None)
 
     def connectionLost(self, reason: Failure = connectionDone) -> None:
+        if isinstance(reason.value, SSL.Error):
+            self.tls_error = reason.value
         super().connectionLost(reason)
         if not self.secured.called:
             # Without TLS nobody waits for this, and Twisted would log the failure as unhandled.
@@ -134,7 +147,16 @@ class RedisConnection:
         except txredisapi.TimeoutError:
             raise RedisError(f"Redis has not answered for {REPLY_TIMEOUT_S:g} s") from None
         except txredisapi.RedisError:
-            raise RedisError("the connection to Redis is lost") from None
+            raise RedisError(self._loss_text()) from None
+
+    def _loss_text(self) -> str:
+        text = "the connection to Redis is lost"
+        if not self.address.is_tls or self._protocol.has_answered:
+            return text
+        # In TLS 1.3, a server refuses a client after the handshake. A reset of the connection can hide its reason.
+        error = self._protocol.tls_error
+        reason = f" ({_error_text(error)})" if error else ""
+        return f"{text} directly after the TLS handshake{reason}: {_CERTIFICATE_ADVICE}"
 
     def abort(self) -> None:
         """Close the connection immediately. Commands without an answer fail."""
@@ -147,7 +169,11 @@ class RedisConnection:
 
 
 async def open_connection(
-    endpoint: Any, address: RedisAddress, ca: Sequence[crypto.X509] | None, reactor: Any
+    endpoint: Any,
+    address: RedisAddress,
+    ca: Sequence[crypto.X509] | None,
+    reactor: Any,
+    add_certificate: AddCertificate | None = None,
 ) -> RedisConnection:
     """Return a connection, after the TLS handshake if ``address`` requires one.
 
@@ -158,7 +184,7 @@ async def open_connection(
     """
     if not address.is_tls:
         return RedisConnection(await endpoint.connect(_Factory()), address)
-    tls = TlsClient(address.host, ca)
+    tls = TlsClient(address.host, ca, add_certificate)
     protocol: Any = await wrapClientTLS(tls, endpoint).connect(_Factory())
     connection = RedisConnection(protocol, address)
     try:
@@ -168,7 +194,10 @@ async def open_connection(
         await connection.close()
         if isinstance(why, CancelledError):
             raise
-        raise RedisError(f"{address}: TLS failed: {_error_text(why)}") from None
+        reason = _error_text(why)
+        # An alert comes from the server. In TLS 1.2, that is how it refuses a client.
+        advice = f": {_CERTIFICATE_ADVICE}" if " alert " in reason else ""
+        raise RedisError(f"{address}: TLS failed: {reason}{advice}") from None
     return connection
 
 

@@ -19,6 +19,7 @@ from vizd.eventlog.redis.connection import CONNECT_TIMEOUT_S, RedisConnection, R
 from vizd.eventlog.redis.scripts import LOG
 from vizd.eventlog.redis.url import RedisAddress
 from vizd.util.tcp_client import connect_to_host
+from vizd.util.tls_client import AddCertificate
 
 __all__ = ["SENTINEL_RIGHTS", "Connector", "moved_address", "sentinel_primaries"]
 
@@ -55,13 +56,20 @@ class Connector:
     It remembers the nodes of a Redis Cluster, and tries them if the configured one fails.
     """
 
-    def __init__(self, address: RedisAddress, ca: Sequence[crypto.X509] | None, reactor: Any) -> None:
+    def __init__(
+        self,
+        address: RedisAddress,
+        ca: Sequence[crypto.X509] | None,
+        reactor: Any,
+        add_certificate: AddCertificate | None = None,
+    ) -> None:
         """
         :param ca: trusted certificates for TLS; ``None``: those that the machine trusts.
         :param reactor: provides IReactorTCP, IReactorTime and IReactorPluggableNameResolver.
         """
         self.address = address
         self._ca = ca
+        self._add_certificate = add_certificate
         self._reactor = reactor
         self._cluster_nodes: list[RedisAddress] = []
         self._eviction_policy = "noeviction"
@@ -118,7 +126,7 @@ class Connector:
         """Try the IP addresses of a host until ``log_in`` succeeds. Return that connection and the result."""
 
         async def attempt(endpoint: Any) -> tuple[RedisConnection, T]:
-            connection = await open_connection(endpoint, address, self._ca, self._reactor)
+            connection = await open_connection(endpoint, address, self._ca, self._reactor, self._add_certificate)
             try:
                 return connection, await log_in(connection)
             except BaseException:

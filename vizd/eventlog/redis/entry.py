@@ -12,7 +12,7 @@ publishers, and a facet has the properties of an event that filters test.
 import sys
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import msgspec
 from twisted.logger import Logger
@@ -95,7 +95,7 @@ class StoredEntry:
 
     def make_window(self, draft: WindowDraft) -> Window:
         """Return the window with the content of ``draft``, and the position and times that Redis has assigned."""
-        placed = WindowDraft(self.start_ms, self.end_ms - self.start_ms, draft.facets, draft.fragments, draft.marks)
+        placed = replace(draft, length_ms=self.end_ms - self.start_ms)
         return Window(self.before.seq + 1, self.start_ms, self.origin, placed, self.before.total_events)
 
 
@@ -130,7 +130,7 @@ class EntryDecoder:
         try:
             return self._decode_content(stored)
         except Exception as why:
-            # The data is damaged, or has a kind of event that only a newer daemon knows. The log must go on.
+            # The data is damaged. The log must go on.
             _logger.error(
                 "window {seq} of daemon {origin} can't be read and is treated as empty: {why}",
                 seq=stored.before.seq + 1,
@@ -144,7 +144,5 @@ class EntryDecoder:
         table = self._facets.facets_of_rows(content.facets)
         facets = [table[index] for index in content.facet_indexes]
         fragments = split_events(content.text)
-        if len(facets) != len(fragments):
-            raise ValueError(f"{len(fragments)} events but {len(facets)} facets")
         marks = content.marks + [request.to_mark() for request in content.silences]
-        return WindowDraft(stored.start_ms, length_ms=0, facets=facets, fragments=fragments, marks=marks)
+        return WindowDraft.from_stored(stored.start_ms, length_ms=0, facets=facets, fragments=fragments, marks=marks)

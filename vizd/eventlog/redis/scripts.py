@@ -10,6 +10,7 @@ with a list whose first item is ``ok``, or says what is wrong; ``epoch`` means t
     {norikv-vizd}:folds            the same -> the other parts of the newest keyframes
     {norikv-vizd}:daemon:<origin>  the number of the last window that this daemon has appended; it expires
     {norikv-vizd}:notifications    the daemon that sends them, and what was sent, see ``vizd/notify/stores.py``
+    {norikv-vizd}:addresses        host name of --watch -> its last IP addresses, separated by spaces
 
 The braces keep the keys on one node of a Redis Cluster. An origin is one run of a daemon. Most scripts are f-strings,
 in which the braces of Lua are doubled.
@@ -30,6 +31,7 @@ __all__ = [
     "PRUNE_KEYFRAMES",
     "STREAM",
     "TRIM",
+    "WATCHED_ADDRESSES",
     "daemon_key",
 ]
 
@@ -38,6 +40,7 @@ LOG = "{norikv-vizd}:log"
 NODES = "{norikv-vizd}:nodes"
 KEYFRAMES = "{norikv-vizd}:keyframes"
 FOLDS = "{norikv-vizd}:folds"
+WATCHED_ADDRESSES = "{norikv-vizd}:addresses"
 
 MAX_NODES = 65_536
 """If Redis has this many claims, ``CLAIM`` deletes a random one, whose node then has to be claimed again. The limit is
