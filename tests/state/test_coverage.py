@@ -318,14 +318,21 @@ class CoverageTests(Case):
         self.coverage.trim(60_000)
         self.assertFalse(self.coverage.truncated)
 
-    def test_the_memory_of_a_node_that_often_reconnects_is_bounded_and_no_disconnect_is_omitted(self) -> None:
-        self.fold(0, mark(1, connected=True))
-        for number in range(3_000):
-            self.fold(1_000 + number * 700, mark(1, connected=bool(number % 2), lost=1))
-        described = self.described()[1]
-        self.assertLess(len(described["disconnected"]), 601)
-        self.assertEqual(sum(span["events"] for span in described["lost"]), 3_000)
-        for number in range(0, 3_000, 100):
-            at_ms = 1_000 + number * 700
-            covered = self.coverage.range_coverage(1, at_ms, at_ms + 700)
-            self.assertEqual(covered and covered.disconnected_for_ms, 700)
+    def reconnect_each_second(self, seconds: int) -> None:
+        """Let node 1 be disconnected in the first 300 ms of each second, and lose an event."""
+        for at_ms in range(1_000, (seconds + 1) * 1_000, 1_000):
+            self.fold(at_ms, mark(1, connected=False))
+            self.fold(at_ms + 300, mark(1, connected=True, lost=1))
+
+    def test_an_hour_with_a_loss_and_a_disconnection_in_each_second_is_exact(self) -> None:
+        self.reconnect_each_second(3_600)
+        seconds = {self.coverage.range_coverage(1, at_ms, at_ms + 1_000) for at_ms in range(1_000, 3_601_000, 1_000)}
+        self.assertEqual((seconds, self.coverage.truncated), ({RangeCoverage(1, 300)}, False))
+
+    def test_beyond_the_limit_the_oldest_time_is_not_known_and_the_answer_is_truncated(self) -> None:
+        self.patch(Coverage, "MAX_SPANS", 2)
+        self.reconnect_each_second(4)
+        self.assertEqual(self.coverage.step_statuses(1, 1_000, 500, 8), [None] * 4 + ["disconnected", "lossy"] * 2)
+        self.assertTrue(self.coverage.truncated)
+        self.coverage.trim(3_001)
+        self.assertFalse(self.coverage.truncated)

@@ -6,6 +6,7 @@ index when the file is loaded. The chunks stay compressed until a window is read
 
 from array import array
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from functools import cache, partial
 from typing import Any
 
@@ -13,7 +14,8 @@ import msgspec
 
 from vizd.eventlog.block import BlockHeader
 from vizd.eventlog.marks import PublisherMark
-from vizd.eventlog.window import Window, WindowDraft, known_counts
+from vizd.eventlog.window import Window, WindowDraft
+from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facet, FacetRow, Facets
 from vizd.incident_file.chunks import PackedChunk
 from vizd.incident_file.stored import Index
@@ -78,8 +80,15 @@ class OpenBlock:
         index = self._index
         if not len(index.starts) == len(index.ends) == len(index.counts):
             raise ValueError("the index is not consistent")
+        if len(set(map(len, index.counts))) > 1:
+            raise ValueError("its windows have different numbers of types")
         if index.starts != sorted(set(index.starts)):
             raise ValueError("its windows are not in order")
+        window_counts = index.counts
+        if index.skipped:
+            if len(index.skipped) != len(index.counts):
+                raise ValueError("the index is not consistent")
+            window_counts = list(map(_with_skipped, index.counts, index.skipped))
         summary = index.summary
         subject_count = len(summary.nodes | summary.shards)
         return BlockHeader(
@@ -88,7 +97,7 @@ class OpenBlock:
             origins=(),
             starts=array("Q", index.starts),
             ends=array("Q", index.ends),
-            counts_by_type=array("I", [count for counts in index.counts for count in known_counts(counts)]),
+            counts_by_type=array("I", [count for counts in window_counts for count in counts]),
             everything=summary,
             common=summary,
             memory_bytes=self.packed_bytes + _WINDOW_BYTES * len(index.starts) + _SUBJECT_BYTES * subject_count,
@@ -102,6 +111,12 @@ class OpenBlock:
         return partial(_unpack, header, self._packed_index, self.chunks, self._facets)
 
 
+def _with_skipped(counts: list[int], skipped: int) -> list[int]:
+    """Return the counts of a window and, in the column of an unknown type, its skipped events."""
+    missing_types = len(TYPES) - len(counts)
+    return counts + [0] * missing_types + [skipped]
+
+
 def _unpack(header: BlockHeader, packed_index: PackedChunk, chunks: Iterable[PackedChunk], facets: Facets) -> WindowAt:
     index = packed_index.items(Index)[0]
     return _UnpackedBlock(header, index, chunks, facets).window
@@ -113,13 +128,15 @@ class _UnpackedBlock:
     def __init__(self, header: BlockHeader, index: Index, chunks: Iterable[PackedChunk], facets: Facets) -> None:
         self._header = header
         self._facet_indexes = _split_list(index.indexes)
+        self._skipped = index.skipped
         self._marks = _split_list(index.marks)
         self._events_by_start = {item.window_start: item.events for chunk in chunks for item in chunk.items(_Events)}
         facet_rows = _split_list(index.facets)
 
         @cache
-        def facet_at(facet_index: int) -> Facet:
-            return facets[msgspec.msgpack.decode(facet_rows[facet_index], type=FacetRow)]
+        def facet_at(facet_index: int) -> Facet | None:
+            row = msgspec.msgpack.decode(facet_rows[facet_index], type=FacetRow)
+            return facets.facets_of_rows([row])[0]
 
         self._facet_at = facet_at
 
@@ -132,9 +149,11 @@ class _UnpackedBlock:
             draft = self._draft(index)
         except (LookupError, TypeError, RecursionError) as error:
             raise ValueError(f"a window cannot be read: {error!r}") from None
+        if self._skipped:
+            draft = replace(draft, skipped=draft.skipped + self._skipped[index])
         before = self._header.position(index - 1)
         window = Window(before.seq + 1, draft.opened_ms, origin="", draft=draft, events_before=before.total_events)
-        if window.position != self._header.position(index) or len(draft.facets) != len(draft.fragments):
+        if window.position != self._header.position(index):
             raise ValueError("a window differs from its index")
         return window
 
@@ -143,7 +162,7 @@ class _UnpackedBlock:
         facet_indexes = msgspec.msgpack.decode(self._facet_indexes[index], type=list[int])
         packed_events = self._events_by_start.get(start_ms, ())
         # This runs for each event that is read, so it has no loop in Python.
-        return WindowDraft(
+        return WindowDraft.from_stored(
             opened_ms=start_ms,
             length_ms=end_ms - start_ms,
             facets=list(map(self._facet_at, facet_indexes)),

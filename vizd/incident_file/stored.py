@@ -27,7 +27,7 @@ Ms = Annotated[int, msgspec.Meta(ge=0, le=253_402_300_799_999)]
 FOLD_PARTS = ("coverage", "insight", "incidents")
 """The parts of a keyframe that cannot be computed from the windows of a file, because they depend on earlier ones."""
 StoredFolds = tuple[Position, Mapping[str, Iterable[bytes]]]
-"""A position, and the pieces of ``FOLD_PARTS`` there."""
+"""A position, and the pieces of ``FOLD_PARTS`` there. Since release 1.0.0, the part ``storage`` was added."""
 _LONG_BEFORE_MS = 120_000
 """``start_timeline`` puts its events this long before the file: more than the widest record of a timeline covers."""
 
@@ -55,7 +55,10 @@ class Piece(msgspec.Struct, array_like=True):
     piece: bytes
 
 
-class Index(msgspec.Struct):
+_Count = Annotated[int, msgspec.Meta(ge=0, lt=2**32)]
+
+
+class Index(msgspec.Struct, omit_defaults=True):
     """The item of an ``index`` chunk: consecutive windows without their events, which are in the next chunk.
 
     :ivar before: the position before the first of the windows.
@@ -67,16 +70,18 @@ class Index(msgspec.Struct):
         is decoded only when a window is read.
     :ivar indexes: for each window, the index of each event's facet in ``facets``.
     :ivar marks: for each window, its marks, which say what happened to the streams of the nodes.
+    :ivar skipped: ``Window.skipped`` of each window; empty if all are 0. These events are not in the file.
     """
 
     before: Position
     starts: Annotated[list[Ms], msgspec.Meta(min_length=1)]
     ends: list[Ms]
-    counts: list[list[Annotated[int, msgspec.Meta(ge=0, lt=2**32)]]]
+    counts: list[list[_Count]]
     summary: StoredSummary
     facets: msgspec.Raw
     indexes: msgspec.Raw
     marks: msgspec.Raw
+    skipped: list[_Count] = []
 
     @classmethod
     def of(cls, before: Position, windows: Sequence[Window]) -> "Index":
@@ -93,6 +98,7 @@ class Index(msgspec.Struct):
             nodes=frozenset(node for facet in facets for node in facet.nodes),
             shards=frozenset(facet.shard for facet in facets),
         )
+        skipped = [window.skipped for window in windows]
         return cls(
             before=before,
             starts=[window.start_ms for window in windows],
@@ -102,6 +108,7 @@ class Index(msgspec.Struct):
             facets=_packed([facet.to_row() for facet in facets]),
             indexes=_packed(facet_indexes),
             marks=_packed([window.marks for window in windows]),
+            skipped=skipped if any(skipped) else [],
         )
 
 

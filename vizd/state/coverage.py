@@ -36,8 +36,8 @@ DISCONNECTED = "disconnected"
 _SECOND_MS = 1_000
 _TRIM_EVERY_MS = 10_000
 """Trimming iterates over all nodes, so it is done rarely. Until then, answers leave out what is too old."""
-_NODES_PER_PIECE = 16
-"""Nodes in one piece of a keyframe. A node takes 6 kB after an hour, and at most 50 kB."""
+_NODES_PER_PIECE = 4
+"""Nodes in one piece of a keyframe. A node takes 6 kB after an hour, and at most 320 kB."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,6 +68,7 @@ class NodeCoverage:
     """The coverage of one node. Keyframes contain its fields by name.
 
     :ivar publisher: its newest process.
+    :ivar first_seen_ms: its coverage is known from this time on. It moves if the node has too many spans.
     :ivar disconnected_ms: since when the node is disconnected; ``None``: it is connected.
     :ivar skew_ms: its clock minus the daemon's; ``None`` if it has not sent its time.
     :ivar lost: the lossy times, each with its number of events.
@@ -175,16 +176,19 @@ _codec: KeyframeCodec[_Header | _Nodes] = KeyframeCodec(1, _Header | _Nodes)
 class Coverage:
     """Computes the coverage from the windows of a log, from its start or from a keyframe.
 
-    ``Spans`` and ``ReceivedCounts`` limit the size of a node. A disconnected node is deleted when the log contains
+    ``MAX_SPANS`` and the age of the log limit the size of a node. A disconnected node is deleted when the log contains
     nothing of it any more. If there are ``max_nodes`` nodes, a new node replaces the one that has been disconnected for
     the longest time; if all are connected, the new node is ignored.
 
     :ivar newest_ms: the end of the newest window; ``None`` before the first.
     :ivar oldest_ms: answers do not include earlier times; ``None`` before the first window.
-    :cvar MAX_NODES: limits the memory to about 50 MB, even if publishers invent node numbers.
+    :cvar MAX_NODES: limits the memory to about 200 MB with a log of an hour, even if publishers invent node numbers.
+    :cvar MAX_SPANS: the most losses of a node, and the most disconnections: one in each second of an hour. Beyond it,
+        the oldest time of the node is not known any more.
     """
 
     MAX_NODES = 1_000
+    MAX_SPANS = 3_700
 
     def __init__(self, max_nodes: int = MAX_NODES) -> None:
         self._max_nodes = max_nodes
@@ -194,13 +198,13 @@ class Coverage:
         self._trimmed_ms = 0
         """The data before this time is deleted. It follows ``oldest_ms`` in steps of ``_TRIM_EVERY_MS``."""
         self._left_out_ms: int | None = None
-        """When a node was last replaced or ignored because of ``max_nodes``."""
+        """The newest time of which something is missing because of ``max_nodes`` or ``MAX_SPANS``."""
         self.newest_ms: int | None = None
         self.oldest_ms: int | None = None
 
     @property
     def truncated(self) -> bool:
-        """Whether a node was left out since ``oldest_ms``, because there were too many."""
+        """Whether a node, or some of its time since ``oldest_ms``, is left out because of a limit."""
         return self._left_out_ms is not None and self._left_out_ms >= (self.oldest_ms or 0)
 
     def __contains__(self, number: int) -> bool:
@@ -229,8 +233,20 @@ class Coverage:
             node = self._nodes.get(mark.publisher.node)
             if node is None:
                 node = self._add_node(mark.publisher, window.start_ms)
-            if node is not None:
-                node.fold_mark(mark, window.start_ms)
+            if node is None:
+                continue
+            may_add_span = mark.lost or node.disconnected_ms is not None
+            node.fold_mark(mark, window.start_ms)
+            if may_add_span:
+                self._limit_spans(node)
+
+    def _limit_spans(self, node: NodeCoverage) -> None:
+        """Forget the oldest time of a node that has more than ``MAX_SPANS``."""
+        known_from_ms = max(spans.end_of_excess_ms(self.MAX_SPANS) for spans in (node.lost, node.disconnected))
+        if known_from_ms:
+            node.trim(known_from_ms)
+            node.first_seen_ms = known_from_ms
+            self._left_out_ms = max(self._left_out_ms or 0, known_from_ms)
 
     def skip_unreadable(self, to_ms: int) -> None:
         """Record that the windows between the newest one and the one that starts at ``to_ms`` can't be read.
@@ -245,6 +261,7 @@ class Coverage:
             if node.disconnected_ms is None:
                 # A ``CopiedDict`` notices a change only if the value is looked up by its key.
                 self._nodes[number].lost.add_span(start_ms, end_ms, UNKNOWN_COUNT)
+                self._limit_spans(node)
 
     def trim(self, before_ms: int) -> None:
         """Leave out everything before ``before_ms``, which the log no longer contains. Cheap enough for each window."""

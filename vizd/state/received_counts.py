@@ -15,13 +15,10 @@ SLOT_MS = 10_000
 class ReceivedCounts:
     """Counts events in slots of ``SLOT_MS``.
 
-    A slot stores the total of all earlier events, so any range needs only two lookups. It also means that the events of
-    a deleted slot count for the slot before it.
+    A slot stores the total of all earlier events, so any range needs only two lookups.
 
-    :cvar MAX: the maximum number of slots: 4 hours. Beyond it, every other slot of the older half is deleted.
+    ``trim`` bounds the size: the longest log, of 24 hours, needs 140 kB.
     """
-
-    MAX = 1_440
 
     def __init__(self) -> None:
         self._starts_ms = array("Q")
@@ -48,10 +45,6 @@ class ReceivedCounts:
         if not self._starts_ms or self._starts_ms[-1] != slot_ms:
             self._starts_ms.append(slot_ms)
             self._totals_before.append(self._total)
-            if len(self._starts_ms) > self.MAX:
-                every_other_old_slot = slice(1, self.MAX // 2, 2)
-                del self._starts_ms[every_other_old_slot]
-                del self._totals_before[every_other_old_slot]
         self._total += events
 
     def trim(self, before_ms: int) -> None:

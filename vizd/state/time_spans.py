@@ -1,14 +1,8 @@
-"""A bounded list of time spans. ``coverage`` keeps in it when a node has lost events, and when it was disconnected.
-
-If there are too many, neighbouring spans are merged, and the time between them becomes part of the merged span. So a
-complete time can be reported as lossy or disconnected, but never the other way round. A merged span has the sum of the
-events. If the number of one part is unknown, so is the sum.
-"""
+"""A list of time spans. ``coverage`` keeps in it when a node has lost events, and when it was disconnected."""
 
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import groupby
 from typing import NamedTuple
 
 from vizd.state.columns import pack_column, unpack_column
@@ -19,8 +13,6 @@ UNKNOWN_COUNT = 0
 """``Span.events`` if the number is not known. Keyframes store it; a known number is at least 1."""
 _MAX_EVENTS = 2**64 - 1
 """The highest count that a span can store. Nodes report their own losses, so a sum can be higher."""
-_FIRST_CELL_MS = 2_000
-"""The width of the cells in the first round of merging. Two spans of lost events, of a second each, fit into one."""
 
 
 class Span(NamedTuple):
@@ -37,12 +29,7 @@ class Span(NamedTuple):
 
 
 class Spans:
-    """Spans that do not overlap, in order. They are stored as columns.
-
-    :cvar MAX: the maximum number of spans, about 15 kB. An hour with a loss every 10 s fits without merging.
-    """
-
-    MAX = 600
+    """Spans that do not overlap, in order. They are stored as columns."""
 
     def __init__(self) -> None:
         self._from_ms = array("Q")
@@ -74,13 +61,20 @@ class Spans:
             self._to_ms[-1] = max(self._to_ms[-1], to_ms)
             self._events[-1] = _total_events([self._events[-1], events])
             return
-        self._append(from_ms, to_ms, min(events, _MAX_EVENTS))
-        if len(self) > self.MAX:
-            self._merge_neighbours()
+        self._from_ms.append(from_ms)
+        self._to_ms.append(to_ms)
+        self._events.append(min(events, _MAX_EVENTS))
 
     def trim(self, before_ms: int) -> None:
         """Delete the spans that end at or before ``before_ms``."""
-        self._delete_oldest(bisect_right(self._to_ms, before_ms))
+        count = bisect_right(self._to_ms, before_ms)
+        del self._from_ms[:count]
+        del self._to_ms[:count]
+        del self._events[:count]
+
+    def end_of_excess_ms(self, max_spans: int) -> int:
+        """Return the time for ``trim`` that leaves ``max_spans``; 0 if there are no more than that."""
+        return self._to_ms[-max_spans - 1] if len(self) > max_spans else 0
 
     def overlapping(self, from_ms: int, to_ms: int) -> list[Span]:
         """Return the spans that overlap [from_ms, to_ms), without cutting them."""
@@ -89,32 +83,6 @@ class Spans:
         first = bisect_right(self._to_ms, from_ms)
         end = bisect_left(self._from_ms, to_ms, lo=first)
         return list(map(Span, self._from_ms[first:end], self._to_ms[first:end], self._events[first:end]))
-
-    def _append(self, from_ms: int, to_ms: int, events: int) -> None:
-        self._from_ms.append(from_ms)
-        self._to_ms.append(to_ms)
-        self._events.append(events)
-
-    def _delete_oldest(self, count: int) -> None:
-        del self._from_ms[:count]
-        del self._to_ms[:count]
-        del self._events[:count]
-
-    def _merge_neighbours(self) -> None:
-        """Merge spans until at most half of ``MAX`` are left, so that this is rarely necessary.
-
-        The time is divided into cells, and the spans that start in one cell are merged. The cells get wider in each
-        round, so distant spans are merged last.
-        """
-        spans = list(self)
-        cell_ms = _FIRST_CELL_MS
-        while len(spans) > self.MAX // 2:
-            cells = groupby(spans, key=lambda span: span.from_ms // cell_ms)
-            spans = [_merge(list(group)) for _, group in cells]
-            cell_ms *= 2
-        self._delete_oldest(len(self))
-        for span in spans:
-            self._append(*span)
 
 
 def merge_adjacent(spans: Iterable[Span]) -> list[Span]:

@@ -1,13 +1,12 @@
-"""The verdict about each node and shard, now and at any time in the range of the log.
+"""The verdict about each node and shard. ``status_history`` has the earlier ones.
 
 Findings, incidents, ``/api/state``, ``/api/cluster``, metrics, the page and ``vizctl`` all use these statuses.
 ``members`` and ``shards`` determine them; this module stores them. ``docs/reference/verdicts.md`` explains the values.
 """
 
-from collections import Counter, deque
-from collections.abc import Iterable
-from itertools import chain, islice
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal
+from collections import Counter
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 import msgspec
 
@@ -200,9 +199,8 @@ def is_new_election(status: ShardStatus, before: ShardStatus) -> bool:
 
 
 class Statuses:
-    """The newest status of each node and shard, and their history. A *change* is a new status.
+    """The newest status of each node and shard. A *change* is a new status.
 
-    :ivar change_count: the number of changes so far.
     :ivar nodes: the newest status of each node.
     :ivar shards: the newest status of each shard.
     :ivar shards_by_leader: the number of shards that each node leads; ``None`` counts those without a known leader.
@@ -210,32 +208,23 @@ class Statuses:
     :ivar shards_at_risk: the shards that are ``at_risk``.
     :ivar of_window: the changes in the current window, as pairs of the new status and the previous status of the same
         subject. For a new subject, the second is ``None``.
-    :cvar MAX_CHANGES: the number of changes that are kept. Before them only the last status of each subject is known.
     """
 
-    MAX_CHANGES: ClassVar[int] = 10_000
-
-    def __init__(self) -> None:
-        self.change_count = 0
+    def __init__(self, on_change: Callable[[SubjectStatus], None]) -> None:
+        """:param on_change: is called with each change."""
+        self._on_change = on_change
         self.nodes: dict[int, NodeStatus] = {}
         self.shards: dict[int, ShardStatus] = {}
         self.shards_by_leader = Counter[int | None]()
         self.shards_by_reason = Counter[str]()
         self.shards_at_risk: set[int] = set()
         self.of_window: list[tuple[SubjectStatus, Any]] = []
-        self._changes: deque[SubjectStatus] = deque()
-        """The last ``MAX_CHANGES`` changes, the oldest first."""
-        self._statuses_before: dict[tuple[str, int], SubjectStatus] = {}
-        """The last status of each subject before ``_changes``."""
 
     def append_status(self, status: SubjectStatus) -> None:
-        """Make a status the newest of its subject, and add it to the history and to ``of_window``."""
-        self.change_count += 1
+        """Make a status the newest of its subject, and add it to ``of_window``."""
         before = self._set_newest(status)
         self.of_window.append((status, before))
-        self._changes.append(status)
-        if len(self._changes) > self.MAX_CHANGES:
-            self._drop_oldest_change()
+        self._on_change(status)
 
     def _set_newest(self, status: SubjectStatus) -> SubjectStatus | None:
         """Replace the status of a subject, and return the previous one."""
@@ -267,33 +256,32 @@ class Statuses:
             self.shards_by_leader[status.leader] += 1
         return before
 
-    def trim(self, before_ms: int) -> None:
-        """Remove the changes before ``before_ms``, where the log starts. Fast if there are none."""
-        while self._changes and self._changes[0].changed_ms < before_ms:
-            self._drop_oldest_change()
-
-    def rewind(self, at_ms: int) -> None:
-        """Remove the changes after an instant, so that the statuses of that time are the newest."""
-        before = [status for status in self._statuses_before.values() if status.changed_ms <= at_ms]
-        changes = [status for status in self._changes if status.changed_ms <= at_ms]
-        removed_count = len(self._changes) - len(changes)
+    def restore(self, statuses: Iterable[SubjectStatus]) -> None:
+        """Replace all statuses, for a keyframe or an earlier instant. Of each subject, the last one counts."""
         for newest in (self.nodes, self.shards, self.shards_by_leader, self.shards_by_reason, self.shards_at_risk):
             newest.clear()
-        self.restore(self.change_count - removed_count, before, changes)
-
-    def _drop_oldest_change(self) -> None:
-        """Move the oldest change to ``_statuses_before``."""
-        oldest = self._changes.popleft()
-        # Removed first, so that the order of the dict is that of the last changes.
-        self._statuses_before.pop(oldest.key, None)
-        if oldest.state != FORGOTTEN:
-            self._statuses_before[oldest.key] = oldest
+        for status in statuses:
+            self._set_newest(status)
 
     # Answers.
 
     def count_shards(self, writes: str) -> int:
         """Return the number of shards with this value of ``ShardStatus.writes``."""
         return sum(self.shards_by_reason[reason] for reason, value in WRITES_REASONS.items() if value == writes)
+
+    def has_trouble(self, shards: Iterable[int], *, counts_failing: bool = True) -> bool:
+        """Return whether one of some shards elects a leader, takes no writes or is at risk.
+
+        :param counts_failing: whether a risk counts that follows only from writes that fail.
+        """
+        if not (self.stopped_count or self.shards_at_risk or self.shards_by_reason["electing"]):
+            return False
+        for shard in shards:
+            status = self.shards[shard]
+            is_at_risk = status.at_risk and (counts_failing or status.writes_reason != "failing")
+            if is_at_risk or status.is_stopped or status.writes_reason == "electing":
+                return True
+        return False
 
     def count_unknown(self, shards: Iterable[int]) -> int:
         """Return for how many of these shards it is not known whether they take writes."""
@@ -311,52 +299,3 @@ class Statuses:
     def newest(self) -> list[SubjectStatus]:
         """Return the newest status of each node, then of each shard; both in the order in which they changed."""
         return [*self.nodes.values(), *self.shards.values()]
-
-    def changed_since(self, change: int) -> list[SubjectStatus]:
-        """Return, in order, all changes since ``change_count`` had the value ``change``.
-
-        Return ``newest()`` instead if some of them are no longer kept, or if ``change`` is above ``change_count``.
-        """
-        count = self.change_count - change
-        if not 0 <= count <= len(self._changes):
-            return self.newest()
-        changes = list(islice(reversed(self._changes), count))
-        changes.reverse()
-        return changes
-
-    def last_dropped_ms(self) -> int:
-        """Return when a current subject last had a change that is too old for the history; 0 if none had."""
-        return max((status.changed_ms for status in self._statuses_before.values()), default=0)
-
-    def at(self, at_ms: int) -> list[SubjectStatus]:
-        """Return the status that each subject had at a time."""
-        statuses, _ = self.between(at_ms, at_ms)
-        return statuses
-
-    def between(self, from_ms: int, to_ms: int) -> tuple[list[SubjectStatus], list[SubjectStatus]]:
-        """Return the status of each subject at ``from_ms``, and the changes after it up to ``to_ms``; both in order."""
-        known: dict[tuple[str, int], SubjectStatus] = {}
-        changes = []
-        for status in chain(self._statuses_before.values(), self._changes):
-            if status.changed_ms <= from_ms:
-                # Removed first, so that the order of the dict is that of the last changes.
-                known.pop(status.key, None)
-                if status.state != FORGOTTEN:
-                    known[status.key] = status
-            elif status.changed_ms <= to_ms:
-                changes.append(status)
-        return list(known.values()), changes
-
-    # Keyframes.
-
-    def stored_statuses(self) -> tuple[list[SubjectStatus], list[SubjectStatus]]:
-        """Return the last status of each subject before the stored changes, and the stored changes."""
-        return list(self._statuses_before.values()), list(self._changes)
-
-    def restore(self, change_count: int, before: Iterable[SubjectStatus], changes: Iterable[SubjectStatus]) -> None:
-        """Restore the statuses from a keyframe. ``before`` and ``changes`` come from ``stored_statuses``."""
-        self._statuses_before = {status.key: status for status in before}
-        self._changes = deque(changes)
-        for status in chain(self._statuses_before.values(), self._changes):
-            self._set_newest(status)
-        self.change_count = change_count

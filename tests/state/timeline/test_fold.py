@@ -403,6 +403,7 @@ class BoundsTests(Case):
             self.fold(second * 1_000, *values)
             self.assertLess(self.timeline.memory_bytes, 60_000 + 130_000)
         self.assertEqual(self.node(1)["fsync_max"][-1], 1 << 14)
+        self.assertTrue(self.timeline.truncated)
 
     def test_windows_can_be_folded_between_the_slices_of_a_long_answer(self) -> None:
         for second in range(300):

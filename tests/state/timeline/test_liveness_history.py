@@ -43,12 +43,9 @@ class LivenessHistoryTests(SynchronousTestCase):
         self.assertIsNone(history.newest_change)
         self.assertEqual(history.states_at_step_ends(0, 1, 3), [None] * 3)
 
-    def test_the_number_of_changes_is_bounded_and_the_newest_half_is_exact(self) -> None:
+    def test_the_newest_hour_of_changes_is_exact_and_older_ones_are_missing(self) -> None:
         history = LivenessHistory()
-        for second in range(10_000):
+        for second in range(4_000):
             history.record_state(second, second % 2)
-        exact = 10_000 - LivenessHistory.MAX // 2
-        self.assertEqual(history.states_at_step_ends(exact, 1, 10_000 - exact), [at % 2 for at in range(exact, 10_000)])
-        self.assertEqual(history.newest_change, (9_999, 1))
-        history.trim(0)
-        self.assertIsNotNone(history.states_at_step_ends(0, 1, 1)[0])
+        self.assertEqual([history.shrink(), history.shrink()], [True, False])
+        self.assertEqual(history.states_at_step_ends(0, 1, 4_000), [None] * 300 + [0, 1] * 1_850)

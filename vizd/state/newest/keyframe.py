@@ -10,11 +10,12 @@ The structs below are the stored format: their tags and the order of their field
 """
 
 from collections.abc import Iterable, Iterator
+from itertools import compress
 
 import msgspec
 
 from vizd.eventlog.window import Position
-from vizd.events.facet import FacetRow, Facets
+from vizd.events.facet import STORED_FACETS, FacetRow
 from vizd.state.codec import KeyframeCodec, batched
 from vizd.state.newest.leadership import ShardTerm
 from vizd.state.newest.projection import Projection
@@ -122,7 +123,6 @@ def restore_projection(projection: Projection, pieces: Iterable[bytes]) -> Itera
 
     :raises ValueError: a piece is invalid or missing, or has another version; or the projection is not new.
     """
-    facets = Facets()
     has_room = True
     for index, content in enumerate(_codec.decode_pieces(pieces)):
         is_first = index == 0
@@ -141,22 +141,27 @@ def restore_projection(projection: Projection, pieces: Iterable[bytes]) -> Itera
                     projection.restore_node(row.number, Node(row.name, row.incarnation, row.connected, row.away_ms))
             case _Entries():
                 if has_room:
-                    has_room = _restore_entries(projection, index, content, facets)
+                    has_room = _restore_entries(projection, index, content)
             case _Terms():
                 for key, shard_term in content.terms:
                     projection.restore_term(key, shard_term)
         yield
 
 
-def _restore_entries(projection: Projection, index: int, entries: _Entries, shared_facets: Facets) -> bool:
+def _restore_entries(projection: Projection, index: int, entries: _Entries) -> bool:
     """Restore the piece with this index. Return whether the projection has room for more events."""
     try:
-        table = shared_facets.facets_of_rows(entries.facets)
+        table = STORED_FACETS.facets_of_rows(entries.facets)
+        facets = [table[facet_index] for facet_index in entries.indexes]
+        fragments = entries.lines.split(b"\n")
+        if not len(facets) == len(fragments) == len(entries.ends_ms) > 0:
+            raise ValueError("its columns are empty, or differ in length")
+        # Events of kinds that only a newer version knows have no facet, and are left out.
         events = Slice(
-            facets=[table[facet_index] for facet_index in entries.indexes],
-            fragments=entries.lines.split(b"\n"),
-            ends_ms=entries.ends_ms,
+            facets=list(filter(None, facets)),
+            fragments=list(compress(fragments, facets)),
+            ends_ms=list(compress(entries.ends_ms, facets)),
         )
-        return projection.restore_events(events)
+        return not events.facets or projection.restore_events(events)
     except (LookupError, ValueError) as why:
         raise ValueError(f"keyframe, piece {index}: {why!r}") from None

@@ -21,6 +21,7 @@ from vizd.events.facet import Facet, kind_table
 
 __all__ = [
     "GAUGES",
+    "GAUGES_KEYED_BY_FACET",
     "KEYED_CLASSES",
     "KEYS_IN_JSON",
     "LEADERSHIPS",
@@ -176,5 +177,9 @@ def ts_of(fragment: bytes) -> int:
 _LAYOUTS = {kind: _KeyLayout.of(kind) for kind in KINDS if kind.key}
 KEYS_IN_JSON = kind_table(lambda kind: kind in _LAYOUTS and _LAYOUTS[kind].extract_rest is not None)
 """For ``Window.indexes_of``: the kinds whose keys have values from the JSON."""
+GAUGES_KEYED_BY_FACET = kind_table(
+    lambda kind: kind in _LAYOUTS and _LAYOUTS[kind].rank == GAUGES and _LAYOUTS[kind].extract_rest is None
+)
+"""The kinds of gauges whose events replace each other if they have the same facet."""
 LEADERSHIPS = kind_table(lambda kind: kind in _LAYOUTS and _LAYOUTS[kind].is_leadership)
 """For ``Window.indexes_of``: the kinds about the leader of a shard."""

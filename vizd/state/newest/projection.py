@@ -81,13 +81,13 @@ class Projection:
 
     def __len__(self) -> int:
         """Return the number of keys, including expired gauges that are not deleted yet."""
-        self._write_entries()
+        self.write_entries()
         return len(self._entries)
 
     @property
     def memory_bytes(self) -> int:
         """The approximate memory size of the keys and their events."""
-        self._write_entries()
+        self.write_entries()
         return self._entries.memory_bytes
 
     @property
@@ -115,7 +115,7 @@ class Projection:
     def view(self) -> View:
         """Return the current state. No entry is copied; the object is the same until the next fold."""
         if self._view is None:
-            self._write_entries()
+            self.write_entries()
             transitions, phases, gauges = self._entries.chains
             self._view = View(
                 position=self.position,
@@ -131,7 +131,7 @@ class Projection:
 
     def are_newest(self, facets: Iterable[Facet], fragments: Iterable[bytes]) -> list[bool]:
         """Return for each event whether it is the newest one of its key. ``fragments`` has the events as JSON."""
-        self._write_entries()
+        self.write_entries()
         chains = self._entries.chains
         answers = []
         for facet, fragment in zip(facets, fragments, strict=True):
@@ -156,9 +156,9 @@ class Projection:
         if self.position.seq and window.seq != self.position.seq + 1:
             raise ValueError(f"window {window.seq} does not follow window {self.position.seq}")
         is_restated = has_restated_events(window)
-        if is_restated or self._may_exceed_bounds(len(window.facets), max_entry_bytes(window)):
+        if is_restated or self.may_exceed_bounds(len(window.facets), max_entry_bytes(window)):
             # Which events are outdated, and which exceed the bounds, depends on the exact entries before this window.
-            self._write_entries()
+            self.write_entries()
 
         previous_ms = self._latest_ms
         self._latest_ms = max(previous_ms, window.end_ms)
@@ -172,7 +172,7 @@ class Projection:
         if is_restated or forgets_node:
             self._write_with_window(unwritten, window)
         elif self._is_write_due(unwritten, previous_ms):
-            self._write_entries()
+            self.write_entries()
 
     def skip_unreadable(self, position: Position) -> None:
         """Skip the windows up to ``position``, because they can't be read. The state is truncated from now on."""
@@ -216,10 +216,10 @@ class Projection:
             or unwritten.max_keys >= self.UNWRITTEN_KEYS
             or _has_passed_multiple(previous_ms, self._latest_ms, self.UNWRITTEN_MS)
             or self._entries.has_gauges_before(self._expired_before_ms)
-            or self._may_exceed_bounds()
+            or self.may_exceed_bounds()
         )
 
-    def _may_exceed_bounds(self, more_keys: int = 0, more_bytes: int = 0) -> bool:
+    def may_exceed_bounds(self, more_keys: int = 0, more_bytes: int = 0) -> bool:
         """Return whether the bounds may be too small for the unwritten events, plus this many keys and bytes."""
         if self._unwritten is not None:
             more_keys += self._unwritten.max_keys
@@ -228,7 +228,7 @@ class Projection:
 
     # Writing the entries.
 
-    def _write_entries(self) -> None:
+    def write_entries(self) -> None:
         """Make entries of the unwritten events, and delete what does not belong to the state any more."""
         unwritten = self._unwritten
         if unwritten is None:
@@ -238,7 +238,7 @@ class Projection:
         self._enforce_limits(added_gauges=len(newest_by_rank[GAUGES]))
 
     def _write_with_window(self, unwritten: UnwrittenEvents, window: Window) -> None:
-        """Write like ``_write_entries``, when the last of the unwritten windows restates events or forgets a node.
+        """Write like ``write_entries``, when the last of the unwritten windows restates events or forgets a node.
 
         Such a window is never left unwritten, so no earlier one has to be checked.
         """

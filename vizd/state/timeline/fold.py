@@ -41,7 +41,7 @@ class Timeline:
     Each window must be folded into ``coverage`` first. ``series.TIERS`` defines the resolution. There are two bounds:
 
     - Beyond ``max_nodes``, a new node is left out. If it publishes, it replaces a node that others only report about.
-    - If a node exceeds an equal share of ``max_bytes``, its oldest records are deleted.
+    - If a node exceeds an equal share of ``max_bytes``, or ``LivenessHistory.MAX``, its oldest values are deleted.
 
     :ivar coverage: the coverage of the same log.
     :ivar members: set by the owner to the nodes of the cluster; ``None``: all nodes. The liveness of any other node is
@@ -65,7 +65,7 @@ class Timeline:
         self._indexes_to_compact: deque[int] = deque()
         """The nodes that have not had their turn in the current round."""
         self._left_out_s: int | None = None
-        """When a node was last left out because of ``max_nodes``."""
+        """When a node or some of its values were last left out because of a bound."""
 
         self._open_second: int | None = None
         self._open_values = OpenValues(self._node_table.get_or_add)
@@ -77,7 +77,7 @@ class Timeline:
 
     @property
     def truncated(self) -> bool:
-        """Whether a node was left out within the time of the log, because there were too many."""
+        """Whether a node or some of its values were left out within the time of the log, because of a bound."""
         if self.coverage.truncated:
             return True
         return self._left_out_s is not None and self._left_out_s >= self._oldest_s
@@ -189,8 +189,11 @@ class Timeline:
         """Compact the records of a node, and remove the node if nothing is left."""
         oldest_s = self._oldest_s
         node.readings.compact(second, oldest_s)
-        node.readings.shrink_to(self._max_bytes // len(self.nodes))
         node.liveness.trim(oldest_s)
+        has_lost_readings = node.readings.shrink_to(self._max_bytes // len(self.nodes))
+        has_lost_liveness = node.liveness.shrink()
+        if has_lost_readings or has_lost_liveness:
+            self._left_out_s = second
         if node.readings.is_empty and not self._has_valid_liveness(node):
             # The node may still have readings in the open second.
             self.flush()

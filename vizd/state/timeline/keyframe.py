@@ -50,7 +50,7 @@ class TimelineHeader(msgspec.Struct, array_like=True, tag="place"):
 
     :ivar open_second: the newest second, which is not complete yet; ``None`` before the first window.
     :ivar last_index: the last index that a node has received.
-    :ivar left_out_s: when a node was last left out because there were too many.
+    :ivar left_out_s: when a node or some of its values were last left out because of a bound.
     :ivar indexes_to_compact: the nodes that are next to be compacted.
     """
 

@@ -24,11 +24,10 @@ class LivenessChange(NamedTuple):
 class LivenessHistory:
     """The changes of a node's liveness. Of several changes in one second, only the last is kept.
 
-    :cvar MAX: limits the memory of a node whose state keeps changing. Beyond this many changes, every other one of the
-        older half is deleted, as if the previous state had continued.
+    :cvar MAX: limits the memory of a node whose state keeps changing. A change in each second of an hour fits.
     """
 
-    MAX = 1_000
+    MAX = 3_700
 
     def __init__(self) -> None:
         self._seconds = array("Q")
@@ -64,10 +63,13 @@ class LivenessHistory:
         elif not self._states or self._states[-1] != state:
             self._seconds.append(second)
             self._states.append(state)
-            if len(self._states) > self.MAX:
-                every_other_old_change = slice(1, self.MAX // 2, 2)
-                del self._seconds[every_other_old_change]
-                del self._states[every_other_old_change]
+
+    def shrink(self) -> bool:
+        """Delete the oldest changes beyond ``MAX``, and return whether there were any."""
+        has_too_many = len(self._states) > self.MAX
+        del self._seconds[: -self.MAX]
+        del self._states[: -self.MAX]
+        return has_too_many
 
     def trim(self, before_s: int) -> None:
         """Delete the changes that do not affect the state at or after this second."""

@@ -234,11 +234,14 @@ class Series:
             coarse.append_record(period * coarse.width_s, merged)
         coarse.through_s = through_s
 
-    def shrink_to(self, max_bytes: int) -> None:
-        """Delete the older half of the largest tier, until the series has at most ``max_bytes`` bytes."""
+    def shrink_to(self, max_bytes: int) -> bool:
+        """Delete the older half of the largest tier until at most ``max_bytes`` are left. Return whether it had to."""
+        has_deleted = False
         while self.memory_bytes > max_bytes and not self.is_empty:
             largest = max(self._tiers, key=lambda tier: tier.memory_bytes)
             largest.delete_older_half()
+            has_deleted = True
+        return has_deleted
 
     def read(self, from_s: int, to_s: int, step_s: int) -> Iterator[tuple[int, bytes]]:
         """Yield the start and the bytes of the records in [from_s, to_s), in order.
