@@ -5,10 +5,12 @@ import os
 import shutil
 import tracemalloc
 from dataclasses import replace
+from random import Random
 
 from twisted.logger import capturedLogs, formatEvent
 
 from tests.support.eventlog.disk import HeldWorker
+from tests.support.events.decoded import window_event
 from tests.support.folds.logged_cluster import START_MS
 from tests.support.web.archive_case import ALL, DAY_MS, HOUR_MS, MINUTE_MS, ArchiveCase
 from vizd.archive.directory import Directory
@@ -160,6 +162,76 @@ class KeepingTests(ArchiveCase):
         newer = [self.outage(5) for _ in range(2)]
         self.start(DAY_MS)
         self.assertEqual([self.served.get(f"{each}/file").status for each in (old, *newer)], [404, 200, 200])
+
+    def test_an_incident_that_outgrows_the_archive_keeps_its_first_parts(self) -> None:
+        path = self.outage(None)
+        self.pass_time(130)
+        [begin] = self.path.glob("*.vizd")
+        os.truncate(begin, 1_000_000)
+        self.patch(self.archive._store, "_max_bytes", 1_002_000)
+        self.cluster.restart(2)
+        self.pass_time(50)
+        self.assertEqual([each["part"] for each in self.served.json(path)["parts"]], ["begin"])
+        self.assertIn("nearly all of --keep-incidents-mb", self.archive.disk.last_error)
+
+    def test_a_part_that_is_too_large_does_not_keep_the_end_from_being_saved(self) -> None:
+        self.start(history_ms=60 * MINUTE_MS)
+        self.patch(self.archive._store, "_max_bytes", 60_000)
+        path = self.outage(None)
+        [begin] = self.served.json(path)["parts"]
+        chance = Random(1)
+        self.cluster.happen([window_event("Wal.SegmentRoll", bytes=chance.getrandbits(52)) for _ in range(5_000)])
+        self.pass_time(60)
+        self.cluster.restart(2)
+        self.pass_time(90)
+        answer = self.served.json(path)
+        self.assertEqual([each["part"] for each in answer["parts"]], ["begin", "end"])
+        self.assertEqual(answer["parts"][0]["from_ms"], begin["from_ms"])
+        self.assertFalse(self.file_of(path, "?part=end").json(path)["incident"]["open"])
+        self.assertIn("half of --keep-incidents-mb", self.archive.disk.last_error)
+
+    def test_a_part_stays_if_the_log_loses_its_first_windows_during_a_save(self) -> None:
+        worker = HeldWorker()
+        self.start(worker=worker)
+
+        def work(jobs: int = 1_000) -> None:
+            for _ in range(jobs):
+                if worker.jobs:
+                    worker.jobs.pop(0)()
+                    self.served.clock.advance(0)
+
+        work()
+        self.outage(None)
+        work()
+        [begin] = self.path.glob("*.vizd")
+        saved = begin.read_bytes()
+        self.pass_time(16)
+        work(jobs=1)  # The next save has made its plan.
+        self.pass_time(60)
+        work()
+        self.assertEqual(begin.read_bytes(), saved)
+        [pending] = self.archive._saver._pending.values()
+        self.assertGreater(pending.lost_until_ms, 0)
+
+    def test_a_part_stays_if_a_limit_deletes_verdicts_of_its_time(self) -> None:
+        self.start(history_ms=60 * MINUTE_MS)
+        path = self.outage(None)
+        [begin] = self.path.glob("*.vizd")
+        saved = begin.read_bytes()
+        self.served.parts.status_history._packed.complete_from_ms = self.died_ms + 5_000
+        self.cluster.restart(2)
+        self.pass_time(40)
+        self.assertEqual(begin.read_bytes(), saved)
+        self.assertEqual(self.served.json(path)["parts"][1]["from_ms"], self.died_ms + 5_000)
+
+    def test_a_limit_and_filters_select_archived_incidents_and_all_are_counted(self) -> None:
+        *_, newest = [self.outage(5).rpartition("/")[2] for _ in range(3)]
+        self.start(DAY_MS)
+        answer = self.served.json(f"{ALL}&max_archived=1&archived_node=2&archived_text=2+NODE")
+        self.assertEqual([each["id"] for each in answer["incidents"]], [newest])
+        self.assertEqual(answer["archive"], {"total": 3, "matching": 3})
+        for query in ("archived_node=7", "archived_text=died+disk", "archived_severity=info", "to=5"):
+            self.assertEqual(self.served.json(f"{ALL}&max_archived=1&{query}")["archive"], {"total": 3, "matching": 0})
 
     def test_opened_files_are_closed_when_they_are_not_used(self) -> None:
         name = self.outage(5).rpartition("/")[2]

@@ -8,6 +8,7 @@ from vizd.archive.disk import Disk
 from vizd.archive.expiry import Expiry
 from vizd.availability.fold import Availability
 from vizd.availability.record import Period, Record
+from vizd.util.time_units import DAY_MS
 
 __all__ = ["AvailabilitySaver"]
 
@@ -16,6 +17,8 @@ _SAVE_INTERVAL_MS = 300_000
 
 After a crash, a stored log has the rest. More saves would make a daemon that stands by read the directory more often.
 """
+_MIN_AGE_MS = 63 * DAY_MS
+"""The record is kept at least this long, so that it has the whole last month on each day of this one, in any zone."""
 _COPY_INTERVAL_MS = 10_000
 """The availability is copied from the log this often, before even the shortest log deletes it."""
 
@@ -63,7 +66,7 @@ class AvailabilitySaver:
             return
         self._saved_ms = now_ms
         self._copy()
-        self.record.trim(self._expiry.cutoff_ms())
+        self.record.trim(self._expiry.cutoff_ms(_MIN_AGE_MS))
         if not self.record.periods:
             return
         try:

@@ -164,12 +164,13 @@ class Directory:
                 stats.setdefault(match["name"], []).append(stat)
         return stats
 
-    def size(self, name: str) -> int:
-        """Return the size of the files of an entry, in bytes. It raises no error."""
+    def size(self, name: str, without_part: str = "") -> int:
+        """Return the size of the files of an entry in bytes, except ``without_part``. It raises no error."""
         size_bytes = 0
-        for suffix in _SUFFIXES:
+        paths = {self.path / f"{name}.{suffix}" for suffix in _SUFFIXES}
+        for path in paths - {self.part_path(name, without_part)}:
             with suppress(OSError):
-                size_bytes += (self.path / f"{name}.{suffix}").stat().st_size
+                size_bytes += path.stat().st_size
         return size_bytes
 
     def part_path(self, name: str, part: str) -> Path:

@@ -38,10 +38,12 @@ class Expiry:
         """The smallest difference so far between the wall clock and the monotonic one."""
         self._has_reported_jump = False
 
-    def cutoff_ms(self) -> int:
+    def cutoff_ms(self, min_age_ms: int = 0) -> int:
         """Return the Unix time before which incidents are too old; 0 during ``_SETTLE_MS``.
 
         Each call also compares the two clocks. The first large jump forward is logged.
+
+        :param min_age_ms: replaces the limit of age, if it is longer.
         """
         wall_ms = self._wall_ms()
         monotonic_ms = self._monotonic_ms()
@@ -52,7 +54,7 @@ class Expiry:
         self._report_jump(wall_ms - trusted_now_ms)
         if monotonic_ms - self._started_ms < _SETTLE_MS:
             return 0
-        return trusted_now_ms - self._max_age_ms
+        return trusted_now_ms - max(self._max_age_ms, min_age_ms)
 
     def _report_jump(self, jump_ms: int) -> None:
         if jump_ms >= DAY_MS and not self._has_reported_jump:

@@ -15,12 +15,14 @@ class FileWriter:
 
     Call ``write_whole``; or ``append``, then ``commit``, and ``discard`` in any case. All methods block, and raise
     ``OSError`` unless they say otherwise.
+
+    :ivar temporary_path: has all that was appended, until the commit.
     """
 
     def __init__(self, directory: Path, min_free_bytes: int) -> None:
         """:param min_free_bytes: the space of the filesystem that ``append`` leaves free."""
         self._directory = directory
-        self._temporary_path = directory / ".saving"
+        self.temporary_path = directory / ".saving"
         self._min_free_bytes = min_free_bytes
         self._file: BinaryIO | None = None
 
@@ -41,13 +43,14 @@ class FileWriter:
         if self._min_free_bytes and shutil.disk_usage(self._directory).free - len(data) < self._min_free_bytes:
             raise OSError(errno.ENOSPC, f"the last {self._min_free_bytes >> 20} MiB of the disk are left to the log")
         file.write(data)
+        file.flush()
 
     def commit(self, path: Path) -> None:
         """Wait until the new file is on disk, and give it its name. It is empty if nothing was appended."""
         file = self._file or self._start_file()
         file.flush()
         os.fsync(file.fileno())
-        self._temporary_path.replace(path)
+        self.temporary_path.replace(path)
 
     def discard(self) -> None:
         """Close the new file, and delete it unless it was committed. It raises no error."""
@@ -61,13 +64,13 @@ class FileWriter:
     def delete_leftover(self) -> None:
         """Delete a file that was not committed, such as one of a daemon that was killed. It raises no error."""
         with suppress(OSError):
-            self._temporary_path.unlink()
+            self.temporary_path.unlink()
 
     def _start_file(self) -> BinaryIO:
         # An operator may have deleted the directory.
         self._directory.mkdir(0o700, parents=True, exist_ok=True)
         self.discard()
         self.delete_leftover()
-        descriptor = os.open(self._temporary_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+        descriptor = os.open(self.temporary_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         self._file = os.fdopen(descriptor, "wb")
         return self._file

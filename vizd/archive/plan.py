@@ -2,7 +2,7 @@
 
 An incident is saved in parts, each of which is an incident file. The part ``begin`` is written when the incident opens,
 and again as it grows, so that a crash loses little. It stops growing at its maximum length, or when the log no longer
-has its first window. The end then gets a file of its own. So does each outage in between.
+has its first window. The end then gets a file of its own. So do the start and the end of each outage in between.
 """
 
 from dataclasses import dataclass
@@ -20,6 +20,8 @@ _MAX_LENGTH_MS = 600_000
 """The most time that a file of the start or of an outage covers. The file of the end starts at most half of this time
 before the end.
 """
+_END_GROWS_MS = 90_000
+"""The file of the end grows for less than this time. If possible, it starts at a window that the log keeps as long."""
 _MIN_INTERVAL_MS = 10_000
 """The time between two saves of an open incident that is young, or whose outages have changed."""
 _MAX_INTERVAL_MS = 120_000
@@ -32,7 +34,7 @@ _PAUSE_FACTOR = 4
 class LogExtent:
     """The time that the log covers.
 
-    :ivar oldest_ms: the start of its oldest window.
+    :ivar oldest_ms: from this time on, it has all that a file needs.
     :ivar now_ms: the end of its newest window.
     :ivar reach_ms: for how long it keeps a window, at least.
     """
@@ -98,7 +100,7 @@ def spans_to_write(incident: Incident, entry: Entry, log: LogExtent, *, is_stopp
 
     :param is_stopping: the daemon stops, so an open incident gets a file of the end that reaches the present.
     """
-    # The events of a merged incident are saved with the incident that contains it.
+    # The further events of a merged incident are saved with the incident that contains it.
     if incident.part_of:
         return {}
     # No file of the incident goes beyond these times.
@@ -116,9 +118,52 @@ def spans_to_write(incident: Incident, entry: Entry, log: LogExtent, *, is_stopp
     last_ms = ended_ms or log.now_ms
     has_end_to_save = (bool(ended_ms) or is_stopping) and log.oldest_ms < last_ms
     if has_end_to_save and not is_complete:
-        end_from_ms = max(from_ms, last_ms - log.max_length_ms // 2, log.oldest_ms)
-        spans[END] = Span(end_from_ms, to_ms)
+        spans |= _span_of_end(incident, Span(from_ms, to_ms), entry.parts | spans, log)
+
+    # The file of a long outage stops before the writes come back. That instant is saved like an outage without length.
+    for _, back_ms in incident.impact.outages:
+        parts = entry.parts | spans
+        # The file of the end counts only while the problems are over: it is replaced if they return.
+        lasting_spans = [span for part, span in parts.items() if part != END or ended_ms]
+        if back_ms is not None and not _has_recovery(lasting_spans, back_ms, min(to_ms, back_ms + log.margin_ms)):
+            spans |= _span_of_outage((back_ms, back_ms), parts, log, until_ms=to_ms)
     return spans
+
+
+def _has_recovery(spans: list[Span], back_ms: int, until_ms: int) -> bool:
+    """Return whether a file has the instant at which writes came back, and a file has the time after it."""
+    return any(span.contains(back_ms) for span in spans) and any(span.contains(until_ms) for span in spans)
+
+
+def _span_of_end(incident: Incident, whole: Span, parts: dict[str, Span], log: LogExtent) -> dict[str, Span]:
+    """Return the file that has to be written for the end of an incident, by its part; nothing if none has to.
+
+    :param whole: the incident with its margins.
+    :param parts: the files that exist or are about to be written.
+    """
+    ended_ms = _ended_ms(incident)
+    last_ms = ended_ms or log.now_ms
+    shortest = Span(max(last_ms - log.margin_ms, log.oldest_ms), whole.to_ms)
+    saved = parts.get(END)
+    # A saved file without this end is from a stop of the daemon, or from before the problems returned.
+    if saved is None or not saved.contains(last_ms):
+        will_grow = ended_ms is not None and not is_final(incident, log)
+        usable_from_ms = min(log.oldest_ms + _END_GROWS_MS, shortest.from_ms) if will_grow else log.oldest_ms
+        return {END: Span(max(whole.from_ms, last_ms - log.max_length_ms // 2, usable_from_ms), whole.to_ms)}
+    if log.oldest_ms <= saved.from_ms:
+        return {END: Span(saved.from_ms, whole.to_ms)} if saved.to_ms < whole.to_ms else {}
+
+    # The saved file has time that the log has lost, so it stays. The last version of the incident needs a file, too.
+    closed_ms = incident.last_ms(margin_ms=0)
+    if closed_ms is None or any(span.to_ms >= min(closed_ms, whole.to_ms) for span in parts.values()):
+        return {}
+    return _in_unused_part(shortest, parts)
+
+
+def _in_unused_part(span: Span, parts: dict[str, Span]) -> dict[str, Span]:
+    """Return a span by the first of the ``OUTAGES`` that is not in ``parts``; nothing if all are."""
+    unused_parts = [part for part in OUTAGES if part not in parts]
+    return {unused_parts[0]: span} if unused_parts else {}
 
 
 def _span_of_begin(whole: Span, saved: Span | None, log: LogExtent) -> dict[str, Span]:
@@ -130,11 +175,12 @@ def _span_of_begin(whole: Span, saved: Span | None, log: LogExtent) -> dict[str,
     wanted = Span(max(whole.from_ms, log.oldest_ms), min(whole.to_ms, whole.from_ms + log.max_length_ms))
     if wanted.from_ms >= wanted.to_ms:
         return {}
-    if saved is not None:
-        would_lose_windows = log.oldest_ms > max(whole.from_ms, saved.from_ms)
-        if would_lose_windows or wanted.to_ms <= saved.to_ms:
-            return {}
-    return {BEGIN: wanted}
+    if saved is None:
+        return {BEGIN: wanted}
+    if log.oldest_ms > saved.from_ms or wanted.to_ms <= saved.to_ms:
+        return {}
+    # The margin shrinks when the cluster gets busy, and the file keeps the one that it has.
+    return {BEGIN: Span(min(saved.from_ms, wanted.from_ms), wanted.to_ms)}
 
 
 def _span_of_outage(
@@ -171,18 +217,15 @@ def _span_of_outage(
         if enough_ms <= span.to_ms:
             return {}
 
-    unused_parts = [part for part in OUTAGES if part not in parts]
-    if not unused_parts:
-        return {}
     from_ms = max(started_ms - log.margin_ms, log.oldest_ms)
-    return {unused_parts[0]: Span(from_ms, min(to_ms, from_ms + log.max_length_ms))}
+    return _in_unused_part(Span(from_ms, min(to_ms, from_ms + log.max_length_ms)), parts)
 
 
-def parts_to_keep(incident: Incident, entry: Entry) -> dict[str, Span]:
-    """Return the parts that an entry still needs: none after a merge, and no ``END`` that ``BEGIN`` has reached."""
-    if incident.part_of:
-        return {}
+def parts_to_keep(entry: Entry) -> dict[str, Span]:
+    """Return the parts that an entry still needs: all but an ``END`` that is within ``BEGIN``."""
     parts = dict(entry.parts)
-    if BEGIN in parts and END in parts and parts[END].to_ms <= parts[BEGIN].to_ms:
+    begin = parts.get(BEGIN)
+    end = parts.get(END)
+    if begin and end and begin.contains(end.from_ms) and begin.contains(end.to_ms):
         del parts[END]
     return parts

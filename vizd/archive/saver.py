@@ -4,7 +4,7 @@ An incident is *pending* from its first version until it has been saved for the 
 pending incident is due, and which files it gets. A save that fails is repeated with growing delays.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from msgspec.structs import replace
@@ -15,7 +15,7 @@ from vizd.archive.catalog import Entry, Span, new_entry
 from vizd.archive.directory import describe_error
 from vizd.archive.disk import Disk
 from vizd.archive.plan import MAX_EVENTS, LogExtent, is_due, is_final, parts_to_keep, spans_to_write
-from vizd.archive.store import IncidentStore
+from vizd.archive.store import IncidentStore, LostWindows, PartTooLarge
 from vizd.eventlog.interfaces import ILog
 from vizd.incidents.fold import Incidents
 from vizd.incidents.incident import Incident
@@ -33,6 +33,8 @@ _MAX_RETRY_MS = 300_000
 """The delay doubles with each further failure, up to this."""
 _MAX_FAILURES = 20
 """An incident that has ended is given up after this many failures, which take more than an hour."""
+_MIN_REACH_MS = 20_000
+"""Files that are too large are shortened until the plan has this reach. They then cover up to 40 s."""
 
 
 @dataclass(slots=True)
@@ -43,24 +45,41 @@ class _Pending:
     :ivar entry: ``None`` until it has been saved.
     :ivar due_ms: when it is saved next; ``None``: the plan decides.
     :ivar failures: the number of saves that have failed in a row.
+    :ivar lost_until_ms: before this time, its files have windows that the log has lost.
+    :ivar max_reach_ms: limits ``LogExtent.reach_ms``, after one of its files was too large.
     """
 
     incident: Incident
     entry: Entry | None
     due_ms: int | None = _AT_ONCE
     failures: int = 0
+    lost_until_ms: int = 0
+    max_reach_ms: int | None = None
 
 
 class IncidentSaver:
     """Saves the incidents of one log. Times are those of the log."""
 
-    def __init__(self, *, store: IncidentStore, disk: Disk, log: ILog, history_ms: int, incidents: Incidents) -> None:
-        """:param history_ms: the maximum age of the log."""
+    def __init__(
+        self,
+        *,
+        store: IncidentStore,
+        disk: Disk,
+        log: ILog,
+        history_ms: int,
+        incidents: Incidents,
+        verdicts_from_ms: Callable[[], int],
+    ) -> None:
+        """
+        :param history_ms: the maximum age of the log.
+        :param verdicts_from_ms: returns the time before which a limit has deleted verdicts; 0 if it has deleted none.
+        """
         self._store = store
         self._disk = disk
         self._log = log
         self._history_ms = history_ms
         self._incidents = incidents
+        self._verdicts_from_ms = verdicts_from_ms
         self._pending: dict[str, _Pending] = {}
         """By the id of the incident."""
         self._last_work = Span(0, 0)
@@ -103,7 +122,7 @@ class IncidentSaver:
             return self._now_ms >= pending.due_ms
         if pending.entry is None:
             return True
-        return is_due(pending.incident, pending.entry, self._log_extent(), self._last_work)
+        return is_due(pending.incident, pending.entry, self._extent_for(pending), self._last_work)
 
     def _log_extent(self) -> LogExtent:
         """Return the time that the log covers now, for the plan."""
@@ -116,6 +135,15 @@ class IncidentSaver:
         if log.is_trimmed_by_size:
             reach_ms = min(reach_ms, log.retention_ms)
         return LogExtent(oldest_ms=log.oldest_start_ms or now_ms, now_ms=now_ms, reach_ms=reach_ms)
+
+    def _extent_for(self, pending: _Pending) -> LogExtent:
+        """Return the part of the log that the files of an incident can use."""
+        log = self._log_extent()
+        return LogExtent(
+            oldest_ms=max(log.oldest_ms, self._verdicts_from_ms(), pending.lost_until_ms),
+            now_ms=log.now_ms,
+            reach_ms=min(log.reach_ms, pending.max_reach_ms or log.reach_ms),
+        )
 
     # While another daemon writes to the directory.
 
@@ -181,25 +209,44 @@ class IncidentSaver:
         # It stays due until the whole save has succeeded.
         pending.due_ms = _AT_ONCE
         incident = self._incidents.get(pending.incident.id) or pending.incident
-        log = self._log_extent()
+        log = self._extent_for(pending)
         entry = pending.entry or new_entry(incident, self._log.epoch, log.now_ms)
         entry = replace(entry, incident=incident, epoch=self._log.epoch, saved_ms=log.now_ms, is_final=False)
+        too_large: PartTooLarge | None = None
         for part, span in spans_to_write(incident, entry, log, is_stopping=is_stopping).items():
             # The entry is written first, so that the incident is kept even if its events are not.
             await self._write_entry(pending, entry)
             to_ms = None if span.to_ms == log.now_ms else span.to_ms
-            is_written = await self._store.write_part(entry, part, span.from_ms, to_ms)
-            if not is_written:
-                # The next plan sees what the log has lost.
+            try:
+                await self._store.write_part(entry, part, span.from_ms, to_ms)
+            except LostWindows as lost:
+                # The other files were planned around this one, so all are planned again.
+                pending.lost_until_ms = lost.until_ms
                 return
-            entry = replace(entry, parts=entry.parts | {part: span})
+            except PartTooLarge as error:
+                if log.reach_ms > _MIN_REACH_MS:
+                    self._shorten_parts(pending, log, error)
+                    return
+                # It can't be shorter. The other files may fit.
+                too_large = error
+            else:
+                entry = replace(entry, parts=entry.parts | {part: span})
 
-        entry = replace(entry, parts=parts_to_keep(incident, entry), is_final=is_final(incident, log))
+        entry = replace(entry, parts=parts_to_keep(entry), is_final=is_final(incident, log) and too_large is None)
         await self._write_entry(pending, entry)
+        if too_large is not None:
+            raise too_large
         pending.due_ms = None
         pending.failures = 0
         if entry.is_final:
             del self._pending[incident.id]
+
+    def _shorten_parts(self, pending: _Pending, log: LogExtent, error: PartTooLarge) -> None:
+        """Let the next plan halve the files of an incident."""
+        if pending.max_reach_ms is None:
+            self._disk.report_error(f"the incident {pending.incident.id} gets shorter parts, because {error}")
+        # The longest file is twice the reach.
+        pending.max_reach_ms = max(log.max_length_ms // 4, _MIN_REACH_MS)
 
     async def _write_entry(self, pending: _Pending, entry: Entry) -> None:
         # Even if the write fails, the catalog has the entry, and the next save has to continue it.

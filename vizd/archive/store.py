@@ -3,18 +3,21 @@
 from collections.abc import Awaitable, Callable
 from functools import partial
 from io import BytesIO
+from pathlib import Path
 
 from twisted.logger import Logger
 
-from vizd.archive.catalog import END, Catalog, Entry, Usage
+from vizd.archive.catalog import Catalog, Entry, Usage
 from vizd.archive.directory import describe_error
 from vizd.archive.disk import Disk
 from vizd.archive.expiry import Expiry
-from vizd.eventlog.interfaces import ILog
 
-__all__ = ["IncidentStore", "WriteFile"]
+__all__ = ["IncidentStore", "LostWindows", "PartTooLarge", "WriteFile"]
 
 _logger = Logger("vizd.archive")
+
+_MAX_SHARE_OF_INCIDENT = 0.9
+"""One incident may have this share of the archive. The rest is left for the growth of its entry, and for others."""
 
 WriteFile = Callable[[BytesIO, int, int | None, Callable[[], Awaitable[None]]], Awaitable[None]]
 """``write_file(buffer, from_ms, to_ms, flush)`` writes the incident file of a time range into the buffer.
@@ -24,6 +27,21 @@ It raises ``OSError`` if the log has no window of that range.
 """
 
 
+class PartTooLarge(OSError):
+    """A file does not fit into the archive."""
+
+
+class LostWindows(Exception):
+    """A file would lack windows that its previous version has.
+
+    :ivar until_ms: all of them start before this time.
+    """
+
+    def __init__(self, until_ms: int) -> None:
+        super().__init__(until_ms)
+        self.until_ms = until_ms
+
+
 class IncidentStore:
     """The saved incidents, within the limits of age and size. Only this class changes the catalog.
 
@@ -31,17 +49,24 @@ class IncidentStore:
     """
 
     def __init__(
-        self, *, disk: Disk, catalog: Catalog, expiry: Expiry, max_bytes: int, log: ILog, write_file: WriteFile
+        self,
+        *,
+        disk: Disk,
+        catalog: Catalog,
+        expiry: Expiry,
+        max_bytes: int,
+        write_file: WriteFile,
+        read_window_starts: Callable[[Path], set[int]],
     ) -> None:
         """
         :param max_bytes: the size of all incidents. One file may have half of it.
-        :param log: the log from which ``write_file`` takes the events.
+        :param read_window_starts: returns when the windows of an incident file start. It blocks.
         """
         self.catalog = catalog
         self._disk = disk
         self._expiry = expiry
         self._max_bytes = max_bytes
-        self._log = log
+        self._read_window_starts = read_window_starts
         self._write_file = write_file
         self._read_changed_ns: int | None = None
         """``Directory.changed_ns`` when ``read_if_changed`` last read it."""
@@ -86,13 +111,15 @@ class IncidentStore:
         size_bytes = await self._disk.run(partial(directory.size, entry.name))
         catalog.usage[entry.name] = Usage(entry.saved_ms, size_bytes)
 
-    async def write_part(self, entry: Entry, part: str, from_ms: int, to_ms: int | None) -> bool:
-        """Write a file. Return false, and keep the previous file, if the log has deleted its first windows meanwhile.
+    async def write_part(self, entry: Entry, part: str, from_ms: int, to_ms: int | None) -> None:
+        """Write a file. After an error, the previous one stays.
 
         :param to_ms: ``None``: up to the newest window.
-        :raises OSError: the file can't be written, or is too large.
+        :raises OSError: the file can't be written; ``PartTooLarge`` if its size is the reason.
+        :raises LostWindows: the log has deleted windows of the previous file meanwhile, or can't read them.
         """
         directory = self._disk.directory
+        others_bytes = await self._disk.run(partial(directory.size, entry.name, without_part=part))
         buffer = BytesIO()
         size_bytes = 0
 
@@ -103,7 +130,10 @@ class IncidentStore:
                 return
             size_bytes += len(data)
             if size_bytes > self._max_bytes // 2:
-                raise OSError("its file needs more than half of --keep-incidents-mb: use a higher limit")
+                raise PartTooLarge("its file needs more than half of --keep-incidents-mb: use a higher limit")
+            # An incident that is larger than the archive would be deleted, with all parts that it has so far.
+            if others_bytes + size_bytes > self._max_bytes * _MAX_SHARE_OF_INCIDENT:
+                raise PartTooLarge("its files need nearly all of --keep-incidents-mb: use a higher limit")
             buffer.seek(0)
             buffer.truncate()
             await self._disk.run(partial(directory.writer.append, data))
@@ -111,15 +141,21 @@ class IncidentStore:
         try:
             await self._write_file(buffer, from_ms, to_ms, flush)
             await flush()
-            # The file of the end is always replaced, because it moves with the end.
-            extends_previous = part != END and part in entry.parts
-            if extends_previous and (self._log.oldest_start_ms or 0) > from_ms:
-                return False
-            await self._disk.run(partial(directory.writer.commit, directory.part_path(entry.name, part)))
+            path = directory.part_path(entry.name, part)
+            if part in entry.parts:
+                await self._disk.run(partial(self._check_nothing_is_lost, path, from_ms, to_ms))
+            await self._disk.run(partial(directory.writer.commit, path))
         finally:
             # Not awaited, so that a save that is cancelled ends at once. The thread runs its jobs in order.
             self._disk.run(directory.writer.discard)
-        return True
+
+    def _check_nothing_is_lost(self, previous: Path, from_ms: int, to_ms: int | None) -> None:
+        """Check that the new file has all windows that the previous one has of its time. This blocks."""
+        new_path = self._disk.directory.writer.temporary_path
+        missing = self._read_window_starts(previous) - self._read_window_starts(new_path)
+        lost = [start_ms for start_ms in missing if from_ms <= start_ms and (to_ms is None or start_ms < to_ms)]
+        if lost:
+            raise LostWindows(until_ms=max(lost) + 1)
 
     # Deleting.
 

@@ -6,13 +6,15 @@ things: the true start of each outage, and the outages of a time for which there
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from datetime import datetime, time, timedelta, timezone, tzinfo
 
+from vizd.availability.fold import backdate_outages
 from vizd.availability.record import Period, Record, State
 from vizd.incidents.incident import Incident
 from vizd.messages.availability import Times
 from vizd.util.time_units import DAY_MS
 
-__all__ = ["Totals", "split_into_days"]
+__all__ = ["Totals", "split_into_days", "zone_with_midnight"]
 
 _SHARE_STEPS = 1_000_000
 """A share has six decimals, and is rounded down: only a time without any outage has the share 1."""
@@ -31,20 +33,9 @@ class Totals:
         self._unrecorded = Record()
         for incident in incidents:
             end_ms = now_ms if incident.to_ms is None else incident.to_ms
-            self._correct_starts(incident, end_ms)
+            # The fold has done this, except for an outage that lasts, and in a record of version 1.0.0 or older.
+            backdate_outages(self._recorded, incident, now_ms)
             self._add_unrecorded(incident, end_ms)
-
-    def _correct_starts(self, incident: Incident, end_ms: int) -> None:
-        """Count each outage from its start. The record has it only from the verdict, which can be seconds later."""
-        impact = incident.impact
-        # If shards were at risk at any time, it is not certain that the added seconds had no writes.
-        had_risk = impact.unknown_ms != 0 or impact.at_risk_ms is not None
-        state: State = "risk" if had_risk else "no"
-        for from_ms, to_ms in impact.outages:
-            outage_end_ms = end_ms if to_ms is None else to_ms
-            for period in self._recorded.between(from_ms, outage_end_ms):
-                if period.state in ("yes", "unknown"):
-                    self._recorded.add(period._replace(state=state))
 
     def _add_unrecorded(self, incident: Incident, end_ms: int) -> None:
         """Add the outage of an incident of which the record has nothing.
@@ -89,13 +80,19 @@ def _sum_by_state(periods: Iterable[Period]) -> Counter[State]:
     return sums
 
 
-def split_into_days(from_ms: int, to_ms: int, midnight_ms: int) -> Iterator[tuple[int, int]]:
-    """Yield the start and the end of each day of a range. The first and the last day are cut to the range.
+def zone_with_midnight(midnight_ms: int) -> tzinfo:
+    """Return a time zone in which a day starts at this time, and each day has 24 hours."""
+    return timezone(timedelta(milliseconds=-midnight_ms % DAY_MS))
 
-    :param midnight_ms: the time of one midnight, no matter which. It sets the time zone.
-    """
+
+def split_into_days(from_ms: int, to_ms: int, zone: tzinfo) -> Iterator[tuple[int, int]]:
+    """Yield the start and the end of each calendar day of a range. The first and the last day are cut to the range."""
+    day = datetime.fromtimestamp(from_ms / 1_000, zone).date()
     while from_ms < to_ms:
-        time_of_day_ms = (from_ms - midnight_ms) % DAY_MS
-        next_day_ms = from_ms - time_of_day_ms + DAY_MS
-        yield from_ms, min(next_day_ms, to_ms)
-        from_ms = next_day_ms
+        day += timedelta(days=1)
+        midnight = datetime.combine(day, time.min, zone)
+        end_ms = min(round(midnight.timestamp() * 1_000), to_ms)
+        # A zone that moves across the date line skips a day.
+        if end_ms > from_ms:
+            yield from_ms, end_ms
+            from_ms = end_ms

@@ -9,10 +9,13 @@ import msgspec
 
 from vizd.availability.record import Period, Record, State
 from vizd.eventlog.window import Window
+from vizd.incidents.fold import Incidents
+from vizd.incidents.incident import Incident
+from vizd.incidents.spans import exact_spans
 from vizd.state.codec import KeyframeCodec
 from vizd.verdicts.status import UNUSED_REASONS, Statuses
 
-__all__ = ["Availability"]
+__all__ = ["Availability", "backdate_outages"]
 
 _MAX_STEP_MS = 5_000
 """A working daemon stores a window each second. If none ends for longer than this, the daemon has seen nothing."""
@@ -32,15 +35,18 @@ _codec: KeyframeCodec[_Stored] = KeyframeCodec(1, _Stored)
 
 
 class Availability:
-    """Follows the verdicts about the shards. It has to be folded after them.
+    """Follows the verdicts about the shards, and the incidents. It has to be folded after both.
 
     :ivar record: the periods within the time of the log.
     """
 
-    def __init__(self, statuses: Statuses) -> None:
+    def __init__(self, statuses: Statuses, incidents: Incidents) -> None:
         self.record = Record()
         self._statuses = statuses
         self._newest_ms: int | None = None
+        self._changed_incidents: list[Incident] = []
+        """The versions that the current window has made."""
+        incidents.listen(lambda incident, _: self._changed_incidents.append(incident))
 
     def fold(self, window: Window) -> None:
         """Record the time since the last window, with the state that the verdicts have now."""
@@ -48,6 +54,10 @@ class Availability:
         self._newest_ms = window.end_ms
         if from_ms is not None and window.end_ms - from_ms <= _MAX_STEP_MS:
             self.record.add(Period(from_ms, window.end_ms, _state_of(self._statuses)))
+        # An incident keeps only some of its outages, and is deleted before the record. So the record gets them now.
+        for incident in self._changed_incidents:
+            backdate_outages(self.record, incident, window.end_ms)
+        self._changed_incidents.clear()
 
     def keyframe(self) -> Iterator[bytes]:
         """Return the pieces of a keyframe with the current content. Windows can be folded while they are read."""
@@ -64,6 +74,19 @@ class Availability:
             [stored] = _codec.decode_pieces(pieces)
             self._newest_ms = stored.newest_ms
             self.record = Record(stored.periods)
+
+
+def backdate_outages(record: Record, incident: Incident, now_ms: int) -> None:
+    """Make a record count each outage of an incident from its start, which can be seconds before the verdict."""
+    impact = incident.impact
+    # If shards were at risk, it is not certain that the added seconds had no writes.
+    had_risk = impact.unknown_ms != 0 or impact.at_risk_ms is not None
+    state: State = "risk" if had_risk else "no"
+    for from_ms, to_ms in exact_spans(impact.outages):
+        end_ms = to_ms or incident.to_ms or now_ms
+        for period in record.between(from_ms, end_ms):
+            if period.state in ("yes", "unknown"):
+                record.add(period._replace(state=state))
 
 
 def _state_of(statuses: Statuses) -> State:
