@@ -21,6 +21,7 @@ from vizd.insight.fold import Insight
 from vizd.insight.rules.shard_writes import ShardWithoutLeader
 from vizd.insight.thresholds import Thresholds
 from vizd.legacy import incidents_v1, insight_v1, tables_v1
+from vizd.legacy.running_compactions import with_open_spans
 from vizd.state.coverage import Coverage
 from vizd.state.newest.keyframe import encode_view, restore_projection
 from vizd.state.newest.projection import Projection
@@ -28,6 +29,7 @@ from vizd.state.silences import Silences
 from vizd.state.stored_publishers import StoredPublishers
 from vizd.state.timeline import keyframe as timeline_keyframe
 from vizd.state.timeline.fold import Timeline
+from vizd.storage.fold import STORAGE_PART, Storage
 from vizd.verdicts.cluster import Cluster
 
 __all__ = ["PART_RETENTION_MS", "Folds", "Settings"]
@@ -57,6 +59,7 @@ PART_RETENTION_MS: Mapping[str, int | None] = {
     _PUBLISHERS: 0,
     _SILENCES: 0,
     _AVAILABILITY: 0,
+    STORAGE_PART: 0,
     **timeline_keyframe.RECORD_PARTS,
 }
 """How long the log keeps each part of a keyframe.
@@ -105,6 +108,7 @@ class Folds:
     :ivar coverage: when events of a node are missing.
     :ivar timeline: counts and measurements of each second.
     :ivar cluster: the verdicts about nodes and shards.
+    :ivar storage: what the storage engines did.
     :ivar insight: the findings.
     :ivar incidents: the findings that belong together, as incidents.
     :ivar availability: when all shards took writes.
@@ -129,9 +133,10 @@ class Folds:
         )
         # The timeline and the cluster need each other. The timeline is created first, so it gets the members only now.
         self.timeline.members = self.cluster.members
+        self.storage = Storage(self.cluster)
         self.insight = Insight(self.cluster, thresholds)
         self.incidents = Incidents(self.cluster, self.insight, settings.incident_end_ms)
-        self.availability = Availability(self.cluster.statuses)
+        self.availability = Availability(self.cluster.statuses, self.incidents)
         self.publishers = StoredPublishers()
         self.silences = Silences()
 
@@ -148,6 +153,7 @@ class Folds:
             self.coverage,
             self.timeline,
             self.cluster,
+            self.storage,
             self.insight,
             self.incidents,
             self.availability,
@@ -156,7 +162,15 @@ class Folds:
 
     @property
     def _histories(self) -> tuple[_History, ...]:
-        return (self.coverage, self.timeline, self.cluster, self.insight, self.incidents, self.availability.record)
+        return (
+            self.coverage,
+            self.timeline,
+            self.cluster,
+            self.storage,
+            self.insight,
+            self.incidents,
+            self.availability.record,
+        )
 
     def fold(self, window: Window, oldest_ms: int | None) -> None:
         """Fold the next window. Windows before it may be missing if the log could not read them.
@@ -233,6 +247,7 @@ class Folds:
             _PUBLISHERS: self.publishers.keyframe(),
             _SILENCES: self.silences.keyframe(),
             _AVAILABILITY: self.availability.keyframe(),
+            STORAGE_PART: self.storage.keyframe(),
             **self.timeline.keyframe(whole=whole),
         }
         return _logging_errors((part, piece) for part, pieces in pieces_by_part.items() for piece in pieces)
@@ -248,8 +263,8 @@ class Folds:
 
         :param position: the position of the keyframe.
         :param newest: returns the pieces of a part; they raise ``ValueError`` if they cannot be read. The keyframe of
-            an older daemon may not have all parts. Then there are no pieces. For the incidents, the silences and the
-            availability, ``newest`` may raise ``LookupError`` instead.
+            an older daemon may not have all parts. Then there are no pieces. For the incidents, the silences, the
+            availability and the storage, ``newest`` may raise ``LookupError`` instead.
         :param history: returns the pieces of a part for each keyframe up to this one that is still kept, the oldest
             first.
         """
@@ -266,6 +281,7 @@ class Folds:
         try_part(_PUBLISHERS, lambda: self.publishers.restore(newest(_PUBLISHERS)))
         try_part(_SILENCES, lambda: self.silences.restore(_optional_part(newest, _SILENCES)))
         try_part(_AVAILABILITY, lambda: self.availability.restore(_optional_part(newest, _AVAILABILITY)))
+        try_part(STORAGE_PART, lambda: self.storage.restore(_optional_part(newest, STORAGE_PART), position.end_ms or 0))
         for part in timeline_keyframe.RECORD_PARTS:
             for pieces in history(part):
                 try_part(part, partial(self.timeline.restore_history, part, pieces))
@@ -282,9 +298,9 @@ class Folds:
         pieces = list(newest(_INSIGHT))
         if insight_v1.codec.has_version(pieces):
             stored = insight_v1.read_insight(pieces, incident_pieces=partial(_optional_part, newest, _INCIDENTS))
-            self.insight.restore_converted(stored)
+            self.insight.restore_converted(with_open_spans(stored))
         else:
-            self.insight.restore(pieces)
+            self.insight.restore(pieces, upgrade=with_open_spans)
 
     def _restore_incidents(self, newest: _PartReader) -> None:
         pieces = list(_optional_part(newest, _INCIDENTS))

@@ -169,6 +169,12 @@ STATS = (
         lambda daemon: {"interfaces": list(daemon.grpc_hosts), "port": daemon.grpc_port},
     ),
     Statistic(
+        "http_port",
+        integer(maximum=65535),
+        "the port on which the daemon listens for HTTP; 0 for an opened file",
+        lambda daemon: daemon.http_port,
+    ),
+    Statistic(
         "ingest",
         fields_schema(_INGEST_FIELDS),
         "events of all nodes since the start of the daemon",
