@@ -27,6 +27,8 @@ from vizd.client.publisher import Publisher
 
 THRESHOLDS = {rule: {"after_s": 0} for rule in ("shard-without-leader", "stall-without-compaction", "write-pressure")}
 """Findings open immediately. The tests of the rules check how long a condition has to hold."""
+THRESHOLDS["shard-at-risk"] = {"after_s": 3_600}
+"""Otherwise the stall would get a second finding after 10 s, which a busy machine needs to read the answers."""
 
 
 def number_of(name: str) -> int:
@@ -125,7 +127,7 @@ class Cluster:
             process.start()
             self._stack.callback(process.close, 0)
             self._processes[name] = process
-            self.tell(name, "Lsm.FlushStart")
+            self.tell(name, "Lsm.FlushTriggered")
 
     def stop(self, name: str) -> None:
         """End the process of a node, if one is running."""
@@ -146,7 +148,7 @@ class Cluster:
 
 
 def _publish_cases(cluster: Cluster) -> None:
-    """Publish the events of all cases, except the stall that lasts."""
+    """Publish the events of all cases, except those that nodes repeat."""
     cluster.start("restarted", "killed", "old", "new", "failing", "stalled", "busy", "calm", "hashed")
     # A shard that is open and never gets a leader would be a problem of its own.
     for name, shard in (("failing", 50), ("stalled", 60), ("busy", 70), ("calm", 80)):
@@ -171,8 +173,6 @@ def _publish_cases(cluster: Cluster) -> None:
     cluster.elect("hashed", shard=90, term=1)
     cluster.tell("hashed", "Wal.Fsync", node=0, ms=3)
 
-    cluster.tell("busy", "Lsm.WritePressureUpdate", owner=70, ratio=0.9, high=True, threshold=0.5)
-
     def is_stall_of_calm_over() -> bool:
         findings = cluster.daemon.get("/api/insight")[1]["findings"]
         is_found = any(finding["open"] and finding["subject"].get("shard") == 80 for finding in findings)
@@ -181,7 +181,8 @@ def _publish_cases(cluster: Cluster) -> None:
     cluster.daemon.wait_until(is_stall_of_calm_over)
 
 
-def _report_stall(cluster: Cluster) -> None:
+def _report_gauges(cluster: Cluster) -> None:
+    cluster.tell("busy", "Lsm.WritePressureUpdate", owner=70, ratio=0.9, high=True, threshold=0.5)
     cluster.tell("stalled", "Lsm.L0Stall", owner=60, file_count=2, threshold=12)
 
 
@@ -272,7 +273,7 @@ def answers() -> Answers:
     # The page has the width of a phone, because there it shows a row for each of up to 24 nodes.
     return _read_answers(
         _publish_cases,
-        report=_report_stall,
+        report=_report_gauges,
         shown={"headline": "stalled", "incident": "stalled"},
         query="?types=raft,swim,wal",
         width=390,
@@ -383,7 +384,7 @@ def _publish_death(cluster: Cluster) -> None:
     cluster.tell("watcher", "Swim.Confirm", node=number_of("dead"))
     cluster.daemon.wait_until(lambda: "dead died" in cluster.daemon.get("/api/incidents")[1]["summary"]["title"])
     cluster.start("dead")
-    cluster.tell("watcher", "Lsm.FlushStart", owner=0)
+    cluster.tell("watcher", "Lsm.FlushTriggered", owner=0)
 
 
 @cache

@@ -142,6 +142,14 @@ class InsightTests(SynchronousTestCase):
         # The last ten nodes were alive again before their findings could open.
         self.assertEqual(len({finding.id for _, finding in folded.heard}), 110)
 
+    def test_the_findings_are_truncated_while_a_rule_can_track_no_more_subjects(self) -> None:
+        self.patch(Subjects, "MAX", 3)
+        folded = FoldedCluster()
+        folded.connect(1)
+        for kind, is_truncated in (("Compaction.Start", True), ("Compaction.Finish", False)):
+            folded.happen([window_event(kind, owner=shard, node=1) for shard in range(4)])
+            self.assertEqual(folded.insight.truncated, is_truncated)
+
     def test_closed_findings_are_removed_beyond_the_limit_and_the_time_range_of_the_log(self) -> None:
         self.patch(FindingStore, "MAX_CLOSED", 3)
         folded = FoldedCluster()

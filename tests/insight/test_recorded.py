@@ -54,8 +54,6 @@ class KilledNodesTests(SynchronousTestCase):
                 ("node-dead", "node1"),
                 # The leader of shard 0 was killed, and the sample lacks the next elections.
                 ("shard-without-leader", "0"),
-                # The sample also lacks the fsyncs that would show the recovery.
-                ("shard-at-risk", "0"),
             },
         )
         self.assertEqual(recording.folds.insight.open_findings(), [])

@@ -22,8 +22,11 @@ HEALTHY_S = 3_600 if SEARCH > 1 else 1_200
 """For how many simulated seconds a healthy cluster must stay without a finding."""
 MAX_SECONDS = 300
 """The longest simulation for a rule without a story."""
-WATCHER_RULES = ["writes-failing", "requests-failing"]
-"""The rules whose inputs only a watcher sends."""
+OPTIONAL_RULES = [
+    *("disk-hanging", "disk-full", "disk-failing", "disk-nearly-full", "probe-failing"),
+    *("writes-failing", "requests-failing", "writes-overdue", "write-errors", "writes-unanswered"),
+]
+"""The rules whose inputs come only from a watcher, a probe of the disk, or the counters of engines."""
 INPUTS_TODAY = EMITTED | {kind.partition(".")[0] for kind in EMITTED} | {"Hello", "sent_ms"}
 """The inputs of rules that real nodes send already."""
 
@@ -127,7 +130,7 @@ class HealthyTests(TestCase):
         self.assertEqual(simulation.told, [])
         self.assertEqual(simulation.insight.findings(), [])
         self.assertEqual(
-            simulation.insight.no_data, WATCHER_RULES, "`inputs` of a rule need a kind that healthy nodes send"
+            simulation.insight.no_data, OPTIONAL_RULES, "`inputs` of a rule need a kind that healthy nodes send"
         )
 
     def test_with_the_events_of_real_nodes_there_are_no_findings_and_some_rules_have_no_data(self) -> None:

@@ -10,6 +10,7 @@ from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from tests.support.sim.daemon import Simulation
 from tests.support.sim.messages import Messages
 
+ALL_LED = "All 3 nodes are up, all 12 shards have a leader."
 ALL_UP = "All 3 nodes are up, all 12 shards take writes."
 
 
@@ -38,15 +39,10 @@ class BatchJobTests(ScriptedTests):
         cluster = self.cluster
         cluster.write(20, 1, 2, 3)
         cluster.wait(20)
-        self.assertEqual(
-            cluster.said(),
-            "All 3 nodes are up. No write was stored for 20 s; before, there were 36 fsyncs a second."
-            " The clients may have stopped, or all disks hang.",
-        )
+        self.assertEqual(cluster.said(), ALL_LED)
         self.assertEqual(cluster.reasons(), {"quiet": 12})
         cluster.wait(110)
-        idle = "No write was stored for 2 min; before, there were 36 fsyncs a second."
-        self.assertEqual((cluster.said(), cluster.rules()), (f"{ALL_UP} {idle}", set()))
+        self.assertEqual((cluster.said(), cluster.reasons(), cluster.rules()), (ALL_LED, {"majority": 12}, set()))
         cluster.write(1, 1, 2, 3)
         self.assertEqual(cluster.said(), ALL_UP)
 
@@ -74,9 +70,16 @@ class BatchJobTests(ScriptedTests):
         write(cluster, 20, replicas)
         write(cluster, 20, {1: replicas[1]})
         self.assertEqual(cluster.reasons(), {"quiet": 1, "majority": 1})
-        self.assertRegex(cluster.said(), r"^All 5 nodes are up\. Nodes 2 and 3 stored no write for 20 s;")
+        self.assertEqual(cluster.said(), "All 5 nodes are up, both shards have a leader.")
         write(cluster, 60, {1: replicas[1]})
         self.assertEqual((cluster.reasons(), cluster.rules()), ({"majority": 2}, set()))
+
+    def test_a_job_may_end_on_nodes_that_share_no_shard_with_those_that_go_on(self) -> None:
+        replicas = {0: (1, 2, 3), 1: (4, 5, 6)}
+        cluster = placed(6, replicas)
+        write(cluster, 20, replicas)
+        write(cluster, 40, {1: replicas[1]})
+        self.assertEqual((cluster.said(), cluster.rules()), ("All 6 nodes are up, both shards have a leader.", set()))
 
     def test_a_job_may_end_just_before_a_planned_restart(self) -> None:
         cluster = ScriptedCluster(leaders=[1])
@@ -91,7 +94,7 @@ class BatchJobTests(ScriptedTests):
         cluster.kill(3)
         cluster.write(30, 1, 2)
         cluster.wait(120)
-        self.assertEqual(cluster.said(), "[critical] Node 3 died. All shards take writes.")
+        self.assertEqual(cluster.said(), "[critical] Node 3 died. All shards have a leader.")
         self.assertEqual(cluster.one().impact.unknown_shards, 0)
 
     def test_fsyncs_that_the_publisher_has_dropped_are_no_pause(self) -> None:
@@ -146,14 +149,6 @@ class HangingDiskTests(ScriptedTests):
         self.assertEqual(cluster.said(), "[critical] Shard 0 probably takes no writes.")
         write(cluster, 4, replicas)
         self.assertEqual(cluster.reasons(), {"majority": 2})
-
-    def test_nodes_that_share_no_shard_with_those_that_go_on_are_at_risk(self) -> None:
-        replicas = {0: (1, 2, 3), 1: (4, 5, 6)}
-        cluster = placed(6, replicas)
-        write(cluster, 20, replicas)
-        write(cluster, 120, {1: replicas[1]})
-        self.assertRegex(cluster.said(), r"^\[critical\] Fsyncs have stopped on nodes 1, 2 and 3\.")
-        self.assertEqual(cluster.statuses.shards_at_risk, {0})
 
     def test_a_node_whose_shards_have_lost_their_majority_is_not_blamed(self) -> None:
         replicas = {0: (1, 2, 3), 1: (4, 5, 6)}

@@ -72,7 +72,7 @@ class LabelTests(SynchronousTestCase):
         labels = Labels()
         self.assertEqual([labels.text([2]), labels.text([7, 2, 5])], ["node 2", "nodes 2, 5 and 7"])
         labels.set_name(5, "west")
-        self.assertEqual([labels.text([2, 5]), labels.text(range(9))], ["node 2 and west", "9 nodes"])
+        self.assertEqual([labels.text([2, 5]), labels.text(range(9))], ["node 2 and west", "nodes 0, 1, 2 and 6 more"])
 
     def test_a_sentence_begins_with_a_capital_letter_or_the_own_name_of_a_node(self) -> None:
         labels = Labels()

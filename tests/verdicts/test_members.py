@@ -69,6 +69,22 @@ class VerdictTests(ScriptedTests):
         cluster.close(4)
         self.assertEqual(cluster.verdicts(), {1: "up", 2: "up", 3: "up", 4: "not-reporting", 5: "partitioned"})
 
+    def test_nodes_that_die_while_their_streams_wait_make_no_partition(self) -> None:
+        cluster = ScriptedCluster(5, 20, leaders=(1, 2, 3))
+        cluster.send(marks=[cluster.mark(node, is_waiting=True) for node in (4, 5)])
+        cluster.report("Confirm", [4, 5], [1])
+        cluster.send(marks=[cluster.mark(node) for node in (4, 5)])
+        self.assertEqual(set(cluster.verdicts().values()), {"up"})
+        cluster.close(4)
+        self.assertEqual(cluster.verdicts(), {1: "up", 2: "up", 3: "up", 4: "dead", 5: "up"})
+        cluster.wait(3)
+        self.assertEqual(cluster.verdicts()[5], "partitioned")
+
+    def test_nodes_that_report_each_other_are_partitioned_although_their_streams_wait(self) -> None:
+        self.cluster.send(marks=[self.cluster.mark(node, is_waiting=True) for node in (1, 2, 3)])
+        self.cluster.partition([1, 2], [3])
+        self.assertEqual(self.cluster.verdicts(), {1: "up", 2: "up", 3: "partitioned"})
+
     def test_one_broken_link_is_named_as_such(self) -> None:
         self.cluster.report("Confirm", [2], [1])
         self.assertEqual(self.cluster.said(), "[warning] Node 1 can't reach node 2.")

@@ -50,18 +50,32 @@ CRITICAL_TITLES = {
     "busy/each-alone": ["The cluster was partitioned: nodes 1, 2, 3, 4 and 5 could not reach each other."],
     "busy/two-crash-loops": ["Nodes 3 and 4 are in a restart loop."],
     "busy/two-frozen": ["Nodes 2 and 3 did not answer."],
-    "random/1": ["Nodes 1 and 2 did not answer; fsyncs had stopped on nodes 3 and 4."],
+    "random/1": ["Nodes 1 and 2 did not answer."],
     "random/2": ["Nodes 3 and 4 died; nodes 1 and 5 did not answer; fsyncs had stopped on node 2."],
     "random/3": [
         "Nodes 2, 4 and 5 died; the cluster was partitioned: nodes 1 and 5 could not reach nodes 2, 3 and 4;"
         " fsyncs had stopped on node 3."
     ],
     "random/4": ["Fsyncs had stopped on nodes 1, 3 and 4.", "Nodes 1 and 3 died; node 5 did not answer."],
+    "probed/hot-shard-disks-hang": ["The disks of nodes 1, 2 and 3 hung."],
+    "probed/shared-storage-hangs": ["The disks of nodes 1, 2, 3, 4 and 5 hung."],
+    "probed/sparse-disks-hang": ["The disks of nodes 2 and 3 hung."],
+    "traffic/idle-two-killed": ["Nodes 2 and 3 died."],
+    "traffic/night-202": ["The cluster was partitioned: nodes 1 and 3 could not reach nodes 2 and 4; node 5 left."],
+    "traffic/night-204": ["The cluster was partitioned into 3 sides: node 3; node 5; nodes 1, 2 and 4."],
+    "traffic/night-208": ["Node 3 died."],
+    "traffic/random-302": [
+        "Node 3 did not answer; the cluster was partitioned: node 4 could not reach nodes 1, 2, 3 and 5;"
+        " node 1 sent no data; nodes 2 and 5 restarted."
+    ],
 }
 """The titles of the critical incidents of the remaining recordings. Their warnings depend on a busy host."""
 WITHOUT_FAULT = ("norikv/healthy", "raft/cold-start", "raft/cold-start+plain", "raft/all-leave", "raft/rolling-planned")
 DECIDABLE = [name for name in NAMES if not name.startswith("doubt/")]
 """The recordings without the cases that no daemon can tell apart."""
+STEADY = [name for name in DECIDABLE if not name.startswith(("traffic/", "probed/"))]
+"""Those in which each shard has writes all the time."""
+TRAFFIC = [name for name in NAMES if name.startswith("traffic/")]
 START_DELAY_MS = 1_000
 """Advice may ask to start a node that has already run for this time, because the node has not connected yet."""
 CATCHING_UP_MS = 14_000
@@ -138,15 +152,15 @@ class RecordingTests(SynchronousTestCase):
             self.assertEqual(writes, {"yes"}, where)
 
     def test_the_daemon_knows_most_of_the_time_whether_a_shard_takes_writes(self) -> None:
-        self.assertEqual(len(DECIDABLE), 43)
-        self.assertGreaterEqual(known_share(total_counts(DECIDABLE), "yes"), 0.95)
+        self.assertEqual(len(STEADY), 43)
+        self.assertGreaterEqual(known_share(total_counts(STEADY), "yes"), 0.95)
         # The other recordings have failures that leave no proof.
         provable = [name for name in NAMES if name.startswith(("raft/", "norikv/")) and name != "norikv/all-restart"]
         self.assertGreaterEqual(known_share(total_counts(provable), "no"), 0.80)
 
     def test_a_shard_without_writes_is_known_to_be_so_or_at_risk_and_others_seldom_are(self) -> None:
-        counts = total_counts(DECIDABLE)
-        at_risk = sum((played(name).score.at_risk_counts for name in DECIDABLE), Counter[str]())
+        counts = total_counts(STEADY)
+        at_risk = sum((played(name).score.at_risk_counts for name in STEADY), Counter[str]())
         without_writes = sum(count for (true, _), count in counts.items() if true == "no")
         self.assertGreater((counts["no", "no"] + at_risk["no"]) / without_writes, 0.97)
         self.assertLess(at_risk["yes"] / counts["yes", "yes"], 0.01)
@@ -155,12 +169,32 @@ class RecordingTests(SynchronousTestCase):
         for name in (*WITHOUT_FAULT, "raft/rolling-unplanned", "norikv/rolling-restart", "raft/no-line-to-daemon"):
             self.assertEqual(played(name).messages.received, [], name)
 
-    def test_what_cannot_be_decided_is_described_and_wakes_nobody(self) -> None:
-        self.assertRegex(
-            summary_at("doubt/all-disks-hang", 40),
-            r"^All 5 nodes are up\. No write was stored for 20 s; before, there were \d+ fsyncs a second\."
-            r" The clients may have stopped, or all disks hang\.$",
-        )
+    def test_changing_traffic_is_seldom_a_risk_and_never_blames_a_healthy_disk(self) -> None:
+        with_writes = sum(count for (true, _), count in total_counts(TRAFFIC).items() if true == "yes")
+        self.assertLess(sum(played(name).score.at_risk_counts["yes"] for name in TRAFFIC) / with_writes, 0.01)
+        for recording in map(played, TRAFFIC):
+            about_disks = [text for _, text in recording.said() if "hang" in text or "Fsyncs" in text]
+            has_hanging_disk = any("hangs" in step["what"] for step in recording.truth["timeline"])
+            self.assertEqual(bool(about_disks), has_hanging_disk, about_disks)
+            self.assertEqual(not recording.messages.received, recording.truth["harmless"])
+
+    def test_an_idle_cluster_recovers_within_seconds(self) -> None:
+        self.assertRegex(summary_at("traffic/idle-two-killed", 136), "^All 5 nodes are up, all 12 shards")
+
+    def test_disks_with_a_probe_page_once_within_15_s(self) -> None:
+        for name in ("hot-shard-disks-hang", "shared-storage-hangs", "sparse-disks-hang"):
+            recording = played(f"probed/{name}")
+            hang_ms = next(step["t_ms"] for step in recording.truth["timeline"] if "hangs" in step["what"])
+            [alarm_ms] = recording.messages.alarms_ms
+            self.assertTrue(0 < alarm_ms - hang_ms < 15_000, name)
+            self.assertRegex(recording.messages.received[0][1].title, "The disks of nodes .* hang", name)
+
+    def test_one_failure_pages_once(self) -> None:
+        for name in ("raft/hung-disks", "traffic/night-204"):
+            self.assertEqual(len(played(name).messages.alarms_ms), 1, name)
+
+    def test_what_cannot_be_decided_is_not_claimed_and_wakes_nobody(self) -> None:
+        self.assertEqual(summary_at("doubt/all-disks-hang", 40), "All 5 nodes are up, all 12 shards have a leader. ")
         self.assertEqual(summary_at("doubt/half-a-start", 40), "Both nodes are up, all 5 known shards take writes. ")
         for name in ("doubt/all-disks-hang", "doubt/half-a-start"):
             self.assertEqual(played(name).messages.received, [], name)

@@ -164,12 +164,12 @@ class MajorityTests(ScriptedTests):
         cluster.wait(11)
         self.assertEqual(at_risk(cluster), 12)
 
-    def test_writes_that_end_with_the_streams_outweigh_the_silence_of_swim(self) -> None:
+    def test_writes_that_end_with_the_streams_are_no_risk_while_swim_reaches_the_nodes(self) -> None:
         cluster = with_swim(self.cluster)
         cluster.write(15, 1, 2, 3)
         cluster.close(2, 3)
         cluster.wait(18)
-        self.assertEqual((at_risk(cluster), cluster.one().severity), (12, "critical"))
+        self.assertEqual((at_risk(cluster), cluster.one().severity), (0, "warning"))
 
     def test_a_doubt_that_a_quick_restart_leaves_is_no_risk(self) -> None:
         cluster = with_swim(ScriptedCluster(leaders=[1]))
@@ -186,6 +186,7 @@ class MajorityTests(ScriptedTests):
         cluster.kill(2, 3)
         cluster.wait(30)
         cluster.start(2, 3)
+        cluster.open_shards(2, 3)
         cluster.wait(55)
         self.assertEqual(at_risk(cluster), 12)
         cluster.wait(6)
@@ -221,8 +222,8 @@ class RecoveryTests(ScriptedTests):
         self.cluster.write(7, 1, 2, shards=[0])
         self.assertEqual(self.cluster.reasons(), {"majority": 12})
 
-    def test_without_any_write_the_recovery_takes_a_minute(self) -> None:
-        self.cluster.wait(55)
+    def test_without_any_write_the_recovery_takes_six_seconds(self) -> None:
+        self.cluster.wait(5)
         self.assertEqual(self.cluster.reasons(), {"recovering": 12})
-        self.cluster.wait(7)
+        self.cluster.wait(2)
         self.assertEqual(self.cluster.reasons(), {"majority": 12})

@@ -297,3 +297,26 @@ class ReplicaTests(ShardTests):
             cluster = ScriptedCluster(leaders=[1], has_storage=False, thresholds=Thresholds(replication_factor=factor))
             cluster.kill(2, 3)
             self.assertEqual(cluster.reasons(), {reason: 12})
+
+
+class LinkTests(ShardTests):
+    """Node 2 is partitioned from nodes 4 and 5, which have no replicas. Further reports do not change its status."""
+
+    def setUp(self) -> None:
+        self.cluster = ScriptedCluster(5, 3, has_storage=False)
+        self.cluster.open_shards(1, 2, 3)
+        self.cluster.partition([2], [4, 5])
+        self.status = self.cluster.statuses.nodes[2]
+
+    def test_reports_between_its_replicas_change_the_verdict_of_a_shard(self) -> None:
+        self.cluster.report("Suspect", [2], [1])
+        self.assertEqual(self.writes(), ("yes", ""))
+        self.cluster.report("Suspect", [2], [3])
+        self.assertEqual(self.writes(), ("unknown", "Its leader, node 2, may not reach a majority."))
+        self.assertIs(self.cluster.statuses.nodes[2], self.status)
+
+    def test_a_node_without_a_replica_can_end_the_suspicions_between_the_replicas(self) -> None:
+        self.cluster.report("Suspect", [2], [1, 3])
+        self.cluster.report("Alive", [2], [4])
+        self.assertEqual(self.writes(), ("yes", ""))
+        self.assertIs(self.cluster.statuses.nodes[2], self.status)

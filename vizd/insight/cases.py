@@ -90,8 +90,8 @@ class Cases:
 
     @property
     def is_truncated(self) -> bool:
-        """Whether findings are waiting because ``MAX_OPEN`` others are open."""
-        return bool(self._waiting)
+        """Whether findings are waiting because ``MAX_OPEN`` others are open, or further subjects would be ignored."""
+        return bool(self._waiting) or len(self._cases) >= self.MAX_SUBJECTS
 
     def is_problem(self, subject: Mapping[str, Any]) -> bool:
         """Return whether a subject has an open finding, or waits for one."""

@@ -69,6 +69,7 @@ class FindingStore:
     """The newest version of each finding of all rules.
 
     :ivar change_count: the number of changes so far.
+    :ivar complete_from_ms: findings that ended before this time of the log may be missing; 0: none are.
     :cvar MAX_CLOSED: the most closed findings that are kept, because each is part of every keyframe. Beyond it, the
         one that closed first is removed. ``Cases.MAX_OPEN`` limits the open ones.
     """
@@ -77,6 +78,7 @@ class FindingStore:
 
     def __init__(self) -> None:
         self.change_count = 0
+        self.complete_from_ms = 0
         self._newest: dict[str, Finding] = {}
         """By id, in the order of ``change``."""
         self._closed: dict[str, Finding] = {}
@@ -109,8 +111,9 @@ class FindingStore:
     def _add_closed(self, finding: Finding) -> None:
         self._closed[finding.id] = finding
         if len(self._closed) > self.MAX_CLOSED:
-            oldest_id = next(iter(self._closed))
-            self._remove(oldest_id)
+            oldest = next(iter(self._closed.values()))
+            self._remove(oldest.id)
+            self.complete_from_ms = max(self.complete_from_ms, oldest.last_ms + 1)
 
     @property
     def newest_versions(self) -> list[Finding]:
@@ -145,6 +148,8 @@ class FindingStore:
 
         They are checked in the order in which they closed, and the first one that has to stay ends the search.
         """
+        if self.complete_from_ms <= before_ms:
+            self.complete_from_ms = 0
         while self._closed:
             oldest = next(iter(self._closed.values()))
             if oldest.last_ms >= before_ms:

@@ -12,9 +12,10 @@ from vizd.eventlog.window import Position, Window
 from vizd.events.catalogue import KINDS
 from vizd.insight.finding import Finding, FindingStore, Listener
 from vizd.insight.keyframe import StoredInsight, keyframe_pieces, read_keyframe, restore_stored
-from vizd.insight.rule import Rule
+from vizd.insight.rule import Rule, is_engine_stopped
 from vizd.insight.rules import RULES
 from vizd.insight.thresholds import Thresholds
+from vizd.state.packed_history import ALL_TIME, TimeRange
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.event import group_by_mark, read_event
 from vizd.verdicts.status import DEAD, FORGOTTEN, LEFT, NodeStatus, SubjectStatus
@@ -44,6 +45,7 @@ class Insight:
         # There are many marks and statuses of shards, so they are passed only to the few rules that use them.
         self._mark_rules = self._rules_that_override(Rule.process_mark)
         self._shard_rules = self._rules_that_override(Rule.process_shard_status)
+        self._span_rules = self._rules_that_override(Rule.process_span)
         self._rules_by_kind = {kind: [rule for rule in self._rules if str(kind) in rule.kinds] for kind in KINDS}
         self._seen_inputs: set[str] = set()
         """The ``Rule.inputs`` that have occurred: kinds and types of events, ``Hello`` and ``sent_ms``."""
@@ -55,11 +57,14 @@ class Insight:
     # Folding.
 
     def fold(self, window: Window) -> None:
-        """Process the next window of the log: first its marks and events, then the new verdicts."""
+        """Process the next window of the log: first its spans, marks and events, then the new verdicts."""
         cluster = self._cluster
         self._clear_changes()
         kind_indexes = set(window.kinds)
         self._record_inputs(kind_indexes)
+        for change in cluster.spans.of_window:
+            for rule in self._span_rules:
+                rule.process_span(change)
         needed_indexes = self._select_events(window, kind_indexes)
         for mark_index, mark, event_indexes in group_by_mark(window, needed_indexes):
             if mark is not None and mark.is_of_node:
@@ -162,22 +167,28 @@ class Insight:
             subject = change.case.subject
             # An engine whose events name no shard can't be matched with a replica.
             if "shard" in subject:
-                self._cluster.shards.set_stalled(subject["node"], subject["shard"], is_stalled=change.ended_ms is None)
+                node, shard = subject["node"], subject["shard"]
+                self._cluster.shards.set_stalled(node, shard, is_stalled=is_engine_stopped(self._rules, node, shard))
 
     # Keyframes.
 
-    def keyframe(self) -> Iterator[bytes]:
-        """Return the pieces of a keyframe of the rules and of ``cluster``. ``fold`` may run before all are read."""
-        return keyframe_pieces(self._cluster, self._finding_store, self._rules, self._seen_inputs)
+    def keyframe(self, time_range: TimeRange = ALL_TIME) -> Iterator[bytes]:
+        """Return the pieces of a keyframe of the rules and of ``cluster``. ``fold`` may run before all are read.
 
-    def restore(self, pieces: Iterable[bytes]) -> None:
+        :param time_range: the history of other times may be left out.
+        """
+        return keyframe_pieces(self._cluster, self._finding_store, self._rules, self._seen_inputs, time_range)
+
+    def restore(self, pieces: Iterable[bytes], upgrade: Callable[[StoredInsight], StoredInsight] | None = None) -> None:
         """Restore the rules and ``cluster`` from a keyframe. Neither may have folded a window yet.
 
         The state of a rule that is disabled now is ignored. A rule that the keyframe lacks starts without state.
 
+        :param upgrade: converts what an earlier release has stored in the same version of the format.
         :raises ValueError: the keyframe cannot be read. In that case, nothing has changed.
         """
-        self._load(read_keyframe(pieces, self._cluster))
+        stored = read_keyframe(pieces, self._cluster)
+        self._load(stored if upgrade is None else upgrade(stored))
         self._cluster.clear_changes()
         self._clear_changes()
 
@@ -237,6 +248,11 @@ class Insight:
         return self._finding_store.sorted_by_severity()
 
     @property
+    def complete_from_ms(self) -> int:
+        """``findings`` may lack some that ended before this time of the log, because of a limit; 0: it has all."""
+        return self._finding_store.complete_from_ms
+
+    @property
     def rules(self) -> Sequence[Rule]:
         """The rules that are enabled, in the order of ``RULES``."""
         return self._rules
@@ -248,5 +264,5 @@ class Insight:
 
     @property
     def truncated(self) -> bool:
-        """Whether findings wait because a rule has too many open ones, or shards are ignored because of a limit."""
-        return self._cluster.shards.is_full or any(rule.cases.is_truncated for rule in self._rules)
+        """Whether a rule has reached one of its limits, or shards are ignored because of a limit."""
+        return self._cluster.shards.is_full or any(rule.is_truncated for rule in self._rules)

@@ -19,8 +19,9 @@ import msgspec
 
 from vizd.insight.case import Case
 from vizd.insight.finding import Finding, FindingStore
-from vizd.insight.rule import Rule
+from vizd.insight.rule import Rule, is_engine_stopped
 from vizd.state.codec import KeyframeCodec, batched
+from vizd.state.packed_history import Chunk, PackedHistory, TimeRange
 from vizd.state.snapshots import Entries
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.event import LogTime
@@ -28,8 +29,11 @@ from vizd.verdicts.nodes.node_evidence import FormerMember, Member
 from vizd.verdicts.nodes.reports import EndedReport, Report
 from vizd.verdicts.shards.shard_evidence import Shard
 from vizd.verdicts.status import SubjectStatus
+from vizd.verdicts.status_history import Segment, StoredHistory
 from vizd.verdicts.storage.client_writes import NodeWrites
+from vizd.verdicts.storage.disk_probes import Probe
 from vizd.verdicts.storage.disks import NodeFsyncs
+from vizd.verdicts.storage.spans import OpenSpan, Trigger
 
 __all__ = [
     "VERSION",
@@ -45,9 +49,11 @@ __all__ = [
 
 VERSION = 2
 """The version of the format. Increase it with each change of the format, including a change of what a rule stores.
-Keyframes of version 1 are read by ``vizd.legacy``."""
+A new table, or a new last field with a default, needs no new version. ``vizd.legacy`` reads version 1."""
 _ROWS = 256
 """The number of rows in a piece, so that making a piece takes about 0.3 ms."""
+_CHUNKS = 4
+"""The same for the chunks of a history."""
 
 
 class InsightHeader(msgspec.Struct, array_like=True, tag="place"):
@@ -57,19 +63,27 @@ class InsightHeader(msgspec.Struct, array_like=True, tag="place"):
     :ivar findings: the number of changes of findings so far.
     :ivar statuses: the number of changes of statuses so far.
     :ivar seen: the inputs of rules that have occurred.
+    :ivar log_start_ms: up to where the history of the statuses is trimmed.
+    :ivar statuses_from_ms: ``complete_from_ms`` of that history; ``None`` up to release 1.0.0.
+    :ivar reports_from_ms: the same for the reports of Swim.
+    :ivar findings_from_ms: the same for the closed findings.
     """
 
     time: LogTime
     findings: int
     statuses: int
     seen: set[str]
+    log_start_ms: int = 0
+    statuses_from_ms: int | None = None
+    reports_from_ms: int = 0
+    findings_from_ms: int = 0
 
 
 class Evidence(msgspec.Struct, omit_defaults=True):
     """Rows of the tables of ``Cluster``, in order. In a piece, only one table has rows.
 
     A row that is a pair has the number of a node, and the evidence about that node. The rows of ``shards`` are encoded
-    separately. ``statuses_before`` and ``statuses`` are the two results of ``Statuses.stored_statuses``.
+    separately. ``statuses_before`` and ``statuses`` are the open segment of ``StatusHistory``.
     """
 
     members: list[tuple[int, Member]] = []
@@ -77,10 +91,15 @@ class Evidence(msgspec.Struct, omit_defaults=True):
     reports: list[Report] = []
     ended_reports: list[EndedReport] = []
     disks: list[tuple[int, NodeFsyncs]] = []
+    probes: list[tuple[int, Probe]] = []
     shards: Entries = []
     statuses_before: list[SubjectStatus] = []
     statuses: list[SubjectStatus] = []
     client_writes: list[tuple[int, NodeWrites]] = []
+    status_chunks: list[Chunk] = []
+    report_chunks: list[Chunk] = []
+    open_spans: list[OpenSpan] = []
+    flush_triggers: list[Trigger] = []
 
     def extend(self, other: "Evidence") -> None:
         """Append the rows of ``other`` to each table."""
@@ -132,23 +151,33 @@ _codec: KeyframeCodec[_Content] = KeyframeCodec(VERSION, _Content)
 # Saving.
 
 
-def keyframe_pieces(cluster: Cluster, store: FindingStore, rules: Sequence[Rule], seen: set[str]) -> Iterator[bytes]:
+def keyframe_pieces(
+    cluster: Cluster, store: FindingStore, rules: Sequence[Rule], seen: set[str], time_range: TimeRange
+) -> Iterator[bytes]:
     """Return the pieces of a keyframe of the current state.
 
     The state is copied now, and each piece is encoded when it is read. So the state may change in between. For this
     reason, neither this function nor its helpers are generators: a generator would copy the state too late.
 
     :param seen: the inputs of rules that have occurred.
+    :param time_range: the history of other times may be left out.
     """
+    history = cluster.history.stored(time_range)
+    packed_reports = cluster.members.reports.packed.copy(time_range)
     header = InsightHeader(
         time=copy(cluster.time),
         findings=store.change_count,
-        statuses=cluster.statuses.change_count,
+        statuses=cluster.history.change_count,
         seen=set(seen),
+        log_start_ms=history.log_start_ms,
+        statuses_from_ms=history.packed.complete_from_ms,
+        reports_from_ms=packed_reports.complete_from_ms,
+        findings_from_ms=store.complete_from_ms,
     )
     findings = map(_Findings, batched(store.newest_versions, _ROWS))
     rule_contents = [_rule_contents(rule) for rule in rules]
-    return _codec.encode_contents(chain([header], _evidence_contents(cluster), findings, *rule_contents))
+    evidence = _evidence_contents(cluster, history, packed_reports)
+    return _codec.encode_contents(chain([header], evidence, findings, *rule_contents))
 
 
 def _rule_contents(rule: Rule) -> Iterator[_Content]:
@@ -162,24 +191,29 @@ def _rule_contents(rule: Rule) -> Iterator[_Content]:
     return chain([queues], cases, *memories)
 
 
-def _evidence_contents(cluster: Cluster) -> Iterator[_Rows]:
+def _evidence_contents(cluster: Cluster, history: StoredHistory, packed_reports: PackedHistory) -> Iterator[_Rows]:
     """Return the evidence as it is now."""
     reports, ended_reports = cluster.members.reports.contents()
-    statuses_before, statuses = cluster.statuses.stored_statuses()
+    open_spans, flush_triggers = cluster.spans.rows()
     tables: dict[str, Iterable[Any]] = {
         "members": cluster.members.rows(),
         "former": list(cluster.members.former.items()),
+        "probes": list(cluster.shards.disks.probes.evidence.items()),
         "disks": [(node, copy(disk)) for node, disk in cluster.shards.disks.evidence.items()],
         "client_writes": cluster.client_writes.rows(),
+        "open_spans": open_spans,
+        "flush_triggers": flush_triggers,
         "reports": reports,
         "ended_reports": ended_reports,
-        "statuses_before": statuses_before,
-        "statuses": statuses,
+        "statuses_before": history.open_segment.start,
+        "statuses": history.open_segment.changes,
     }
     shard_parts = cluster.shards.evidence.copy_in_parts()
     table_batches = (Evidence(**{name: batch}) for name, rows in tables.items() for batch in batched(rows, _ROWS))
     shard_batches = (Evidence(shards=entries) for entries in shard_parts)
-    return map(_Rows, chain(table_batches, shard_batches))
+    status_batches = (Evidence(status_chunks=batch) for batch in batched(history.packed.chunks, _CHUNKS))
+    report_batches = (Evidence(report_chunks=batch) for batch in batched(packed_reports.chunks, _CHUNKS))
+    return map(_Rows, chain(table_batches, shard_batches, status_batches, report_batches))
 
 
 # Restoring.
@@ -244,28 +278,42 @@ def restore_stored(stored: StoredInsight, cluster: Cluster, store: FindingStore,
     if not stored_rules.issuperset(rule_states):
         cluster.members.reconsider_all()
         cluster.shards.reconsider_all()
-    # Only the rule that has found a stalled engine reports the end of the stall. It may be disabled now.
-    if not any(rule.stops_engine for rule in rules):
-        cluster.shards.clear_stalled()
 
     findings = chain.from_iterable(content.newest for content in contents if isinstance(content, _Findings))
     store.restore(stored.header.findings, (finding for finding in findings if finding.rule in rule_states))
+    store.complete_from_ms = stored.header.findings_from_ms
     for rule in rules:
         state = rule_states[rule.name]
         rule.cases.restore(state.cases, state.open_keys, state.waiting_keys)
         for name, subjects in state.memory.items():
             rule.subjects_by_name[name].update(subjects)
+    # Only the rule that has found a stalled engine reports the end of the stall. It may be disabled now.
+    cluster.shards.check_stalled(partial(is_engine_stopped, rules))
 
 
 def _restore_cluster(cluster: Cluster, stored: StoredInsight) -> None:
     """Restore the evidence and the statuses. The order matters: members need the statuses, and shards the members."""
     evidence = stored.evidence
     cluster.time.restore(stored.header.time)
-    cluster.statuses.restore(stored.header.statuses, evidence.statuses_before, evidence.statuses)
-    cluster.members.reports.restore(evidence.reports, evidence.ended_reports)
+    cluster.history.restore(_stored_history(stored.header, evidence))
+    cluster.statuses.restore(chain(evidence.statuses_before, evidence.statuses))
+    packed_reports = PackedHistory(evidence.report_chunks, stored.header.reports_from_ms)
+    cluster.members.reports.restore(evidence.reports, evidence.ended_reports, packed_reports)
     cluster.members.restore(evidence.members, evidence.former)
+    cluster.shards.disks.probes.evidence.update(evidence.probes)
     cluster.client_writes.restore(evidence.client_writes)
+    cluster.spans.restore(evidence.open_spans, evidence.flush_triggers)
     cluster.shards.restore(stored.shards, evidence.disks)
+
+
+def _stored_history(header: InsightHeader, evidence: Evidence) -> StoredHistory:
+    complete_from_ms = header.statuses_from_ms
+    if complete_from_ms is None:
+        # Older daemons dropped changes without a note. Of these, they kept the last one of each subject.
+        complete_from_ms = max((status.changed_ms for status in evidence.statuses_before), default=0)
+    changes_before = header.statuses - len(evidence.statuses)
+    open_segment = Segment(changes_before, evidence.statuses_before, evidence.statuses)
+    return StoredHistory(open_segment, PackedHistory(evidence.status_chunks, complete_from_ms), header.log_start_ms)
 
 
 def _read_rule(rule: Rule, contents: Iterable[RuleContent]) -> _RuleState:

@@ -1,11 +1,11 @@
 """The base classes of all rules, and the types with which a rule declares its thresholds, sentences and advice.
 
 A rule receives the events of its ``kinds``, the marks (the log's notes on the streams of publishers), the changes of
-nodes and shards, and a call in each second. It reports to its ``cases`` for which subjects its condition holds. It has
-no clock, and does not open findings itself. ``rules/two_processes.py`` is a short example.
+nodes, shards and spans, and a call in each second. It reports to its ``cases`` for which subjects its condition holds.
+It has no clock, and does not open findings itself. ``rules/two_processes.py`` is a short example.
 """
 
-from collections.abc import Container, Hashable, Mapping
+from collections.abc import Container, Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar, TypeVar
 
@@ -17,8 +17,9 @@ from vizd.state.snapshots import CopiedDict
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.event import Event
 from vizd.verdicts.status import NodeStatus, ShardStatus
+from vizd.verdicts.storage.spans import SpanChange
 
-__all__ = ["Guidance", "NodeRule", "Rule", "Subjects", "Threshold", "Wording", "after_s"]
+__all__ = ["Guidance", "NodeRule", "Rule", "Subjects", "Threshold", "Wording", "after_s", "is_engine_stopped"]
 
 K = TypeVar("K", bound=Hashable)
 V = TypeVar("V")
@@ -29,10 +30,11 @@ class Subjects(CopiedDict[K, V]):
 
     It is saved in the keyframes, and so survives a restart.
 
-    :cvar MAX: the most entries, about ten times NoriKV's default number of shards. Beyond it the oldest is removed.
+    :cvar MAX: the most entries: four for each of the 30,720 engines of 10,240 shards, because a rule can have one for
+        each level. Beyond it the oldest is removed.
     """
 
-    MAX = 10_000
+    MAX = 125_000
 
     def set_newest(self, key: K, value: V) -> None:
         """Set a value, and make it the newest entry."""
@@ -173,6 +175,11 @@ class Rule:
         self.subjects_by_name: dict[str, Subjects[Any, Any]] = {}
         self.prepare_subjects()
 
+    @property
+    def is_truncated(self) -> bool:
+        """Whether findings may be missing, because the rule has as many cases or subjects as it can keep."""
+        return self.cases.is_truncated or any(len(each) >= each.MAX for each in self.subjects_by_name.values())
+
     def prepare_subjects(self) -> None:
         """Create what the rule remembers between windows, with ``create_subjects``. Nothing else survives a restart."""
 
@@ -201,6 +208,9 @@ class Rule:
         Of ``Lsm.L0Stall`` and ``Lsm.WritePressureUpdate``, a rule gets only the newest of each engine in a window.
         """
 
+    def process_span(self, change: SpanChange) -> None:
+        """Process a change of a flush or a compaction, before the marks and events of its window."""
+
     def process_mark(self, mark: PublisherMark) -> None:
         """Process a mark about a node, before the events that belong to it."""
 
@@ -219,6 +229,11 @@ class Rule:
 
     def process_second(self) -> None:
         """Process the passing of time, at the end of each window that starts a new second."""
+
+
+def is_engine_stopped(rules: Iterable[Rule], node: int, shard: int) -> bool:
+    """Return whether a rule with ``stops_engine`` has a problem of an engine."""
+    return any(rule.stops_engine and rule.cases.is_problem({"node": node, "shard": shard}) for rule in rules)
 
 
 class NodeRule(Rule):

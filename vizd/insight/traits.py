@@ -12,10 +12,11 @@ class Traits:
     """The traits of one rule.
 
     :ivar precedence: its problems explain those of rules with a higher number, and so give an incident its name. Only
-        the order matters, and causes come before their effects. 1 to 9: data may be lost. 10 to 19: nodes fail or are
-        away. 20 to 29: their storage is slow or fails. 30 to 39: leaders change often. 40 to 49: writes fail. Rules
+        the order matters, and causes come before their effects. 1 to 9: data may be lost. 10 to 18: nodes fail or are
+        away. 19 to 29: their storage is slow or fails. 30 to 39: leaders change often. 40 to 49: writes fail. Rules
         with the default come last.
     :ivar may_lose_data: its problems may lose writes that were already acknowledged.
+    :ivar loses_data_at_start: that happens when its condition starts to hold, and not when the rule finds it.
     :ivar is_absence: its problems are nodes that are away. The incident takes its title from their verdicts.
     :ivar absence_kinds: the kinds of ``Absence`` for which its advice fits.
     :ivar is_sign_of_partition: a partition explains its problems, whatever the precedence.
@@ -32,6 +33,7 @@ class Traits:
 
     precedence: int = 100
     may_lose_data: bool = False
+    loses_data_at_start: bool = False
     is_absence: bool = False
     absence_kinds: tuple[str, ...] = ()
     is_sign_of_partition: bool = False

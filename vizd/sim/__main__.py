@@ -45,12 +45,14 @@ class _Deadline:
     """When the simulator stops: after ``--seconds``, or earlier at SIGINT or SIGTERM.
 
     :ivar end_s: the end of ``--seconds``, by ``time.monotonic``.
-    :ivar is_interrupted: whether one of the signals has arrived.
+    :ivar is_interrupted: whether one of the signals has arrived, or the simulation has failed.
+    :ivar error: what the simulation has raised; ``None`` if nothing.
     """
 
     def __init__(self, seconds: float | None) -> None:
         self.end_s = time.monotonic() + (seconds or math.inf)
         self.is_interrupted = False
+        self.error: BaseException | None = None
         signal.signal(signal.SIGINT, self._interrupt)
         signal.signal(signal.SIGTERM, self._interrupt)
 
@@ -71,6 +73,11 @@ class _Deadline:
     def extend(self, by_s: float) -> None:
         """Move the end of ``--seconds`` to a time that is ``by_s`` later."""
         self.end_s += by_s
+
+    def abort(self, error: BaseException) -> None:
+        """Stop now, because the simulation has raised an exception."""
+        self.error = error
+        self.is_interrupted = True
 
     def _interrupt(self, *_: object) -> None:
         self.is_interrupted = True
@@ -115,6 +122,8 @@ def main(
 
     accounting = _publish(cluster, options, deadline)
     _print_counts(accounting, options)
+    if deadline.error is not None:
+        return _fail(name, f"the simulation has failed with {deadline.error!r}, which is a fault of this program")
     if any(node.fenced for node in accounting.nodes):
         return _fail(name, "another process publishes as these nodes")
     if not accounting.total("streams"):
@@ -125,7 +134,7 @@ def main(
 def _publish(cluster: SimulatedCluster, options: argparse.Namespace, deadline: _Deadline) -> Accounting:
     """Publish the events of the cluster until the deadline, deliver the last ones, and return their counts."""
     runner = SimulationRunner(cluster, options.grpc, token=options.token, credentials=options.credentials)
-    runner.start()
+    runner.start(on_failure=deadline.abort)
     deadline.sleep()
     # After a very short run, the first attempts to connect may have had no result yet.
     is_still_connecting = not deadline.is_interrupted and not runner.accounting.last_errors

@@ -7,6 +7,7 @@ publishers reconnect as those of real nodes do.
 import asyncio
 import logging
 import time
+from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
@@ -109,13 +110,16 @@ class SimulationRunner:
         self._running: Future[None] | None = None
         self._stopping = asyncio.Event()
 
-    def start(self) -> None:
-        """Start the simulation and return. The daemon does not have to be running yet."""
+    def start(self, on_failure: Callable[[BaseException], object] = lambda error: None) -> None:
+        """Start the simulation and return. The daemon does not have to be running yet.
+
+        :param on_failure: is called in any thread, if the simulation ends with an exception.
+        """
         self._thread.start()
         for process in self._processes.values():
             process.start()
         self._running = self._thread.submit(self._run())
-        self._running.add_done_callback(_log_failure)
+        self._running.add_done_callback(partial(_report_failure, on_failure))
 
     def stop(self, timeout_s: float) -> Accounting:
         """End the simulation, deliver the remaining events, close the streams and return the event counts.
@@ -193,9 +197,10 @@ class SimulationRunner:
         await asyncio.gather(*(process.wait_closed(timeout_s) for process in self._processes.values()))
 
 
-def _log_failure(running: "Future[None]") -> None:
+def _report_failure(on_failure: Callable[[BaseException], object], running: "Future[None]") -> None:
     if running.cancelled():
         return
     error = running.exception()
     if error is not None:
         _log.error("the simulation failed", exc_info=error)
+        on_failure(error)

@@ -8,10 +8,11 @@ judged, in this order:
   up with them. ``reports`` stores which nodes can't reach each other, and ``partitions`` finds the sides.
 - ``client_writes`` finds the nodes on which the writes of clients fail, with the help of ``write_failures``.
 - ``shard_store`` keeps the evidence about shards. ``shard_events`` collects it, with the help of ``leaders``,
-  ``replicas``, ``replica_fsyncs`` and ``disks``. ``disk_pauses`` judges the disks that have no fsyncs.
+  ``replicas``, ``replica_fsyncs`` and ``disks``. ``disk_pauses`` judges the disks that have no fsyncs, and
+  ``disk_probes`` has what the nodes report about them.
 - ``shards`` decides which shards need a new verdict, and ``quorum`` counts their replicas. ``shard_verdict`` makes the
   verdict from the answers of ``shard_leader``, ``shard_writes`` with ``shard_recovery``, and ``shard_risk``.
-- ``status`` stores the verdicts and their history.
+- ``status`` stores the verdicts, and ``status_history`` the earlier ones.
 - ``labels`` names the nodes in sentences, and ``phrases`` has other parts of sentences.
 
 ``docs/reference/verdicts.md`` has the tables of all verdicts, and the reasons for them.

@@ -10,6 +10,7 @@ from typing import Any
 
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.window import Position, Window
+from vizd.events.catalogue import KINDS
 from vizd.events.facet import kind_table
 from vizd.state.coverage import COMPLETE, Coverage
 from vizd.state.timeline.fold import Timeline
@@ -22,13 +23,18 @@ from vizd.verdicts.nodes.swim_events import SwimEvents
 from vizd.verdicts.nodes.watch_events import WatchEvents
 from vizd.verdicts.shards.shards import Shards
 from vizd.verdicts.status import Statuses
+from vizd.verdicts.status_history import StatusHistory
 from vizd.verdicts.storage.client_writes import ClientWrites
+from vizd.verdicts.storage.disk_probes import PROBE_KINDS
+from vizd.verdicts.storage.span import Span
+from vizd.verdicts.storage.spans import SPAN_KINDS, Spans, stall_indexes
 
 __all__ = ["Cluster"]
 
 _DECODED_TYPES = ("Swim", "Raft", "Requests", "Watch")
-"""Of all other events the verdicts need only the kind, the node and the shard, which are known without decoding."""
-_DECODED_KINDS = kind_table(lambda kind: kind.type.name in _DECODED_TYPES)
+"""Of most other events the verdicts need only the kind, the node and the shard, which are known without decoding."""
+_DECODED_KINDS = kind_table(lambda kind: kind.type.name in _DECODED_TYPES or str(kind) in (*SPAN_KINDS, *PROBE_KINDS))
+_KINDS_OF_SPANS = frozenset(kind for kind in KINDS if str(kind) in (*SPAN_KINDS, "Lsm.L0Stall"))
 _ROLE_CHANGES = ("Leads", "Follows", "LeaderElected", "StepDown")
 """The kinds that show that a node has opened a shard, or has started or ceased to lead one."""
 
@@ -44,7 +50,9 @@ class Cluster:
     :ivar members: the evidence about the nodes.
     :ivar shards: the evidence about the shards.
     :ivar statuses: the verdicts about nodes and shards, which ``members`` and ``shards`` make.
+    :ivar history: the verdicts at any time of the log.
     :ivar client_writes: on which nodes the writes of clients fail.
+    :ivar spans: the flushes, compactions and stalls that have not ended.
     :ivar events: the events of the current window that were decoded, by their index.
     :ivar process_changes: the restarts and disconnects in that window, by the index of the mark that shows each.
     :ivar replaced_marks: the indexes of the marks in that window that are not from the newest process of a member.
@@ -66,9 +74,10 @@ class Cluster:
         self.coverage = coverage
         self.timeline = timeline
         self.time = LogTime()
-        self.statuses = Statuses()
+        self.history = StatusHistory()
+        self.statuses = Statuses(on_change=self.history.append)
         self.members = Members(self.time, self.statuses, forget_after_ms)
-        self.client_writes = ClientWrites(self.time, self.members)
+        self.client_writes = ClientWrites(self.time, self.statuses, self.members)
         self.shards = Shards(
             time=self.time,
             statuses=self.statuses,
@@ -78,6 +87,7 @@ class Cluster:
             replication_factor=replication_factor,
             election_ms=election_ms,
         )
+        self.spans = Spans(self.time, self.members)
         self.events: dict[int, Event] = {}
         self.process_changes: dict[int, ProcessChange] = {}
         self.replaced_marks: set[int] = set()
@@ -89,8 +99,12 @@ class Cluster:
     def fold(self, window: Window) -> None:
         """Process the next window of the log: first all its evidence, then the verdicts."""
         self.clear_changes()
+        follows_unreadable_windows = window.seq > self.time.position.seq + 1
+        if follows_unreadable_windows:
+            self.spans.doubt(self.spans)
         self.time.advance(window)
-        for mark_index, mark, event_indexes in group_by_mark(window, window.indexes_of(_DECODED_KINDS)):
+        needed_indexes = sorted([*window.indexes_of(_DECODED_KINDS), *stall_indexes(window)])
+        for mark_index, mark, event_indexes in group_by_mark(window, needed_indexes):
             if mark is not None and mark.is_of_node:
                 self._process_mark(mark_index, mark)
             is_replaced = mark_index in self.replaced_marks
@@ -102,11 +116,14 @@ class Cluster:
         self.settle()
 
     def _process_mark(self, mark_index: int, mark: PublisherMark) -> None:
+        before = self.members.evidence.get(mark.publisher.node)
         change = self._stream_marks.process_mark(mark)
         if change is not None:
             self.process_changes[mark_index] = change
         if change == "restarted":
+            self.shards.disks.probes.process_restart(mark.publisher.node)
             self.client_writes.forget_node(mark.publisher.node)
+            self.spans.process_restart(mark.publisher.node, heard_ms=before.heard_ms if before else 0)
         if self.members.is_replaced(mark.publisher):
             self.replaced_marks.add(mark_index)
 
@@ -116,11 +133,15 @@ class Cluster:
             self._swim_events.process_event(event)
         elif type_name == "Raft":
             self.shards.events.process_raft_event(event)
-        # Requests and Watch events say what a process does now, which is no longer true of a replaced one.
+        # The other events say what a process does now, which is no longer true of a replaced one.
         elif event.is_from_replaced_process:
             return
+        elif event.facet.kind in _KINDS_OF_SPANS:
+            self.spans.process_event(event)
         elif type_name == "Requests":
             self.client_writes.process_requests(event)
+        elif type_name == "Lsm":
+            self.shards.disks.probes.process_event(event)
         else:
             self._watch_events.process_event(event)
             self.shards.events.process_watch_event(event)
@@ -132,22 +153,25 @@ class Cluster:
         if self.time.is_new_second:
             self._node_timeouts.process_second()
             update_load(self.time, self.members.evidence.values())
-        changed_nodes = self.members.settle()
-        for node in self.client_writes.settle():
+        node_changes = self.members.settle()
+        for node in self.client_writes.settle(self.shards.explain_failures):
             self.shards.reconsider_node(node)
-        self.shards.settle(changed_nodes)
+        self.shards.settle(node_changes)
+        if self.time.is_new_second:
+            self.spans.process_second()
 
     def clear_changes(self) -> None:
         """Forget what the last window has changed."""
         self.statuses.of_window.clear()
         self.members.reports.of_window.clear()
+        self.spans.clear_changes()
         self.events.clear()
         self.process_changes.clear()
         self.replaced_marks.clear()
 
     def trim(self, before_ms: int) -> None:
         """Remove the history before ``before_ms``, where the log starts. This changes no current verdict."""
-        self.statuses.trim(before_ms)
+        self.history.trim(before_ms)
         self.members.reports.trim(before_ms)
 
     def rewind(self, position: Position, at_ms: int) -> None:
@@ -159,7 +183,8 @@ class Cluster:
         """
         self.time.now_ms = at_ms
         self.time.position = position
-        self.statuses.rewind(at_ms)
+        self.history.rewind(at_ms)
+        self.statuses.restore(self.history.at(at_ms))
 
     # Answers.
 
@@ -171,12 +196,13 @@ class Cluster:
             return label
         return self.node_name(node) or f"node {node}"
 
-    def engine_text(self, event: Event) -> str:
-        """Return the text for the storage engine of an event, such as "shard 7 on node-1"."""
-        name = self.node_text(event.subject_node)
-        if event.shard is None:
+    def engine_text(self, source: Event | Span) -> str:
+        """Return the text for the storage engine of an event or a span, such as "shard 7 on node-1"."""
+        node, shard = source.engine
+        name = self.node_text(node)
+        if shard is None:
             return name
-        return f"shard {event.shard} on {name}"
+        return f"shard {shard} on {name}"
 
     def node_name(self, node: int) -> str | None:
         """Return the name of a node, also of one that is no member any more; ``None`` if it is not known."""

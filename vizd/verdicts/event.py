@@ -13,6 +13,7 @@ import msgspec
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.window import START, Position, Window
 from vizd.events.facet import Facet
+from vizd.verdicts.storage.span import Engine, subject_of
 
 __all__ = ["NEVER_MS", "Event", "LogTime", "group_by_mark", "read_event"]
 
@@ -95,11 +96,14 @@ class Event(NamedTuple):
         return self.facet.nodes[0]
 
     @property
+    def engine(self) -> Engine:
+        """The storage engine of the event."""
+        return self.facet.nodes[0], self.shard
+
+    @property
     def engine_subject(self) -> dict[str, Any]:
-        """The subject of a finding about the storage engine of the event: its node, and its shard if it has one."""
-        if self.shard is None:
-            return {"node": self.subject_node}
-        return {"node": self.subject_node, "shard": self.shard}
+        """The subject of a finding about that engine."""
+        return subject_of(self.engine)
 
 
 def read_event(window: Window, index: int, mark: PublisherMark | None, *, is_replaced: bool) -> Event:

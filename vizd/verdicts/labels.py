@@ -19,6 +19,8 @@ _MAX_LONG_NAME = 64
 """Replaces ``MAX_NAME`` for nodes whose shortened names would be equal."""
 _MAX_READ_NAME = 16 * MAX_NAME
 """Only this many characters at the start of a name are read, which limits the work for each name."""
+_FIRST_OF_MANY = 3
+"""Of more than ``MAX_LISTED`` nodes, a sentence names this many, so that a title with two lists stays short."""
 
 _NUMBERED = re.compile(r"(?:node-?)?([0-9]{1,10})")
 _DIGITS = re.compile(r"([0-9]+)")
@@ -153,15 +155,21 @@ class Labels:
                 self.set_label(node, f"{short}#{node}")
         return set(names)
 
+    def in_order(self, nodes: Collection[int]) -> list[str]:
+        """Return the labels of nodes, sorted so that ``db-9`` comes before ``db-10``."""
+        return sorted((self[node] for node in nodes), key=_natural_order)
+
     def text(self, nodes: Collection[int]) -> str:
-        """Return "node 2", "nodes 2 and 5", "db-a and db-b", or "12 nodes". The order is that of the names."""
-        if len(nodes) > MAX_LISTED:
-            return f"{len(nodes):,} nodes"
-        labels = sorted((self[node] for node in nodes), key=_natural_order)
+        """Return "node 2", "nodes 2 and 5", "db-a and db-b", or "db-a, db-b, db-c and 9 more"."""
+        labels = self.in_order(nodes)
+        more = []
+        if len(labels) > MAX_LISTED:
+            more = [f"{len(labels) - _FIRST_OF_MANY:,} more"]
+            labels = labels[:_FIRST_OF_MANY]
         if len(labels) > 1 and all(label.startswith("node ") for label in labels):
             numbers = [label.removeprefix("node ") for label in labels]
-            return f"nodes {joined(numbers)}"
-        return joined(labels)
+            return f"nodes {joined(numbers + more)}"
+        return joined(labels + more)
 
     def clause(self, template: str, nodes: Collection[int]) -> str:
         """Fill in a template with these nodes: ``{node} [is|are] back`` becomes "nodes 2 and 5 are back"."""

@@ -7,10 +7,19 @@ the plural. ``labels`` fills in the nodes.
 import re
 from collections.abc import Collection, Sequence
 
-__all__ = ["MAX_LISTED", "all_of", "duration_text", "inflected", "joined", "shard_count", "shards_text"]
+__all__ = [
+    "MAX_LISTED",
+    "all_of",
+    "duration_text",
+    "exact_duration_text",
+    "inflected",
+    "joined",
+    "shard_count",
+    "shards_text",
+]
 
 MAX_LISTED = 8
-"""A sentence lists at most this many nodes or shards. If there are more, it only gives their number."""
+"""A sentence lists at most this many nodes or shards. If there are more, it counts them."""
 
 _FORMS = re.compile(r"\[(?P<singular>[^|\]]*)\|(?P<plural>[^\]]*)\]")
 """A singular and a plural, such as ``[is|are]``."""
@@ -69,6 +78,14 @@ def duration_text(duration_ms: int) -> str:
     if seconds < _UNIT_S["d"]:
         return _in_two_units(seconds, "h", "min")
     return _in_two_units(seconds, "d", "h")
+
+
+def exact_duration_text(duration_ms: int) -> str:
+    """Return "35.0 s", rounded down. From 10 minutes on, return the same as ``duration_text``."""
+    if duration_ms >= _SECONDS_SHOWN_BELOW_MINUTES * 60_000:
+        return duration_text(duration_ms)
+    tenths = duration_ms // 100
+    return f"{tenths / 10:.1f} s"
 
 
 def _in_two_units(seconds: int, large_unit: str, small_unit: str) -> str:

@@ -15,7 +15,8 @@ import msgspec
 from vizd.eventlog.window import Window
 from vizd.events.facet import Facet
 from vizd.state.timeline.fsync_tally import duration_slice
-from vizd.verdicts.status import FORGOTTEN, TALKING, NodeStatus, ShardStatus, Statuses, is_new_election, status_fields
+from vizd.verdicts.status import TALKING, NodeStatus, ShardStatus, status_fields
+from vizd.verdicts.status_history import StatusHistory
 
 __all__ = ["ShardStorage", "ShardTable"]
 
@@ -125,31 +126,28 @@ class ShardTable:
         if the history does not reach back that far.
     """
 
-    def __init__(self, statuses: Statuses, oldest_ms: int, at_ms: int) -> None:
+    def __init__(self, history: StatusHistory, oldest_ms: int, at_ms: int) -> None:
         """
         :param oldest_ms: when the log starts.
         :param at_ms: the time of the table.
         """
-        # ``Statuses`` keeps a limited number of changes. Elections can be counted only after the last dropped one.
-        from_ms = max(at_ms - _ELECTIONS_MS, oldest_ms, statuses.last_dropped_ms())
+        from_ms = max(at_ms - _ELECTIONS_MS, oldest_ms, history.known_from_ms)
         self.elections_from_ms = min(from_ms, at_ms)
         self._nodes: dict[int, NodeStatus] = {}
         self._shards: dict[int, ShardStatus] = {}
         self._elections = Counter[int]()
-        known, changes = statuses.between(self.elections_from_ms, at_ms)
-        for status in known + changes:
+        self._uncounted_elections = history.elections(self.elections_from_ms, at_ms)
+        for status in history.at(at_ms):
             if isinstance(status, NodeStatus):
                 self._nodes[status.node] = status
             else:
-                self._add_shard_status(status)
+                self._shards[status.shard] = status
 
-    def _add_shard_status(self, status: ShardStatus) -> None:
-        """Make a status the newest of its shard, and count the election that it shows, if any."""
-        before = self._shards.pop(status.shard, None)
-        if status.state != FORGOTTEN:
-            self._shards[status.shard] = status
-        if before is not None and is_new_election(status, before):
-            self._elections[status.shard] += 1
+    def count_elections(self) -> Iterator[None]:
+        """Count the elections in short steps, and yield after each. Run it to its end before ``rows``."""
+        for shards in self._uncounted_elections:
+            self._elections.update(shards)
+            yield
 
     def rows(self, storage: ShardStorage, only: Collection[int] = ()) -> Iterator[dict[str, Any]]:
         """Yield the items of ``/api/shards``, in the order of the shards.

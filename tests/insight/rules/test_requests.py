@@ -67,12 +67,12 @@ class WritesFailingTests(RuleTests):
         """Return the ``writes_reason`` of shard 0."""
         return self.folded.cluster.statuses.shards[0].writes_reason
 
-    def test_hanging_writes_outrank_the_leader_after_5_s_and_are_critical_after_10_s(self) -> None:
-        self.report(8, writes_succeeded=5, writes_unanswered=5)
+    def test_errors_outrank_the_leader_after_5_s_and_are_critical_after_10_s(self) -> None:
+        self.report(8, writes_succeeded=5, writes_failed=5)
         self.assertEqual((self.reason(), self.folded.cluster.statuses.shards_at_risk), ("failing", {0}))
         self.assertNothing()
-        self.report(4, writes_succeeded=5, writes_unanswered=5)
-        self.assertEqual(self.one().detail, "Writes fail on node-1: at least 50 % of them get no answer.")
+        self.report(4, writes_succeeded=5, writes_failed=5)
+        self.assertEqual(self.one().detail, "Writes fail on node-1: at least 50 % of them end with an error.")
         self.report(6, writes_succeeded=10)
         self.assertClosed()
         self.assertEqual(self.reason(), "majority")
@@ -104,11 +104,45 @@ class WritesFailingTests(RuleTests):
             self.happen([window_event("Raft.LeaderElected", shard=shard, term=1, node=1)])
         self.assertNothing()
 
-    def test_clients_that_give_up_end_it_after_a_minute(self) -> None:
+    def test_clients_that_give_up_or_write_elsewhere_do_not_end_it_and_one_success_does(self) -> None:
         self.report(15, writes_failed=5)
-        self.report(55)
+        self.report(200)
+        self.report(200, served_by_other=5)
         self.assertTrue(self.one().open)
-        self.report(10)
+        self.report(1, writes_succeeded=1)
+        self.report(5)
+        self.assertClosed()
+
+    def test_writes_without_an_outcome_are_nothing_while_any_write_succeeds(self) -> None:
+        self.report(30, writes_succeeded=5, writes_unanswered=5)
+        self.report(30, served_by_other=1, writes_unanswered=5)
+        for _ in range(5):
+            self.report(1, writes_succeeded=1)
+            self.report(14, writes_unanswered=1)
+            self.assertEqual(self.reason(), "majority")
+        self.assertNothing()
+
+    def test_writes_without_an_outcome_are_nothing_between_rare_successes_or_far_apart(self) -> None:
+        for unanswered in (0, 1, 1, 1):
+            self.report(1, writes_succeeded=1)
+            self.report(40, writes_unanswered=unanswered)
+        for _ in range(8):
+            self.report(40)
+            self.report(1, writes_unanswered=1)
+        self.assertNothing()
+
+    def test_repeated_writes_do_not_prolong_an_outage(self) -> None:
+        self.report(15, writes_unanswered=5)
+        self.assertEqual(self.one().detail, "Writes fail on node-1: all of them get no answer.")
+        self.report(20, writes_succeeded=5, writes_unanswered=5)
+        self.assertClosed()
+
+    def test_errors_count_over_minutes_if_writes_are_few(self) -> None:
+        for outcome in ("writes_failed", "writes_succeeded") * 3:
+            self.report(1, **{outcome: 1})
+            self.report(64)
+        self.assertTrue(self.one().open)
+        self.report(25, writes_succeeded=1)
         self.assertClosed()
 
     def test_clients_that_still_try_make_ended_fsyncs_a_risk(self) -> None:

@@ -16,13 +16,16 @@ MODULES = (
     "shard_writes",
     "election_storm",
     "cutover",
+    "flush",
     "membership",
     "two_processes",
     "publisher_streams",
     "storage_engine",
+    "disk",
     "fsync",
     "compaction",
     "requests",
+    "single_writes",
     "watching",
 )
 """The modules that contain rules, in the order of the documentation. The ``__all__`` of each lists its rules."""

@@ -15,6 +15,7 @@ from vizd.insight.traits import Traits
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
+from vizd.verdicts.storage.spans import SpanChange
 
 __all__ = ["CompactionUnfinished", "CompactionFailing"]
 
@@ -79,7 +80,6 @@ class CompactionFailing(Rule):
         " dies."
     )
     limitations = "A compaction counts as failed if it starts again without a `Finish` event. That event may be lost."
-    kinds = ("Compaction.Start", "Compaction.Finish")
     inputs = ("Compaction.Start",)
     thresholds = (
         Threshold(
@@ -90,23 +90,25 @@ class CompactionFailing(Rule):
     def prepare_subjects(self) -> None:
         self._attempts: Subjects[_LevelKey, _Attempts] = self.create_subjects("attempts", tuple[_LevelKey, _Attempts])
 
-    def process_event(self, event: Event) -> None:
+    def process_span(self, change: SpanChange) -> None:
+        event = change.event
+        if event is None or event.kind not in ("Start", "Finish"):
+            return
         key = (event.subject_node, event.shard, event.data["level"])
         if event.kind == "Finish":
             self._attempts.pop(key, None)
             self.cases.end_condition(_level_subject(event))
             return
-        attempts = self._count_start(key)
+        attempts = self._count_start(key, change.follows_unfinished)
         if attempts.failed >= self.threshold_values["times"]:
             self._report_failures(event, attempts)
 
-    def _count_start(self, key: _LevelKey) -> _Attempts:
+    def _count_start(self, key: _LevelKey, follows_unfinished: bool) -> _Attempts:
         """Record that a compaction has started, and return the attempts of its level."""
         attempts = self._attempts.get(key)
-        if attempts is None:
+        if attempts is None or not follows_unfinished:
             attempts = _Attempts(first_ms=self.cluster.time.now_ms)
         else:
-            # The previous one has started, and has not finished.
             attempts.failed += 1
         self._attempts.set_newest(key, attempts)
         attempts.starts.append(self.cluster.time.position)

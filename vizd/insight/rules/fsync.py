@@ -7,6 +7,8 @@ from vizd.insight.rule import Guidance, NodeRule, Threshold, Wording, after_s
 from vizd.insight.traits import Traits
 from vizd.state.timeline.readings import StorageReading
 from vizd.verdicts.phrases import duration_text
+from vizd.verdicts.storage.disk_probes import HANGING, WORKING
+from vizd.verdicts.storage.disks import BLOCKED
 
 __all__ = ["FsyncStopped", "SlowFsync"]
 
@@ -33,14 +35,15 @@ class FsyncStopped(NodeRule):
     wording = Wording(
         title="fsyncs have stopped on {node}",
         ended="fsyncs had stopped on {node}",
-        rest="[its disk|their disks] may hang, or [it does|they do] not follow [its|their] leaders",
+        rest="<[its disk works|their disks work], but|[its disk|their disks] may hang, or> [it does|they do] not follow"
+        " [its|their] leaders",
         began="fsyncs stopped on {node}",
         over="fsyncs continued on {node}",
     )
     advice = Guidance(
         action=(
-            "Check whether the [disk|disks] of {node} [hangs|hang],"
-            " and whether [it reaches its|they reach their] leaders."
+            "Check whether <{node} [reaches its|reach their]|the [disk|disks] of {node} [hangs|hang],"
+            " and whether [it reaches its|they reach their]> leaders."
         ),
         check="Look for I/O errors in the kernel [log|logs] of {node} around {since}.",
     )
@@ -49,7 +52,7 @@ class FsyncStopped(NodeRule):
         " [are not the reason](verdicts.md#disks)."
     )
     closes_when = "It reports an fsync; or it is not up any more."
-    limitations = "The rule finds nothing if the fsyncs of all nodes have stopped."
+    limitations = "The rule finds nothing if the fsyncs of all nodes have stopped. `disk-hanging` does."
     inputs = ("Wal.Fsync",)
     # After 7 s, a node that sends nothing at all no longer counts as up, and so gets no finding from this rule.
     thresholds = (after_s(7),)
@@ -62,8 +65,13 @@ class FsyncStopped(NodeRule):
             if self._has_stopped(node, do_others_write=do_others_write):
                 detail = f"{cluster.node_text(node)} reports no fsyncs, while other nodes do."
                 # The time in which the node was not up does not count.
-                since_ms = max(disk.fsync_ms, cluster.statuses.nodes[node].changed_ms)
-                self.cases.report_condition(subject, detail, witnesses=(node,), since_ms=since_ms)
+                since_ms = max(cluster.shards.disks.missed_since_ms(node), cluster.statuses.nodes[node].changed_ms)
+                # Neither does the time in which its disk is known to have hung. It has to catch up first.
+                probe = cluster.shards.disks.probes.evidence.get(node)
+                if probe is not None:
+                    since_ms = max(since_ms, probe.since_ms)
+                values = {"disk": WORKING} if probe and probe.state == WORKING else {}
+                self.cases.report_condition(subject, detail, values=values, witnesses=(node,), since_ms=since_ms)
             # Usually no node has a case, and there is nothing to end.
             elif self.cases:
                 self._end_case(node, disk.fsync_ms)
@@ -82,7 +90,11 @@ class FsyncStopped(NodeRule):
     def _has_stopped(self, node: int, *, do_others_write: bool) -> bool:
         """Return whether a node that is up has no fsyncs, although it should have some."""
         shards = self.cluster.shards
-        if not shards.disks.has_stopped(node) or not self.cluster.members.is_up(node):
+        # The rules about the probe say more.
+        has_bad_probe = shards.disks.probes.state(node) == HANGING or shards.disks.has_errors(node)
+        if has_bad_probe or not self.cluster.members.is_up(node):
+            return False
+        if not shards.disks.has_missed_writes(node) and shards.disks.evidence[node].pause != BLOCKED:
             return False
         # Writes that others have stored without the node are proof. A problem that is already open needs no new proof.
         if shards.disks.has_missed_writes(node) or self.cases.is_problem({"node": node}):
@@ -110,7 +122,7 @@ class SlowFsync(NodeRule):
     wording = Wording(
         title="fsync is slow on {node}",
         ended="fsync was slow on {node}",
-        rest="<fsync p99 is {p99}|>",
+        rest="<fsync p99 was {p99} in one second|>",
         began="fsync became slow on {node}",
         over="fsync is fast again on {node}",
     )

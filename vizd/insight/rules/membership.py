@@ -23,7 +23,7 @@ __all__ = ["NodeDead", "NodeSuspected", "SwimFlapping", "RestartLoop"]
 
 _GOSSIP_MS = 2_000
 """Within this time, other nodes may still report a suspicion that the first one has already withdrawn."""
-_MAX_EARLIER_REPORTERS = 64
+_MAX_EARLIER_REPORTERS = 100
 """The most reporters of a suspicion that are kept beside the newest one, to limit the memory in a large cluster."""
 _MIN_LOOP_LAPSE_MS = 25_000
 """A restart loop lasts at least this long after its last restart. That is less than an incident waits before it ends,

@@ -1,19 +1,23 @@
 """Rules about the streams of nodes: nodes that are disconnected, lose events or have a wrong clock, and a late daemon.
 
-These rules read no events. They read marks, which are the log's notes on the stream of each publisher, or what the
-verdicts have concluded from the marks.
+These rules read marks, which are the log's notes on the stream of each publisher, or what the verdicts have concluded
+from the marks. The only events that they read are those of a watcher that reaches no node.
 
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
 
 from vizd.eventlog.marks import CLOSED, SILENT, PublisherMark
 from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wording, after_s
+from vizd.insight.rules.watching import TROUBLE_LAPSES_MS, trouble_text
 from vizd.insight.traits import Traits
-from vizd.verdicts.phrases import duration_text
+from vizd.verdicts.event import Event
+from vizd.verdicts.phrases import duration_text, exact_duration_text
 from vizd.verdicts.status import ENDED, FORGOTTEN, LEFT, TALKING, NodeStatus
 
 __all__ = ["NodeSilent", "ClusterSilent", "NodeLossy", "ClockSkew", "DaemonLate"]
 
+_FIRST_ANSWER_MS = 50_000
+"""Watched nodes that have never answered get this further time, because they may be starting with the daemon."""
 _LOSS_TEXT = "some events of {node} were lost"
 _LOSS_EFFECT_TEXT = "findings for this period may be incomplete"
 _SKEW_CLOSING_PERCENT = 80
@@ -68,19 +72,50 @@ class ClusterSilent(Rule):
     severity = "critical"
     symbol = "nodata"
     traits = Traits(precedence=15, is_absence=True)
-    wording = Wording(title="no node sends data", ended="no node sent data", began="the last node stopped sending data")
+    wording = Wording(
+        title="no node sends data",
+        ended="no node sent data",
+        rest="<no watched address has answered as a node: {address} {trouble}|>",
+        began="the last node stopped sending data",
+    )
     advice = Guidance(
         action="Check whether the nodes run, and the network between them and the daemon.",
         check="Look at the logs of the nodes around {since}.",
     )
-    opens_when = "No member has sent data for `after_s`, and not all of them have left."
+    opens_when = (
+        "No member has sent data for `after_s`, and not all of them have left. Or there is no member, and a watcher has"
+        f" reached no node for {duration_text(_FIRST_ANSWER_MS)} plus `after_s`."
+    )
     closes_when = "A node sends data; or all have left or are forgotten."
     limitations = (
         "The nodes may be running, and only be unable to reach the daemon. If the daemon has ended their streams or was"
         " stopped, they first have 10 s to reconnect."
     )
-    inputs = ("Hello",)
+    kinds = ("Watch.Trouble",)
+    inputs = ("Hello", "Watch")
     thresholds = (after_s(10),)
+
+    def prepare_subjects(self) -> None:
+        self._troubles_ms: Subjects[str, tuple[int, int]] = self.create_subjects(
+            "troubles_ms", tuple[str, tuple[int, int]]
+        )
+        """While there is no member: the first and the last report in a row about each address of a watcher."""
+
+    def process_event(self, event: Event) -> None:
+        if self.cluster.members:
+            return
+        now_ms = self.cluster.time.now_ms
+        address = trouble_text(event, "address")
+        first_ms, last_ms = self._troubles_ms.get(address) or (now_ms, now_ms)
+        if now_ms - last_ms > TROUBLE_LAPSES_MS:
+            first_ms = now_ms
+        self._troubles_ms.set_newest(address, (first_ms, now_ms))
+        # One address is named, and keeps its place: each has a finding of its own.
+        case = self.cases.get({})
+        is_named = case is None or case.values.get("address") == address
+        if is_named and now_ms - first_ms >= _FIRST_ANSWER_MS:
+            values = {"address": address, "trouble": trouble_text(event, "reason")}
+            self.cases.report_condition({}, "No watched address has answered as a node.", values=values)
 
     def process_node_status(self, status: NodeStatus) -> None:
         self._judge_cluster()
@@ -91,6 +126,11 @@ class ClusterSilent(Rule):
         self._judge_cluster()
 
     def _judge_cluster(self) -> None:
+        # Only a node ends what ``process_event`` has found. A watcher that stops is no recovery.
+        if self._troubles_ms and not self.cluster.members:
+            return
+        for address in list(self._troubles_ms):
+            del self._troubles_ms[address]
         statuses = self.cluster.statuses.nodes.values()
         if self.cluster.members.are_all_down and any(status.verdict != LEFT for status in statuses):
             self.cases.report_condition({}, "No node sends data.")
@@ -210,7 +250,8 @@ class ClockSkew(NodeRule):
         if subject not in self.cases or reported_ms is None or abs(skew_ms - reported_ms) >= _MIN_SKEW_CHANGE_MS:
             reported_ms = skew_ms
             self._reported_skews_ms.set_newest(node, reported_ms)
-        seconds = abs(reported_ms) / 1_000
+        skew = exact_duration_text(round(abs(reported_ms), -2))
+        short_skew = skew.replace(".0 s", " s")
         if reported_ms > 0:
             direction = "ahead"
             relation = "ahead of"
@@ -219,8 +260,8 @@ class ClockSkew(NodeRule):
             relation = "behind"
         self.cases.report_condition(
             subject,
-            f"The clock of {self.cluster.node_text(node)} is {seconds:.1f} s {relation} the daemon's.",
-            values={"skew": f"{round(seconds, 1):g} s {direction}"},
+            f"The clock of {self.cluster.node_text(node)} is {skew} {relation} the daemon's.",
+            values={"skew": f"{short_skew} {direction}"},
         )
 
     def process_second(self) -> None:

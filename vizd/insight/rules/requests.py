@@ -132,18 +132,12 @@ class WritesFailing(Rule):
         check="Look at how the writes to {node} were answered around {since}.",
         event_types="requests",
     )
-    opens_when = (
-        'For `for_s`, at least 10 % of the writes to a node fail, get no answer, or are answered with "not leader"'
-        " while no other node serves them."
-    )
+    opens_when = "For `for_s`, at least 10 % of the writes to a node [fail](watching.md#failing-writes)."
     closes_when = (
-        "All writes succeed for 3 to 7 s, or fewer than 5 % fail. It also closes if the node restarts, sends no data,"
-        " or gets no write for 60 s; 12 s are enough if other nodes get writes."
+        "Its writes succeed again, or fewer than 5 % fail; or its clients have moved to other nodes; or it restarts or"
+        " dies. Clients that give up do not close it."
     )
-    limitations = (
-        "Only watched nodes report requests, and only those over gRPC. NoriKV counts no outcome for an invalid write"
-        " either, so it looks like one without an answer."
-    )
+    limitations = "Only watched nodes report requests, and only those over gRPC."
     inputs = ("Requests",)
     thresholds = (
         Threshold(
@@ -176,7 +170,7 @@ class WritesFailing(Rule):
             if node in writes.recovered:
                 self.cases.end_condition(case.subject)
             else:
-                # The clients have given up, or the process has ended. That is no recovery.
+                # The clients have moved, or the process has ended. That is no recovery.
                 self.cases.close_case(case.subject)
 
     def _report(self, node: int, failures: Failures) -> None:

@@ -6,18 +6,17 @@ either falls behind, the engine blocks further writes: it *stalls*.
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
 
-from collections.abc import Collection, Container
-from typing import Any, TypeVar
+from collections.abc import Container
 
-from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Wording, after_s
+from vizd.insight.rule import Guidance, NodeRule, Subjects, Wording, after_s
 from vizd.insight.traits import Traits
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
+from vizd.verdicts.storage.span import COMPACTION, DONE, FLUSH, Engine, Span
+from vizd.verdicts.storage.spans import STALL_LASTS_MS, OpenSpan, SpanChange
 
 __all__ = ["StallWithoutCompaction", "WritePressure"]
 
-_STALL_LASTS_MS = 5_000
-"""No event reports the end of a stall. It counts as over when it was not reported again for this time."""
 _FLUSH_LASTS_MS = 10_000
 """An engine counts as flushing for this time after the start or the end of a flush."""
 _COMPACTION_LASTS_MS = 600_000
@@ -26,80 +25,6 @@ _PRESSURE_LASTS_MS = 60_000
 """A finding about write pressure needs both a stall and a high pressure within this time."""
 _NO_FLUSH = "no flush runs"
 """The reason of a stall that only a flush can end. Such a case is recognized by this text, also after a restart."""
-
-_Engine = tuple[int, int | None]
-"""The node and the shard of an engine. It is a plain tuple, because one is made for each event."""
-_Levels = TypeVar("_Levels", bound=Collection[int])
-"""Some levels of an engine: a set of their numbers, or a dict with their numbers as keys."""
-
-
-class _Compactions:
-    """The compactions of all engines. A compaction *works* if it runs, and its level is not failing.
-
-    A level is *failing* if its last compaction has failed, until the next one makes progress or finishes.
-    """
-
-    def __init__(self, rule: Rule) -> None:
-        self._time = rule.cluster.time
-        self._running: Subjects[_Engine, dict[int, int]] = rule.create_subjects(
-            "running", tuple[_Engine, dict[int, int]]
-        )
-        """When each running compaction was last reported: by engine, then by level, of which there are at most 256."""
-        self._failing: Subjects[_Engine, set[int]] = rule.create_subjects("failing", tuple[_Engine, set[int]])
-        """The failing levels of each engine."""
-
-    def record(self, engine: _Engine, event: Event) -> bool:
-        """Record the start, the progress or the end of a compaction. Return whether that compaction works now."""
-        level = event.data["level"]
-        running = self._running.get(engine, {})
-        failing = self._failing.get(engine, set())
-        match event.kind:
-            case "Start":
-                # If a compaction starts before the previous one has finished, the previous one has failed.
-                if level in running:
-                    failing.add(level)
-                running[level] = self._time.now_ms
-            case "Progress":
-                failing.discard(level)
-                running[level] = self._time.now_ms
-            case "Finish":
-                failing.discard(level)
-                running.pop(level, None)
-        _store_levels(self._running, engine, running)
-        _store_levels(self._failing, engine, failing)
-        return level in running and level not in failing
-
-    def is_any_working(self, engine: _Engine) -> bool:
-        """Return whether an engine has a compaction that works, and was reported within ``_COMPACTION_LASTS_MS``."""
-        failing = self._failing.get(engine, ())
-        for level, reported_ms in self._running.get(engine, {}).items():
-            if level not in failing and self._time.now_ms - reported_ms < _COMPACTION_LASTS_MS:
-                return True
-        return False
-
-    def is_any_failing(self, engine: _Engine) -> bool:
-        """Return whether an engine has a failing level."""
-        return engine in self._failing
-
-    def forget_node(self, node: int) -> None:
-        """Forget the compactions of all engines of a node."""
-        _remove_engines(self._running, node)
-        _remove_engines(self._failing, node)
-
-
-def _store_levels(by_engine: Subjects[_Engine, _Levels], engine: _Engine, levels: _Levels) -> None:
-    """Store the levels of an engine. An engine without any needs no entry."""
-    if levels:
-        by_engine.set_newest(engine, levels)
-    else:
-        by_engine.pop(engine, None)
-
-
-def _remove_engines(by_engine: Subjects[_Engine, Any], node: int) -> None:
-    """Remove the entries of all engines of a node."""
-    for engine_node, shard in list(by_engine):
-        if engine_node == node:
-            del by_engine[node, shard]
 
 
 class StallWithoutCompaction(NodeRule):
@@ -111,7 +36,7 @@ class StallWithoutCompaction(NodeRule):
     name = "stall-without-compaction"
     severity = "critical"
     symbol = "limit"
-    traits = Traits(precedence=24, delays_engine=True)
+    traits = Traits(precedence=24, explains_shards=True, delays_engine=True)
     wording = Wording(
         title="{engine} [has|have] stopped taking writes",
         ended="{engine} took no writes",
@@ -128,56 +53,50 @@ class StallWithoutCompaction(NodeRule):
     opens_when = (
         "Writes of an engine stall for `after_s`, and no compaction runs although level 0 has too many files. If level"
         f" 0 has few files, it opens when no flush was reported for {duration_text(_FLUSH_LASTS_MS)}."
+        " A start after one that has not finished does not count."
     )
     closes_when = (
         "The missing compaction starts; or the missing flush has started at the next stall; or no stall is reported for"
-        f" {duration_text(_STALL_LASTS_MS)}; or the node disconnects, restarts, leaves or dies."
+        f" {duration_text(STALL_LASTS_MS)}; or the node disconnects, restarts, leaves or dies."
     )
     limitations = (
         "A running compaction is not known if it began before the log and reports no progress. A compaction counts as"
         f" not running if nothing was reported about it for {duration_text(_COMPACTION_LASTS_MS)}. The cause of a stall"
         " is not known if level 0 has few files."
     )
-    kinds = (
-        "Lsm.L0Stall",
-        "Lsm.FlushStart",
-        "Lsm.FlushComplete",
-        "Compaction.Start",
-        "Compaction.Progress",
-        "Compaction.Finish",
-    )
-    inputs = ("Lsm",)
+    kinds = ("Lsm.L0Stall",)
+    inputs = ("Lsm.L0Stall", "Lsm.FlushTriggered", "Lsm.FlushStart", "Lsm.FlushComplete", "Lsm.WritePressureUpdate")
     thresholds = (after_s(5),)
     named_after_ms = 4_000
     stops_engine = True
 
     def prepare_subjects(self) -> None:
-        self._compactions = _Compactions(self)
-        self._flushed_ms: Subjects[_Engine, int] = self.create_subjects("flushed_ms", tuple[_Engine, int])
+        self._flushed_ms: Subjects[Engine, int] = self.create_subjects("flushed_ms", tuple[Engine, int])
         """When each engine last reported a flush."""
 
-    def process_event(self, event: Event) -> None:
-        engine = (event.subject_node, event.shard)
-        if event.kind == "L0Stall":
-            self._check_stall(engine, event)
-        elif event.kind in ("FlushStart", "FlushComplete"):
-            self._flushed_ms.set_newest(engine, self.cluster.time.now_ms)
-        else:
-            is_working = self._compactions.record(engine, event)
-            if is_working and not self._waits_for_flush(event):
-                self.cases.end_condition(event.engine_subject)
+    def process_span(self, change: SpanChange) -> None:
+        span = change.span
+        # A start after one that has not finished is only a further attempt.
+        if change.event is None or (change.follows_unfinished and span.end != DONE):
+            return
+        if span.kind == FLUSH:
+            self._flushed_ms.set_newest(span.engine, self.cluster.time.now_ms)
+        elif span.end != DONE and not self._waits_for_flush(span):
+            self.cases.end_condition(span.engine_subject)
 
-    def _waits_for_flush(self, event: Event) -> bool:
-        """Return whether the engine of an event has a stall that no compaction can end."""
-        case = self.cases.get(event.engine_subject)
+    def _waits_for_flush(self, span: Span) -> bool:
+        """Return whether the engine of a span has a stall that no compaction can end."""
+        case = self.cases.get(span.engine_subject)
         return case is not None and case.values.get("reason") == _NO_FLUSH
 
-    def _check_stall(self, engine: _Engine, event: Event) -> None:
+    def process_event(self, event: Event) -> None:
         """Report the condition for a stalled engine, or end it if the flush or compaction that it needs is running."""
+        engine = event.engine
+        compactions = self.cluster.spans.of_engine(engine, COMPACTION)
         files = event.data["file_count"]
         allowed = event.data["threshold"]
         needs_flush = files < allowed
-        is_worked_on = self._is_flushing(engine) if needs_flush else self._compactions.is_any_working(engine)
+        is_worked_on = self._is_flushing(engine) if needs_flush else any(map(self._is_working, compactions))
         if is_worked_on:
             self.cases.end_condition(event.engine_subject)
             return
@@ -187,26 +106,32 @@ class StallWithoutCompaction(NodeRule):
             level_0 = f"Level 0 is not the cause: it has {files} files, and {allowed} are allowed."
             detail = f"Writes to {where} stall, and {reason}. {level_0}"
         else:
-            reason = "its compactions fail" if self._compactions.is_any_failing(engine) else "no compaction runs"
+            is_failing = any(compaction.follows_unfinished for compaction in compactions)
+            reason = "its compactions fail" if is_failing else "no compaction runs"
             detail = f"Writes to {where} stall: {files} files in level 0, {allowed} are allowed, and {reason}."
         self.cases.report_condition(
             event.engine_subject,
             detail,
             values={"reason": reason},
             witnesses=(event.node,),
-            lapses_after_ms=_STALL_LASTS_MS,
+            lapses_after_ms=STALL_LASTS_MS,
         )
 
-    def _is_flushing(self, engine: _Engine) -> bool:
+    def _is_working(self, compaction: OpenSpan) -> bool:
+        is_recent = self.cluster.time.now_ms - compaction.reported_ms < _COMPACTION_LASTS_MS
+        return is_recent and not compaction.follows_unfinished
+
+    def _is_flushing(self, engine: Engine) -> bool:
         flushed_ms = self._flushed_ms.get(engine)
         return flushed_ms is not None and self.cluster.time.now_ms - flushed_ms < _FLUSH_LASTS_MS
 
     def process_node_end(self, node: int, reason: str) -> None:
         super().process_node_end(node, reason)
-        # After a disconnect the process may still run, so what is known about its compactions and flushes stays.
+        # After a disconnect the process may still run, so what is known about its flushes stays.
         if reason != "disconnected":
-            self._compactions.forget_node(node)
-            _remove_engines(self._flushed_ms, node)
+            for engine_node, shard in list(self._flushed_ms):
+                if engine_node == node:
+                    del self._flushed_ms[node, shard]
 
 
 class WritePressure(NodeRule):
@@ -243,7 +168,7 @@ class WritePressure(NodeRule):
     thresholds = (after_s(30),)
 
     def prepare_subjects(self) -> None:
-        self._stalled_ms: Subjects[_Engine, int] = self.create_subjects("stalled_ms", tuple[_Engine, int])
+        self._stalled_ms: Subjects[Engine, int] = self.create_subjects("stalled_ms", tuple[Engine, int])
         """When each engine last reported a stall, the most recent last."""
 
     def is_idle(self, kinds: Container[str]) -> bool:
@@ -253,7 +178,7 @@ class WritePressure(NodeRule):
         return not (has_any_stalled or self.cases or "Lsm.L0Stall" in kinds)
 
     def process_event(self, event: Event) -> None:
-        engine = (event.subject_node, event.shard)
+        engine = event.engine
         now_ms = self.cluster.time.now_ms
         if event.kind == "L0Stall":
             self._stalled_ms.set_newest(engine, now_ms)

@@ -18,9 +18,14 @@ __all__ = ["WatchFailing"]
 _UNUSUAL_CHARACTER = re.compile(r"[^\w ,.:/()\[\]'-]", re.ASCII)
 """Matches a character that the watcher's own sentences do not need. Any publisher can send these events, and their
 texts become part of sentences for operators, so such characters are replaced."""
-_LAPSES_AFTER_MS = 45_000
+TROUBLE_LAPSES_MS = 45_000
 """A finding closes if its trouble is not reported again for this time. That is longer than the watcher's interval for
 repeating it, plus a request to the node that runs into all timeouts."""
+
+
+def trouble_text(event: Event, field: str) -> str:
+    """Return a field of a watcher's event in a form that can be part of a sentence."""
+    return _UNUSUAL_CHARACTER.sub("_", event.data[field])
 
 
 class WatchFailing(Rule):
@@ -42,7 +47,7 @@ class WatchFailing(Rule):
         event_types="watch",
     )
     opens_when = "An address of `--watch` has not answered as a NoriKV node does, for `after_s`."
-    closes_when = f"It answers; or its watcher has not reported it for {duration_text(_LAPSES_AFTER_MS)}."
+    closes_when = f"It answers; or its watcher has not reported it for {duration_text(TROUBLE_LAPSES_MS)}."
     limitations = (
         "Until a node has answered once, the watcher can't tell a node that is down from a wrong address. Afterwards,"
         " or if another node lists the address, the verdict about the node says that it does not answer."
@@ -52,7 +57,7 @@ class WatchFailing(Rule):
     thresholds = (after_s(2),)
 
     def process_event(self, event: Event) -> None:
-        address = _UNUSUAL_CHARACTER.sub("_", event.data["address"])
+        address = trouble_text(event, "address")
         # The subject has only a hash of the address, because it becomes part of ids in URLs and file names.
         subject = {"address": crc32(address.encode())}
         if event.kind == "TroubleOver":
@@ -60,12 +65,12 @@ class WatchFailing(Rule):
         elif self._is_known_as_absent(event):
             self.cases.close_case(subject)
         else:
-            reason = _UNUSUAL_CHARACTER.sub("_", event.data["reason"])
+            reason = trouble_text(event, "reason")
             self.cases.report_condition(
                 subject,
                 f"The address {address} {reason}.",
                 values={"address": address, "trouble": reason},
-                lapses_after_ms=_LAPSES_AFTER_MS,
+                lapses_after_ms=TROUBLE_LAPSES_MS,
             )
 
     def _is_known_as_absent(self, event: Event) -> bool:

@@ -168,7 +168,16 @@ class StorageEngine:
             self.is_busy = True
             self._pressure.rise_and_stall(max_pressure, stalled_ms, then=self._relieve_pressure)
 
-    # Faults of compactions. Each starts as soon as the engine is open and not busy.
+    # Faults of flushes and compactions. Each starts as soon as the engine is open and not busy.
+
+    def fail_flush(self, for_ms: float) -> None:
+        """Start a flush that never completes. After ``for_ms``, the next one succeeds."""
+
+        def start() -> None:
+            self._flusher.flush(then=None)
+            self._replica.after(for_ms, lambda: self._flusher.flush(then=self._admit_and_compact))
+
+        self._fall_behind(start)
 
     def compact_slowly(self, for_ms: float) -> None:
         """Run a compaction that takes ``for_ms``. Meanwhile files accumulate in L0, and writes stall in bursts."""

@@ -48,8 +48,11 @@ class Flusher:
         self._file = 0
         self._seqno = 1
 
-    def flush(self, then: Callable[[int], object]) -> None:
-        """Flush the memtable in steps, then call ``then`` with the number of the new file."""
+    def flush(self, then: Callable[[int], object] | None) -> None:
+        """Flush the memtable in steps, then call ``then`` with the number of the new file.
+
+        :param then: ``None``: the flush fails after its start, which nodes do not report.
+        """
         rng = self._rng
         memtable_bytes = round(_MEMTABLE_BYTES * rng.uniform(0.6, 1.0))
         first_seqno = self._seqno
@@ -65,9 +68,10 @@ class Flusher:
             self.segment += 1
             self._on_new_segment()
             self._replica.report_wal(WalEvt(seg=self.segment, segment_roll=WalEvt.SegmentRoll(bytes=memtable_bytes)))
-            self._replica.after(rng.uniform(*_FLUSH_COMPLETE_MS), complete)
+            if then is not None:
+                self._replica.after(rng.uniform(*_FLUSH_COMPLETE_MS), lambda: complete(then))
 
-        def complete() -> None:
+        def complete(then: Callable[[int], object]) -> None:
             self._file += 1
             file = self._file
             entries = self._seqno - first_seqno

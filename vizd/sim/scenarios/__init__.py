@@ -6,7 +6,7 @@ package have the scenarios of one subject each. Here they are collected under th
 
 from collections.abc import Mapping
 
-from vizd.sim.scenarios import engines, healthy, node_faults, publishing, shard_faults, watching
+from vizd.sim.scenarios import engines, healthy, node_faults, probes, publishing, shard_faults, watching
 from vizd.sim.scenarios.real_nodes import REAL_NODE_SCENARIOS
 from vizd.sim.scenarios.scenario import Scenario
 
@@ -21,6 +21,7 @@ SCENARIOS: Mapping[str, Scenario] = {
     **engines.SCENARIOS,
     **publishing.SCENARIOS,
     **watching.SCENARIOS,
+    **probes.SCENARIOS,
 }
 """The scenarios by name, without those that need ``--as-of-today``."""
 

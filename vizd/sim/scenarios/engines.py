@@ -39,6 +39,10 @@ def _fail_compactions(cluster: ScenarioCluster) -> None:
     cluster.random_engine().fail_compactions(for_ms=_FAILING_MS)
 
 
+def _fail_flush(cluster: ScenarioCluster) -> None:
+    cluster.random_engine().fail_flush(for_ms=_FAILING_MS)
+
+
 def _slow_down_disk(cluster: ScenarioCluster) -> None:
     disk = cluster.disks[cluster.busiest_leader()]
     disk.slow_down(cluster.context.scheduler, slowness=_DISK_SLOWNESS, for_ms=_SLOW_DISK_MS)
@@ -80,6 +84,13 @@ SCENARIOS: Mapping[str, Scenario] = {
         first_ms=3_000,
         every_ms=5 * MINUTE_MS,
         findings=("compaction-failing",),
+    ),
+    "failing-flush": repeated_fault(
+        _fail_flush,
+        f"a flush of one engine starts and never completes; the next one succeeds after {time_text(_FAILING_MS)}",
+        first_ms=3_000,
+        every_ms=10 * MINUTE_MS,
+        findings=("flush-unfinished",),
     ),
     "slow-disk": repeated_fault(
         _slow_down_disk,

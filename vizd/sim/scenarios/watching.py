@@ -13,8 +13,10 @@ __all__ = ["SCENARIOS"]
 
 _FIRST_FAULT_MS = 5_000
 _FAULT_MS = 20_000
+_RARELY_MS = 10 * MINUTE_MS
 _REPORT_INTERVAL_MS = 1_000
 _REQUESTS_TEXT = f"all nodes report their requests; {schedule_text(_FIRST_FAULT_MS, MINUTE_MS)}"
+_RARELY_TEXT = f"all nodes report their requests; {schedule_text(_FIRST_FAULT_MS, _RARELY_MS)}"
 _ADDRESS = "192.0.2.1:7447"
 """An address that is reserved for documentation (RFC 5737)."""
 
@@ -22,8 +24,8 @@ _DrawRequests = Callable[[Random, bool], RequestsEvt]
 """Returns the request counts of one node and interval. The second argument is whether the node has the fault."""
 
 
-def _start_requests(cluster: ScenarioCluster, draw_requests: _DrawRequests) -> None:
-    """Let all nodes report their requests each second, and give one of them a fault each minute."""
+def _start_requests(cluster: ScenarioCluster, draw_requests: _DrawRequests, every_ms: int = MINUTE_MS) -> None:
+    """Let all nodes report their requests each second, and give one of them a fault again and again."""
     start_healthy_activity(cluster)
     context = cluster.context
     faulty_nodes: set[int] = set()
@@ -40,7 +42,7 @@ def _start_requests(cluster: ScenarioCluster, draw_requests: _DrawRequests) -> N
         context.scheduler.after(_FAULT_MS, faulty_nodes.clear)
 
     cluster.schedule_repeatedly(first_ms=_REPORT_INTERVAL_MS, every_ms=_REPORT_INTERVAL_MS, act=report)
-    cluster.schedule_repeatedly(first_ms=_FIRST_FAULT_MS, every_ms=MINUTE_MS, act=start_fault)
+    cluster.schedule_repeatedly(first_ms=_FIRST_FAULT_MS, every_ms=every_ms, act=start_fault)
 
 
 def _failing_requests(rng: Random, is_faulty: bool) -> RequestsEvt:
@@ -54,16 +56,19 @@ def _failing_requests(rng: Random, is_faulty: bool) -> RequestsEvt:
     return RequestsEvt(succeeded=count - failed, failed=failed, total_ms=count * mean_ms)
 
 
-def _hanging_writes(rng: Random, is_faulty: bool) -> RequestsEvt:
-    writes = rng.randint(40, 60)
+def _draw_writes(rng: Random, is_faulty: bool, *, failed_percent: int = 0, unanswered_percent: int = 0) -> RequestsEvt:
+    writes = rng.randint(100, 140)
     reads = rng.randint(900, 1_100)
-    unanswered = writes // 2 if is_faulty else 0
-    succeeded = writes - unanswered + reads
+    failed = writes * failed_percent // 100 if is_faulty else 0
+    unanswered = writes * unanswered_percent // 100 if is_faulty else 0
+    succeeded = writes - failed - unanswered
     mean_ms = 2.0
     return RequestsEvt(
-        succeeded=succeeded,
-        total_ms=succeeded * mean_ms,
-        writes_succeeded=writes - unanswered,
+        succeeded=succeeded + reads,
+        failed=failed,
+        total_ms=(succeeded + reads) * mean_ms,
+        writes_succeeded=succeeded,
+        writes_failed=failed,
         writes_unanswered=unanswered,
         reads_succeeded=reads,
     )
@@ -86,10 +91,23 @@ SCENARIOS: Mapping[str, Scenario] = {
         needs_planned_nodes=True,
     ),
     "hanging-writes": Scenario(
-        f"{_REQUESTS_TEXT}, half the writes to one node hang for {time_text(_FAULT_MS)}",
-        partial(_start_requests, draw_requests=_hanging_writes),
-        findings=("writes-failing", "shard-at-risk"),
+        f"{_REQUESTS_TEXT}, half the writes to one node time out with an error for {time_text(_FAULT_MS)}",
+        partial(_start_requests, draw_requests=partial(_draw_writes, failed_percent=50)),
+        findings=("writes-failing", "requests-failing", "shard-at-risk"),
         needs_planned_nodes=True,
+    ),
+    "rare-errors": Scenario(
+        f"{_RARELY_TEXT}, 1 % of the writes to one node fail for {time_text(_FAULT_MS)}",
+        partial(_start_requests, draw_requests=partial(_draw_writes, failed_percent=1), every_ms=_RARELY_MS),
+        findings=("write-errors",),
+        needs_planned_nodes=True,
+    ),
+    "unanswered-writes": Scenario(
+        f"{_REQUESTS_TEXT}, no write to one node has an outcome for {time_text(_FAULT_MS)}",
+        partial(_start_requests, draw_requests=partial(_draw_writes, unanswered_percent=100)),
+        findings=("writes-unanswered",),
+        needs_planned_nodes=True,
+        min_nodes=2,
     ),
     "wrong-address": repeated_fault(
         _refuse_connections,

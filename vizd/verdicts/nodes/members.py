@@ -6,6 +6,7 @@ end, ``settle`` has the nodes judged whose evidence has changed.
 
 from collections import Counter
 from collections.abc import Iterable
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -15,10 +16,11 @@ from vizd.verdicts.labels import Labels
 from vizd.verdicts.nodes.absent_nodes import AbsentNodes
 from vizd.verdicts.nodes.node_evidence import FormerMember, Member
 from vizd.verdicts.nodes.node_verdict import NodeJudge
+from vizd.verdicts.nodes.partitions import Link
 from vizd.verdicts.nodes.reports import Reachability, Reports, find_reachability
 from vizd.verdicts.status import ALIVE, DEAD, LEFT, SUSPECT, TALKING, UP, NodeStatus, Statuses
 
-__all__ = ["GONE", "SEEN", "SILENCE_MS", "UNSEEN", "VOUCHED", "Members"]
+__all__ = ["GONE", "SEEN", "SILENCE_MS", "UNSEEN", "VOUCHED", "Members", "NodeChanges"]
 
 # The liveness of a node: what its shards can rely on.
 SEEN = "seen"
@@ -32,6 +34,19 @@ GONE = "gone"
 
 SILENCE_MS = 5_000
 """A stream is marked as silent after this time without a message. It must equal ``SILENT_AFTER_S`` of the ingest."""
+
+
+class NodeChanges(NamedTuple):
+    """What a window has changed for the shards.
+
+    :ivar nodes: all shards of these nodes may need a new verdict.
+    :ivar reported: Swim events were about these nodes.
+    :ivar links: pairs of nodes whose contact has changed. That concerns only the shards that have both.
+    """
+
+    nodes: set[int]
+    reported: set[int]
+    links: set[Link]
 
 
 class Members:
@@ -59,6 +74,8 @@ class Members:
         self._liveness: dict[int, str] = {}
         self._to_judge: set[int] = set()
         """The nodes whose evidence has changed in this window."""
+        self._reported: set[int] = set()
+        self._changed_links: set[Link] = set()
         self.forget_after_ms = forget_after_ms
         self.reports = Reports()
         self.labels = Labels()
@@ -146,6 +163,10 @@ class Members:
         listed = [node for node in self.unpublished if self.evidence[node].name is not None]
         return {node for node in listed if self.evidence[node].address is None}
 
+    def has_report_between(self, one: int, other: int) -> bool:
+        """Return whether one of two nodes reports that it can't reach the other."""
+        return one in self.reports.about(other) or one in self.reports.by(other)
+
     def at_address(self, address: str) -> int | None:
         """Return the member that was last watched at an address; ``None`` if there is none."""
         for node, member in self.evidence.items():
@@ -163,18 +184,23 @@ class Members:
         """Return when each of these nodes last started talking, without those that are not talking now."""
         return [self.evidence[node].stream_ms for node in nodes if self.is_talking(node)]
 
-    def reachability(self, at_ms: int | None = None) -> Reachability:
-        """Return who can't reach whom at an instant, by default now. Nodes that have left are omitted."""
-        if at_ms is None:
-            return find_reachability(self._statuses.nodes.values(), self.reports)
-        statuses = [status for status in self._statuses.at(at_ms) if isinstance(status, NodeStatus)]
-        return find_reachability(statuses, self.reports.at(at_ms))
+    def reachability(self) -> Reachability:
+        """Return who can't reach whom. Nodes that have left are omitted."""
+        return find_reachability(self._statuses.nodes.values(), self.reports)
 
     # Changes of the evidence that concern more than one ``Member``.
 
     def reconsider_node(self, node: int) -> None:
         """Make the next ``settle`` judge a node. Call it after a change of its ``Member`` that a verdict depends on."""
         self._to_judge.add(node)
+
+    def reconsider_reported(self, node: int) -> None:
+        """Make the next ``settle`` judge a node after a Swim event, but all its shards only if its status changes."""
+        self._reported.add(node)
+
+    def reconsider_link(self, reporter: int, node: int) -> None:
+        """Have the shards judged that have both nodes. Call ``reconsider_reported``, too."""
+        self._changed_links.add((reporter, node))
 
     def set_process(self, node: int, member: Member) -> None:
         """Replace the evidence about a member, because a new process of its node has started to publish."""
@@ -257,19 +283,23 @@ class Members:
 
     # Verdicts.
 
-    def settle(self) -> set[int]:
-        """Update the statuses at the end of a window. Return the nodes whose shards may need a new verdict."""
-        changed = self._to_judge
+    def settle(self) -> NodeChanges:
+        """Update the statuses at the end of a window."""
+        changes = NodeChanges(self._to_judge, self._reported, self._changed_links)
         self._to_judge = set()
-        self.have_changed = bool(changed)
-        if not changed:
-            return changed
-        changed |= self._judge.update_isolated()
-        for node in sorted(changed):
+        self._reported = set()
+        self._changed_links = set()
+        self.have_changed = bool(changes.nodes or changes.reported)
+        if not self.have_changed:
+            return changes
+        for node in sorted(changes.nodes | changes.reported | self._judge.update_isolated()):
+            before = self._statuses.nodes.get(node)
             self._judge.update_status(node)
+            if self._statuses.nodes.get(node) is not before:
+                changes.nodes.add(node)
             self._update_liveness(node)
-        changed_absences = self.absent.judge()
-        return changed | changed_absences
+        changes.nodes.update(self.absent.judge())
+        return changes
 
     def reconsider_all(self) -> None:
         """Make the next ``settle`` judge all nodes."""

@@ -7,10 +7,13 @@ import msgspec
 
 from vizd.eventlog.marks import CLOSED, INTERRUPTED
 from vizd.events.watchers import is_stand_in
+from vizd.verdicts.event import LogTime
 from vizd.verdicts.status import NEVER_OPENED
 
 __all__ = ["FormerMember", "Member"]
 
+_MAX_START_MS = 60_000
+"""A publisher can connect long before the Swim of its process starts: in a recording, 38 s before."""
 _REFUSING_MS = 5_000
 """A watched node whose port has been closed for this time is dead. Swim needs as long to confirm a node, but it can't
 if no other node is left, as in a cluster of one."""
@@ -39,6 +42,7 @@ class Member(msgspec.Struct, array_like=True):
     :ivar lost_ms: when some of its events were last lost.
     :ivar is_waiting: the daemon is overloaded and makes it wait, so its events may be old, and its gauges held back.
     :ivar waited_ms: when it last stopped waiting.
+    :ivar is_behind: it waits, or did so a moment ago. The daemon may not have read the end of its stream yet.
 
     What the other nodes report about it through Swim, which first suspects a node and then confirms it as dead:
 
@@ -56,10 +60,18 @@ class Member(msgspec.Struct, array_like=True):
         nodes reports the other as alive.
     :ivar is_still_reached: it sends no data, but the others seem to reach it: Swim would have suspected it by now.
 
+    What it publishes:
+
+    :ivar reports_swim: this or an earlier process has published Swim events.
+    :ivar awaits_swim: an earlier process has, and this one has not yet. So its Swim has not started.
+    :ivar reports_engines: this or an earlier process has published the regular report of an open engine.
+    :ivar has_listed_shards: since its restart, it would have reported each shard that it has open.
+
     What watchers report about it:
 
     :ivar address: where it was last watched; ``None`` if it never was, or another node has that address now.
-    :ivar has_contact: its process has led a shard, or has learned a commit index from a leader.
+    :ivar has_contact: its process has led a shard, or has learned a commit index from a leader. For a node that
+        publishes: it has stored writes together with another replica.
     """
 
     stream_ms: int
@@ -87,6 +99,11 @@ class Member(msgspec.Struct, array_like=True):
     is_waiting: bool = False
     waited_ms: int = 0
     is_still_reached: bool = False
+    is_behind: bool = False
+    reports_swim: bool = False
+    awaits_swim: bool = False
+    reports_engines: bool = False
+    has_listed_shards: bool = False
 
     @property
     def is_watched(self) -> bool:
@@ -118,11 +135,20 @@ class Member(msgspec.Struct, array_like=True):
         usual_skew_ms = min(self.max_skew_ms or 0, 0)
         return max(0, usual_skew_ms - self.skew_ms)
 
+    def is_starting(self, now_ms: int) -> bool:
+        """Return whether it has restarted, and is too early in its start to answer the other nodes."""
+        return self.awaits_swim and now_ms - self.process_ms < _MAX_START_MS
+
     def complete_since_ms(self, now_ms: int) -> int:
         """Return since when it has neither lost events nor waited for the daemon. While it waits, that is now."""
         if self.is_waiting:
             return now_ms
         return max(self.lost_ms, self.waited_ms)
+
+    def observed_ms(self, time: LogTime, from_ms: int) -> int:
+        """Return for how long since an instant, and up to now, all events of a talking node would have arrived."""
+        observed_from_ms = max(from_ms, self.stream_ms, self.complete_since_ms(time.now_ms), time.listening_ms)
+        return time.now_ms - observed_from_ms
 
     def keeps_refusing(self, now_ms: int) -> bool:
         """Return whether its watched port has been closed for so long that its process has ended."""

@@ -18,6 +18,12 @@ _RECONNECT_MS = 10_000
 """The time for a node to connect again after the daemon has ended its stream: twice the longest delay of publishers."""
 _HEALING_MS = 6_000
 """When a confirmed node is back, the reports of Swim contradict each other for up to this time."""
+_BEHIND_MS = 2_000
+"""When a node stops waiting because its process has ended, the daemon reads the end of its stream within this time."""
+_OPENING_MS = 2_000
+"""An engine reports as soon as it opens. This wait saves a verdict about each shard that clients open at once."""
+_ENGINE_REPORT_MS = 12_000
+"""If that report may be lost, the next one arrives within this time."""
 _CATCHING_UP_MS = 20_000
 """A node that has restarted and has contact counts for majorities after this time, even if Swim still misses it. In a
 recording of watched nodes, its shards took writes again after up to 15 s."""
@@ -41,6 +47,7 @@ class NodeTimeouts:
         for node, member in list(members.evidence.items()):
             self._apply_deadlines(node, member)
             if member.stream == TALKING:
+                self._follow_start(node, member)
                 continue
             if member.stream == INTERRUPTED:
                 self._await_reconnect(node, member)
@@ -56,6 +63,10 @@ class NodeTimeouts:
         if member.healed_ms is not None and now_ms - member.healed_ms >= _HEALING_MS:
             member.healed_ms = None
             self._members.reconsider_node(node)
+        if member.is_behind and not member.is_waiting and now_ms - member.waited_ms >= _BEHIND_MS:
+            member.is_behind = False
+            if self._members.reports.about(node):
+                self._members.reconsider_node(node)
         # The Swim of NoriKV keeps a restarted node as failed, so no report would ever end these doubts.
         is_doubted = member.is_unproven or bool(member.missed_by)
         if is_doubted and member.has_contact and now_ms - member.process_ms >= _CATCHING_UP_MS:
@@ -66,6 +77,19 @@ class NodeTimeouts:
             member.is_dead = True
             member.is_alive = False
             self._members.reconsider_node(node)
+
+    def _follow_start(self, node: int, member: Member) -> None:
+        """Notice when a talking node that has restarted should have started its Swim, and reported its shards."""
+        members = self._members
+        is_swim_overdue = member.awaits_swim and not member.is_starting(self._time.now_ms)
+        if is_swim_overdue and members.is_up(node) and members.reports.about(node):
+            members.reconsider_reported(node)
+        if member.is_restart and member.reports_engines and not member.has_listed_shards:
+            has_all_events = member.is_new and not member.lost_ms
+            wait_ms = _OPENING_MS if has_all_events else _ENGINE_REPORT_MS
+            if member.observed_ms(self._time, member.process_ms) >= wait_ms + member.lag_ms:
+                member.has_listed_shards = True
+                members.reconsider_node(node)
 
     def _await_reconnect(self, node: int, member: Member) -> None:
         """Count a node as silent if it does not connect again after the daemon has ended its stream."""

@@ -5,7 +5,7 @@ A status has a ``verdict``, such as ``up`` or ``unreachable``. It also has a ``s
 ``docs/reference/verdicts.md`` lists and explains the values of both.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace
 
@@ -50,6 +50,10 @@ class NodeJudge:
         self._labels = labels
         self._isolated: set[int] = set()
         """The talking nodes on the smaller side of a partition."""
+        self._reporters: dict[int, set[int]] = {}
+        """For each talking node, the talking nodes that can't reach it; as of the last search."""
+        self._smaller_side: set[int] = set()
+        """The result of that search."""
 
     def restore(self) -> None:
         """Restore the partition from the statuses of a keyframe."""
@@ -70,13 +74,28 @@ class NodeJudge:
 
     def _find_isolated(self) -> set[int]:
         talking = {node for node, member in self._members.items() if member.stream == TALKING and not member.has_left}
-        links = [(reporter, node) for node in talking for reporter in self._reports.about(node) if reporter in talking]
-        isolated = find_isolated(links, len(talking))
+        reporters = {node: talking.intersection(self._cut_off_from(node)) for node in talking}
+        # The search visits thousands of links, and a confirmation of a suspicion changes none of them.
+        if reporters != self._reporters:
+            self._reporters = reporters
+            links = [(reporter, node) for node in talking for reporter in reporters[node]]
+            self._smaller_side = find_isolated(links, len(talking))
         # When a confirmed node is back, the reports contradict each other for some seconds. They isolate nobody new.
         is_healing = any(self._members[node].healed_ms is not None for node in talking)
         if is_healing:
-            return isolated & self._isolated
-        return isolated
+            return self._smaller_side & self._isolated
+        return self._smaller_side
+
+    def _cut_off_from(self, node: int) -> Iterable[int]:
+        """Return the nodes whose reports about a talking node show a broken link."""
+        if self._members[node].is_starting(self._time.now_ms):
+            return ()
+        reporters = self._reports.about(node)
+        if not self._members[node].is_behind or node in self._isolated:
+            return reporters
+        # The node may be dead, while the daemon still reads its old events. So a new partition needs its own report.
+        reported = self._reports.by(node)
+        return [reporter for reporter in reporters if reporter in reported or reporter in self._isolated]
 
     # Statuses.
 
@@ -99,7 +118,8 @@ class NodeJudge:
     def _judge(self, node: int, before: NodeStatus | None) -> NodeStatus:
         """Return the current status of a member. If the member has turned out dead, also set its ``is_dead``."""
         member = self._members[node]
-        reported = self._reported_states(node)
+        # The reports about a talking node count only through ``update_isolated``.
+        reported = set() if member.stream == TALKING else self._reported_states(node)
         # The death is stored, so that the node stays dead even if the nodes that have confirmed it go away.
         if member.stream in (CLOSED, ENDED) and CONFIRMED in reported:
             member.is_dead = True

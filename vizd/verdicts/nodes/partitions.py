@@ -1,6 +1,6 @@
 """Finds the sides of a partition, given the pairs of nodes that can't reach each other."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable
 
 __all__ = ["Link", "Sides", "find_isolated", "find_sides"]
@@ -18,21 +18,23 @@ def find_isolated(links: Collection[Link], node_count: int) -> set[int]:
 
     :param node_count: the number of all nodes, including those without a broken link.
     """
-    unreachable: dict[int, set[int]] = {}
+    unreachable: dict[int, set[int]] = defaultdict(set)
     for reporter, node in links:
-        unreachable.setdefault(reporter, set()).add(node)
-        unreachable.setdefault(node, set()).add(reporter)
-    report_counts = Counter(node for _, node in links)
+        unreachable[reporter].add(node)
+        unreachable[node].add(reporter)
+    report_counts = Counter([node for _, node in links])
 
-    # Take out the node with the most broken links, until no link is broken. In a tie, take the most reported node.
-    isolated = set()
-    while unreachable:
-        worst = max(unreachable, key=lambda node: (len(unreachable[node]), report_counts[node], node))
+    # Take out the node with the most broken links, until no link is broken. In a tie, ``max`` takes the first, which is
+    # the most reported node.
+    most_reported = sorted(unreachable, key=lambda node: (report_counts[node], node), reverse=True)
+    link_counts = {node: len(unreachable[node]) for node in most_reported}
+    isolated: set[int] = set()
+    while any(link_counts.values()):
+        worst = max(link_counts, key=link_counts.__getitem__)
+        del link_counts[worst]
         isolated.add(worst)
-        for other in unreachable.pop(worst):
-            unreachable[other].remove(worst)
-            if not unreachable[other]:
-                del unreachable[other]
+        for other in unreachable[worst] - isolated:
+            link_counts[other] -= 1
 
     is_rest_a_majority = 2 * len(isolated) < node_count
     if not is_rest_a_majority:

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from itertools import chain
 from typing import Any, NamedTuple
 
+from vizd.state.packed_history import Chunk, PackedHistory, pack, unpack
 from vizd.verdicts.nodes.partitions import Sides, find_sides
 from vizd.verdicts.status import LEFT, TALKING, NodeStatus
 
@@ -18,6 +19,8 @@ __all__ = ["CONFIRMED", "EndedReport", "Reachability", "Report", "Reports", "fin
 
 CONFIRMED = "dead"
 """A report is in this state, or in ``SUSPECT``. Both equal the states of a node that such a report can cause."""
+_MAX_UNPACKED_BYTES = 2 << 20
+"""A chunk is smaller even if all valid reports end at once."""
 
 
 class Report(NamedTuple):
@@ -83,18 +86,24 @@ class Reports:
     """The reports that have not been withdrawn, and those that have ended.
 
     :ivar of_window: the reports that have arrived in the current window.
+    :ivar packed: the ended reports, except the last ones.
     :cvar MAX_REPORTS: enough reports for a partition of 200 nodes. With this many valid reports, a new one is stored
-        only if it is the first about its node. With this many ended reports, each new one displaces the oldest.
+        only if it is the first about its node.
+    :cvar CHUNK_REPORTS: so many ended reports are compressed together, in about 2 ms.
+    :cvar MAX_PACKED_BYTES: the limit for ``packed``, about a million reports. A partition of 100 nodes makes 10,000.
     """
 
     MAX_REPORTS = 20_000
+    CHUNK_REPORTS = 4_096
+    MAX_PACKED_BYTES = 8 << 20
 
     def __init__(self) -> None:
         self.of_window: list[Report] = []
         self._by_node: dict[int, dict[int, Report]] = {}
         self._by_reporter: dict[int, dict[int, Report]] = {}
         self._count = 0
-        self._ended: deque[EndedReport] = deque(maxlen=self.MAX_REPORTS)
+        self._ended: deque[EndedReport] = deque()
+        self.packed = PackedHistory()
 
     def __iter__(self) -> Iterator[Report]:
         """Iterate over the valid reports."""
@@ -129,28 +138,42 @@ class Reports:
             self._count -= 1
             _remove_entry(self._by_node, report.node, report.reporter)
             _remove_entry(self._by_reporter, report.reporter, report.node)
+        if len(self._ended) >= self.CHUNK_REPORTS:
+            self._pack_ended()
+
+    def _pack_ended(self) -> None:
+        from_ms = min(ended.report.since_ms for ended in self._ended)
+        to_ms = max(ended.ended_ms for ended in self._ended)
+        # Sorted reports compress better.
+        content = pack(sorted(self._ended))
+        self.packed.append(Chunk(from_ms, to_ms, content), self.MAX_PACKED_BYTES)
+        self._ended.clear()
 
     def at(self, at_ms: int) -> Iterator[Report]:
         """Yield the reports that were valid at an earlier instant."""
         yield from (report for report in self if report.since_ms <= at_ms)
-        yield from (report for report, ended_ms in self._ended if report.since_ms <= at_ms < ended_ms)
+        unpacked = (unpack(chunk.content, list[EndedReport], _MAX_UNPACKED_BYTES) for chunk in self.packed.at(at_ms))
+        for ended in chain(unpacked, [self._ended]):
+            yield from (report for report, ended_ms in ended if report.since_ms <= at_ms < ended_ms)
 
     def trim(self, before_ms: int) -> None:
         """Remove the reports that ended before ``before_ms``, where the log starts. Fast if there are none."""
         while self._ended and self._ended[0].ended_ms < before_ms:
             self._ended.popleft()
+        self.packed.trim(before_ms)
 
     # Keyframes.
 
     def contents(self) -> tuple[list[Report], list[EndedReport]]:
-        """Return the valid and the ended reports for a keyframe."""
+        """Return the valid reports, and the ended ones that are not ``packed``, for a keyframe."""
         return list(self), list(self._ended)
 
-    def restore(self, valid: Iterable[Report], ended: Iterable[EndedReport]) -> None:
+    def restore(self, valid: Iterable[Report], ended: Iterable[EndedReport], packed: PackedHistory) -> None:
         """Restore the content of a keyframe."""
         for report in valid:
             self.add(report)
         self._ended.extend(ended)
+        self.packed = packed
 
 
 def _remove_entry(index: dict[int, dict[int, Report]], node: int, other: int) -> None:

@@ -6,7 +6,7 @@ whether a node is talking to the daemon, whether it has restarted, and how late 
 
 from typing import Literal
 
-from vizd.eventlog.marks import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, PublisherMark
+from vizd.eventlog.marks import CLOSED, FORGOTTEN, SILENT, PublisherMark
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.nodes.members import Members
 from vizd.verdicts.nodes.node_evidence import Member
@@ -73,7 +73,9 @@ class StreamMarks:
                 member.max_skew_ms = mark.skew_ms
         if mark.lost:
             member.lost_ms = self._time.now_ms
-        if member.is_waiting and not mark.is_waiting:
+        if mark.is_waiting:
+            member.is_behind = True
+        elif member.is_waiting:
             member.waited_ms = self._time.now_ms
         member.is_waiting = mark.is_waiting
         return change
@@ -92,11 +94,14 @@ class StreamMarks:
             is_alive=before.is_alive,
             vouched_ms=before.vouched_ms,
             address=before.address,
+            reports_swim=before.reports_swim,
+            reports_engines=before.reports_engines,
             confirmed_ms={reporter: at_ms for reporter, at_ms in before.confirmed_ms.items() if reporter in members},
         )
-        # A node that starts to publish itself takes over from its watcher without a restart.
-        takes_over = before.is_watched and not member.is_watched and before.stream in (TALKING, INTERRUPTED)
+        # A node that starts to publish takes over from its watcher without a restart, unless its port was closed.
+        takes_over = before.is_watched and not member.is_watched and before.stream != CLOSED
         member.is_restart = before.incarnation is not None and not takes_over
+        member.awaits_swim = member.is_restart and member.reports_swim and not member.is_watched
         members.set_process(node, member)
         # If the process has only just started, the Swim reports so far are about an earlier process, or by one.
         if member.is_restart or member.is_new:

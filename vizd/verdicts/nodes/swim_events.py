@@ -40,6 +40,7 @@ class SwimEvents:
         if event.is_from_replaced_process:
             return
         at_ms = event_time_ms(event, members, self._time.now_ms)
+        self._note_reporter(event)
         if node in members.former or self._is_outdated(event, at_ms):
             return
         # If a watched node reports itself as alive, it has only answered its watcher. Its stream shows that already.
@@ -47,7 +48,8 @@ class SwimEvents:
             return
 
         member = members.get_or_add(node)
-        members.reconsider_node(node)
+        members.reconsider_reported(node)
+        before = self._facts_for_all_shards(node, member)
         if event.kind == "Alive":
             self._process_alive(node, member, reporter, at_ms)
         elif event.kind == "Leave":
@@ -64,6 +66,32 @@ class SwimEvents:
                 member.away_ms = None
             elif not member.away_ms:
                 member.away_ms = at_ms
+        if self._facts_for_all_shards(node, member) != before:
+            members.reconsider_node(node)
+
+    def _note_reporter(self, event: Event) -> None:
+        """Process that the Swim of the event's publisher runs."""
+        members = self._members
+        member = members.get(event.node)
+        if member is None or member.is_watched:
+            return
+        member.reports_swim = True
+        if not member.awaits_swim:
+            return
+        member.awaits_swim = False
+        reporters = members.reports.about(event.node)
+        if not reporters:
+            return
+        members.reconsider_node(event.node)
+        # The reports so far show only that it had not started, and NoriKV may never withdraw them.
+        if event.kind == "Alive":
+            member.missed_by |= {reporter for reporter in reporters if reporter in members}
+            members.end_reports(event.node)
+
+    def _facts_for_all_shards(self, node: int, member: Member) -> tuple[object, ...]:
+        """Return what an event can change for all shards of a node, even if the status of the node stays the same."""
+        is_reported = bool(self._members.reports.about(node))
+        return is_reported, member.is_unproven, member.away_ms
 
     def _is_outdated(self, event: Event, at_ms: int) -> bool:
         """Return whether a Suspect, Confirm or Leave is no longer true of its node. An Alive is never outdated.
@@ -80,7 +108,9 @@ class SwimEvents:
         if member is None or member.incarnation is None:
             return at_ms < self._time.now_ms - members.forget_after_ms
         # A watched node may go on to confirm a suspicion that the return of the node has overruled.
-        if event.kind == "Confirm" and member.stream == TALKING and members.is_watched(reporter):
+        # So may any node, if the start of the node has overruled it.
+        may_be_overruled = members.is_watched(reporter) or reporter in member.missed_by
+        if event.kind == "Confirm" and member.stream == TALKING and may_be_overruled:
             return reporter not in members.reports.about(node)
         # The event may be about the process before the restart.
         if member.is_restart and reporter != node:
@@ -96,6 +126,9 @@ class SwimEvents:
         has_room = len(member.confirmed_ms) < _MAX_CONFIRMATIONS or report.reporter in member.confirmed_ms
         if report.state == CONFIRMED and report.reporter in self._members and has_room:
             member.confirmed_ms[report.reporter] = report.since_ms
+        # For the shards of a talking node, a confirmation says no more than the suspicion before it.
+        if member.stream != TALKING or report.reporter not in self._members.reports.about(report.node):
+            self._members.reconsider_link(report.reporter, report.node)
         self._members.reports.add(report)
 
     def _process_alive(self, node: int, member: Member, reporter: int, at_ms: int) -> None:
@@ -113,6 +146,8 @@ class SwimEvents:
             suspicions = [report for report in reports.values() if report.state == SUSPECT]
             ended.update(report for report in suspicions if report.since_ms <= at_ms)
         self._members.reports.end(ended, at_ms)
+        for report in ended:
+            self._members.reconsider_link(report.reporter, node)
 
         member.is_alive = True
         member.vouched_ms = max(at_ms, member.vouched_ms or 0)
@@ -128,6 +163,7 @@ class SwimEvents:
         # What a node says about itself shows no contact.
         if reporter != node:
             member.is_unproven = False
+        self._members.reconsider_link(reporter, node)
         member.missed_by -= {reporter}
         if reporter in self._members:
             self._members[reporter].missed_by -= {node}

@@ -130,6 +130,7 @@ class RaftEvidence(msgspec.Struct, array_like=True):
     :ivar claims: one for each watched node that says that it leads the shard, the oldest first.
     :ivar commit: the leader that has last reported its commit index, and that index.
     :ivar committed_s: the last second in which the commit index of a leader rose.
+    :ivar challenger: the node that has last requested votes in a higher term than ``election``, which still counts.
     """
 
     election: Election | None = None
@@ -139,6 +140,7 @@ class RaftEvidence(msgspec.Struct, array_like=True):
     claims: tuple[Election, ...] = ()
     commit: tuple[int, int] | None = None
     committed_s: int = 0
+    challenger: int | None = None
 
     def add_election(self, new: Election) -> None:
         """Process a LeaderElected or a StepDown."""
@@ -158,10 +160,11 @@ class RaftEvidence(msgspec.Struct, array_like=True):
             self._set_election(new)
 
     def _set_election(self, election: Election) -> None:
-        """Make an election the one that counts. The rival and the candidates belonged to the previous one."""
+        """Make an election the one that counts. What has competed with the previous one is dropped."""
         self.election = election
         self.rival = None
         self.candidates = frozenset()
+        self.challenger = None
 
     def add_claim(self, new: Election) -> None:
         """Process that a watched node says that it leads the shard or, with ``is_step_down``, that it follows."""
@@ -196,6 +199,12 @@ class RaftEvidence(msgspec.Struct, array_like=True):
         self.voted_ms = max(self.voted_ms, at_ms)
         if not is_led and len(self.candidates) < _MAX_CANDIDATES:
             self.candidates |= {candidate}
+
+    def add_challenge(self, candidate: int, term: int) -> None:
+        """Process a VoteReq in a shard that has a leader. In Raft, a higher term makes that leader step down."""
+        election = self.election
+        if election is not None and election.term is not None and term > election.term and candidate != election.node:
+            self.challenger = candidate
 
     def update_election(self, members: Members) -> Election | None:
         """Let a rival or another claim take over if the election no longer counts. Return the one that counts now."""

@@ -33,7 +33,7 @@ class Quorum:
     :ivar gone: the voters whose processes have ended.
     :ivar unseen: the voters that are not talking, and may run.
     :ivar stalled: the voters that are talking, and store no writes.
-    :ivar unopened: the voters that are watched, have restarted, and have not opened the shard again.
+    :ivar unopened: the voters that have restarted, and have not opened the shard again.
     :ivar working: the voters that are talking, store writes, and reach the leader or are the leader.
     :ivar assumed: how many of the unknown replicas must be on nodes that are up, since too few other nodes are left.
     :ivar possible: the most replicas that can work with one leader, if all that can't be seen are alive.
@@ -132,6 +132,15 @@ class Quorums:
             quorum = self._cache[replicas] = _count_quorum(self._members, replicas)
         return quorum
 
+    def has_working_majority(self, shard: Shard) -> bool:
+        """Return whether the ``working`` replicas of a shard are a majority. This is quicker than ``of``."""
+        replicas = self._replicas_of(shard)
+        # Only the whole count shows how many of the unknown replicas are up.
+        if len(replicas.voters) < replicas.size:
+            quorum = self.of(shard)
+            return quorum.is_majority(quorum.working)
+        return 2 * len(_working_voters(self._members, replicas)) > len(replicas.voters)
+
     def _replicas_of(self, shard: Shard) -> _Replicas:
         members = self._members
         group = shard.group
@@ -154,6 +163,8 @@ class Quorums:
         doubtful = tuple(sorted(group.replicas.keys() - voters))
         stalled = tuple(node for node in (*voters, *doubtful) if self._stores_nothing(shard, node))
         unopened = tuple(node for node in voters if self._has_not_reopened(group, node))
+        if unopened and leader is not None and self._have_voted(shard, voters, unopened):
+            unopened = ()
         # The size is still 0 if no replica is known, but every shard has at least one.
         # Keywords would be slower, and this runs for each verdict about a shard.
         return _Replicas(voters, max(size, 1), group.forgotten, leader, stalled, doubtful, unopened)
@@ -196,7 +207,21 @@ class Quorums:
 
     def _stores_nothing(self, shard: Shard, node: int) -> bool:
         """Return whether the engine of a replica stalls, or the fsyncs of the replica or its node have stopped."""
-        return node in shard.stalled or self._disks.has_stopped(node) or shard.group.has_missed_writes(node)
+        if node in shard.stalled or self._disks.has_stopped(node) or shard.group.has_missed_writes(node):
+            return True
+        replica = shard.group.replicas.get(node)
+        return replica is not None and self._disks.is_blocked(node, replica.fsync_s)
+
+    def _have_voted(self, shard: Shard, voters: Collection[int], unopened: Collection[int]) -> bool:
+        """Return whether the last election needed a replica that has not reported the shard. Then it has it open."""
+        members = self._members
+        election = shard.leadership.election
+        # The list of a watcher is certain, and the time of its election is not.
+        if election is None or any(map(members.is_watched, unopened)):
+            return False
+        restarted_ms = max(members[node].process_ms for node in unopened)
+        others = [node for node in voters if members.is_talking(node) and node not in unopened]
+        return 2 * len(others) <= len(voters) and election.at_ms > max(restarted_ms, members.last_away_ms(voters))
 
     def _has_not_reopened(self, group: Group, node: int) -> bool:
         """Return whether a replica is known to have the shard closed since its restart.
@@ -206,8 +231,8 @@ class Quorums:
         members = self._members
         if node not in group.replicas or members.has_open(node, group.replicas[node].seen_s):
             return False
-        # Only a watcher lists all shards that are open.
-        return members.is_watched(node) and members.is_talking(node)
+        member = members[node]
+        return members.is_talking(node) and (member.is_watched or member.has_listed_shards)
 
 
 class _UnknownReplicas(NamedTuple):
@@ -237,7 +262,6 @@ def _count_quorum(members: Members, replicas: _Replicas) -> Quorum:
     follower_counts = _count_followers(members, seen, unseen, unknown_count=unknown.possibly_alive)
     may_lead = tuple(node for node in unseen if follower_counts[node] > replicas.size // 2)
 
-    storing = [node for node in seen if node not in replicas.stalled and node not in replicas.unopened]
     # Any member may have a replica that is not known.
     away_ms = members.last_away_ms() if unknown.total else members.last_away_ms(replicas.voters)
     return Quorum(
@@ -247,7 +271,7 @@ def _count_quorum(members: Members, replicas: _Replicas) -> Quorum:
         unseen=tuple(unseen),
         stalled=tuple(node for node in seen if node in replicas.stalled),
         unopened=replicas.unopened,
-        working=frozenset(node for node in storing if _reaches_leader(members, node, replicas.leader)),
+        working=frozenset(_working_voters(members, replicas)),
         assumed=unknown.surely_up,
         possible=max(follower_counts.values(), default=unknown.possibly_alive),
         probable=_count_probable(members, replicas),
@@ -255,6 +279,12 @@ def _count_quorum(members: Members, replicas: _Replicas) -> Quorum:
         may_lead=may_lead,
         may_have_unseen_leader=bool(may_lead) or unknown.may_be_unseen,
     )
+
+
+def _working_voters(members: Members, replicas: _Replicas) -> list[int]:
+    not_storing = (*replicas.stalled, *replicas.unopened)
+    storing = [node for node in replicas.voters if members.liveness(node) == SEEN and node not in not_storing]
+    return [node for node in storing if _reaches_leader(members, node, replicas.leader)]
 
 
 def _count_followers(members: Members, seen: list[int], unseen: list[int], unknown_count: int) -> dict[int, int]:
@@ -309,7 +339,7 @@ def _count_probable(members: Members, replicas: _Replicas) -> int:
     connected_count = 0
     for leader in possible_leaders:
         # Unlike in ``_reaches_leader``, doubts from restarts do not count: the Swim of NoriKV may never end them.
-        connected = [node for node in healthy if not _has_report(members, node, leader)]
+        connected = [node for node in healthy if not members.has_report_between(node, leader)]
         connected_count = max(connected_count, len(connected))
 
     # While it is not clear which replica was replaced, it may be one of the healthy ones.
@@ -333,15 +363,10 @@ def _reaches_leader(members: Members, node: int, leader: int | None) -> bool:
     # One of the two may have restarted on the other side of a partition.
     if members[node].is_unproven or leader in members[node].missed_by or node in members[leader].missed_by:
         return False
-    return not _has_report(members, node, leader)
+    return not members.has_report_between(node, leader)
 
 
 def _has_confirmed(members: Members, reporter: int, node: int) -> bool:
     """Return whether ``reporter`` has confirmed ``node`` as dead, and has not withdrawn that."""
     report = members.reports.about(node).get(reporter)
     return report is not None and report.state == CONFIRMED
-
-
-def _has_report(members: Members, one: int, other: int) -> bool:
-    """Return whether one of two nodes reports that it can't reach the other."""
-    return one in members.reports.about(other) or one in members.reports.by(other)

@@ -8,7 +8,7 @@ shard.
 from collections.abc import Sequence
 from itertools import filterfalse
 
-from vizd.events.catalogue import OWNER_SHARD
+from vizd.events.catalogue import KINDS, OWNER_SHARD
 from vizd.events.facet import Facet
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.event_time import event_time_ms
@@ -21,6 +21,9 @@ from vizd.verdicts.status import Statuses
 from vizd.verdicts.storage.replica_fsyncs import FSYNC, ReplicaFsyncs
 
 __all__ = ["ShardEvents"]
+
+_ENGINE_REPORT = next(kind for kind in KINDS if str(kind) == "Lsm.WritePressureUpdate")
+"""Each open engine of NoriKV sends this every 10 s."""
 
 
 class ShardEvents:
@@ -59,6 +62,9 @@ class ShardEvents:
             shard = self._store.note_occurrence(number)
             if shard is not None and is_storage and node not in self._members.former:
                 self._process_storage(number, shard, node, is_fsync=is_fsync)
+        for node in {facet.nodes[0] for facet in new_facets if facet.kind is _ENGINE_REPORT}:
+            if node in self._members:
+                self._members[node].reports_engines = True
         if self._store.index.recovering:
             self._fsyncs.count_recovery_fsyncs(facets)
 
@@ -106,7 +112,10 @@ class ShardEvents:
             return
         candidate = event.data["from"] if event.kind == "VoteReq" else event.node
         at_ms = event_time_ms(event, self._members, self._time.now_ms)
-        shard.leadership.add_vote(candidate, at_ms, is_led=self._leader_judge.is_led(shard))
+        is_led = self._leader_judge.is_led(shard)
+        shard.leadership.add_vote(candidate, at_ms, is_led=is_led)
+        if is_led and event.kind == "VoteReq":
+            shard.leadership.add_challenge(candidate, event.data["term"])
 
     def _process_election(self, number: int, shard: Shard, event: Event) -> None:
         election = read_election(event, self._members, self._time.now_ms, known=shard.leadership.election)

@@ -7,7 +7,6 @@ show this. ``replica_fsyncs`` counts them in the ``Recovery`` of the shard.
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.shards.quorum import Quorum
 from vizd.verdicts.shards.shard_evidence import Recovery, Shard
-from vizd.verdicts.storage.disks import Disks
 
 __all__ = ["MAX_RECOVERY_MS", "RecoveryJudge"]
 
@@ -15,11 +14,9 @@ _COUNTING_MS = 2_000
 """The fsyncs of a recovering shard are counted in periods of this length. A shorter period could be misled by a leader
 that was frozen: after it continues, it still claims its shards for up to this time."""
 _UNUSED_MS = 6_000
-"""If no replica of a recovering shard has an fsync after this time, the shard may just have no clients."""
+"""If no replica of a recovering shard has an fsync after this time, none has anything to catch up on."""
 MAX_RECOVERY_MS = 60_000
 """A shard is ``recovering`` for at most this time. After it, unequal fsyncs are taken to be usual for its replicas."""
-_IDLE_BEFORE_OUTAGE_MS = 60_000
-"""A shard that had no fsync for this time before its outage had no clients."""
 _CATCHING_UP_FACTOR = 2
 """A follower is still catching up if it has more than this many times the fsyncs of its leader."""
 _EXTRA_FSYNCS = 3
@@ -29,9 +26,8 @@ _EXTRA_FSYNCS = 3
 class RecoveryJudge:
     """Decides when the recovery of a shard is over."""
 
-    def __init__(self, time: LogTime, disks: Disks) -> None:
+    def __init__(self, time: LogTime) -> None:
         self._time = time
-        self._disks = disks
 
     def continue_recovery(
         self, shard: Shard, quorum: Quorum, leader: int, recovery: Recovery | None
@@ -49,32 +45,21 @@ class RecoveryJudge:
         if recovery is None:
             recovery = Recovery(since_ms=now_ms, counting_ms=now_ms)
         if now_ms - recovery.counting_ms >= _COUNTING_MS:
-            if self._has_recovered(shard, recovery, quorum, leader):
+            if self._has_recovered(recovery, quorum, leader):
                 return None
             # Count from zero, so that the fsyncs of a follower that has caught up by now do not count against it.
             recovery = Recovery(since_ms=recovery.since_ms, counting_ms=now_ms)
         shard.judge_again(recovery.counting_ms + _COUNTING_MS)
         return recovery
 
-    def _has_recovered(self, shard: Shard, recovery: Recovery, quorum: Quorum, leader: int) -> bool:
+    def _has_recovered(self, recovery: Recovery, quorum: Quorum, leader: int) -> bool:
         """Return whether a recovery is over: a majority has caught up, the shard is unused, or the time is up."""
         waited_ms = self._time.now_ms - recovery.since_ms
         if waited_ms >= MAX_RECOVERY_MS:
             return True
         if not recovery.fsyncs:
-            return waited_ms >= _UNUSED_MS and self._is_unused(shard, recovery, quorum)
+            return waited_ms >= _UNUSED_MS
         leader_fsyncs = recovery.fsyncs.get(leader, 0)
         max_fsyncs = _CATCHING_UP_FACTOR * leader_fsyncs + _EXTRA_FSYNCS
         caught_up = [node for node, fsyncs in recovery.fsyncs.items() if fsyncs <= max_fsyncs]
         return leader_fsyncs > 0 and quorum.is_majority(caught_up)
-
-    def _is_unused(self, shard: Shard, recovery: Recovery, quorum: Quorum) -> bool:
-        """Return whether a shard only lacks clients: it had none before, or its disks store other writes."""
-        idle_before_outage_ms = (shard.trouble_ms or 0) - shard.group.last_fsync_s * 1_000
-        if idle_before_outage_ms > _IDLE_BEFORE_OUTAGE_MS:
-            return True
-        # The first period does not count: after a freeze, a node first reports fsyncs from before the freeze.
-        from_ms = recovery.since_ms + _COUNTING_MS
-        disks = self._disks.evidence
-        storing = [node for node in quorum.voters if node in disks and disks[node].fsync_ms >= from_ms]
-        return quorum.is_majority(storing)

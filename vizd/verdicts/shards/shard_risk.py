@@ -22,6 +22,8 @@ _OUTAGE_MS = 10_000
 because the wait for that evidence would turn each quick restart into an alarm."""
 _RECENT_CAUSE_MS = 10_000
 """A failure dates a trouble only if it started within this time. An older one has not stopped the shard."""
+_LATE_MS = 5_000
+"""Events that arrive this late are older than an election takes."""
 _ENGINE_REPORT_MS = 10_000
 """Each open engine reports at least this often. A shard that a new process has not reported by then is not in use."""
 
@@ -49,16 +51,31 @@ class RiskJudge:
         # That leader must have found a majority.
         if not quorum.is_possible:
             return False
+        # A leader whose disk is full does not get better by losing its connection to the daemon.
+        election = shard.leadership.election
+        if reason == "leader-unseen" and election is not None and self._has_errors(election.node):
+            return True
         if reason in ("leader-unseen", "majority-unseen"):
             return self._lacks_probable_majority(shard, quorum) or self._continues_outage(shard, quorum, leader)
         # An election is no risk by itself, and does not end one.
         if reason == "electing":
-            return shard.trouble_ms is not None
+            return shard.trouble_ms is not None and not self._has_late_leader(shard, quorum)
         # Just after an outage, the new processes may not have reported the shard yet. A shard that stays closed for
         # longer only lacks clients.
         if reason in UNOPENED_REASONS:
             return self.has_outage(shard) and self._is_soon_after_return(shard, quorum, _ENGINE_REPORT_MS)
         return False
+
+    def _has_errors(self, node: int) -> bool:
+        """Return whether the probe of a node, or the writes of its clients, have last ended with errors."""
+        failures = self._client_writes.failing.get(node)
+        return self._disks.has_errors(node) or (failures is not None and failures.has_own_errors)
+
+    def _has_late_leader(self, shard: Shard, quorum: Quorum) -> bool:
+        """Return whether a replica stores writes now, while the election may be among the late events of another."""
+        members = self._members
+        late = {node for node in quorum.voters if members.is_talking(node) and members[node].lag_ms >= _LATE_MS}
+        return bool(late) and bool(writing_replicas(shard, self._time) - late)
 
     def _lacks_probable_majority(self, shard: Shard, quorum: Quorum) -> bool:
         """Return whether the replicas that have probably failed leave a shard without a majority.
@@ -135,15 +152,15 @@ class RiskJudge:
         if not (status.at_risk or status.is_stopped):
             shard.trouble_ms = None
         elif shard.trouble_ms is None:
-            shard.trouble_ms = self._trouble_start_ms(quorum)
+            shard.trouble_ms = self._trouble_start_ms(shard, quorum)
             shard.noticed_ms = self._time.now_ms
 
-    def _trouble_start_ms(self, quorum: Quorum) -> int:
+    def _trouble_start_ms(self, shard: Shard, quorum: Quorum) -> int:
         """Return when a trouble that is noticed now has started: at the latest of its recent causes, or else now."""
         now_ms = self._time.now_ms
         failing = self._client_writes.failing
         causes_ms = [quorum.away_ms]
-        causes_ms += [self._disks.evidence[node].fsync_ms for node in quorum.stalled if self._disks.has_stopped(node)]
+        causes_ms += [self._disks.stopped_ms(node) for node in quorum.stalled if node not in shard.stalled]
         causes_ms += [failing[node].since_ms for node in quorum.voters if node in failing]
         recent_ms = [cause_ms for cause_ms in causes_ms if now_ms - cause_ms < _RECENT_CAUSE_MS]
         return max(recent_ms, default=now_ms)

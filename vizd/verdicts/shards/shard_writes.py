@@ -74,7 +74,7 @@ class WritesJudge:
         self._client_writes = client_writes
         self._disks = disks
         self._election_ms = election_ms
-        self._recovery_judge = RecoveryJudge(time, disks)
+        self._recovery_judge = RecoveryJudge(time)
         self._details: dict[tuple[str, tuple[int, ...]], str] = {}
         """The sentences made so far, by their template and their nodes."""
 
@@ -105,7 +105,9 @@ class WritesJudge:
         failing = self._failing_nodes(shard, leader)
         if failing and _do_failures_outrank(writes, quorum):
             return self._verdict("failing", "many writes to {node} fail, and it is not known for which shards", failing)
-        if writes.reason == "majority" and has_outage:
+        # While only writes failed, the shard had its majority, so no replica has to catch up.
+        was_failing = before is not None and before.writes_reason == "failing"
+        if writes.reason == "majority" and has_outage and not was_failing:
             shard.recovery = self._recovery_judge.continue_recovery(shard, quorum, leader, recovery)
             if shard.recovery is not None:
                 return self._verdict("recovering", "it has a leader again, but its replicas may still be catching up")
@@ -157,6 +159,8 @@ class WritesJudge:
             return self._verdict("leader-unseen", "its leader, {node}, sends no data", (leader,))
         if leader in quorum.stalled:
             return self._verdict("stalled", "its leader, {node}, stores no writes", (leader,))
+        if shard.leadership.challenger is not None and self._ignores_challenger(shard, quorum, leader):
+            return self._verdict("stalled", "its leader, {node}, does not react to a new election", (leader,))
         if quorum.is_majority(quorum.working):
             return self._with_majority(shard, quorum, leader)
         if self._is_seen_committing(shard, quorum, leader):
@@ -174,13 +178,37 @@ class WritesJudge:
             return self._verdict("majority-unseen", template, quorum.unseen)
         return self._verdict("majority-unseen", "its leader, {node}, may not reach a majority", (leader,))
 
+    def _ignores_challenger(self, shard: Shard, quorum: Quorum, leader: int) -> bool:
+        """Return whether a replica has begun a higher term, and nothing has followed although it reaches the leader.
+
+        A leader that works would have stepped down. So its Raft is blocked, usually in an fsync that hangs.
+        """
+        leadership = shard.leadership
+        challenger = leadership.challenger
+        replicas = shard.group.replicas
+        members = self._members
+        if challenger not in replicas or leader not in replicas or len(replicas) > quorum.size:
+            return False
+        is_leader_active = replicas[leader].fsync_s >= leadership.voted_ms // 1_000
+        # Only Swim can show that the request could arrive.
+        has_contact = members[leader].reports_swim and members.is_up(challenger)
+        if is_leader_active or not has_contact or members.has_report_between(challenger, leader):
+            leadership.challenger = None
+            return False
+        due_ms = self._report_due_ms(quorum, from_ms=leadership.voted_ms, wait_ms=self._election_ms)
+        if self._time.now_ms < due_ms:
+            shard.judge_again(due_ms)
+            return False
+        return True
+
     def _with_majority(self, shard: Shard, quorum: Quorum, leader: int) -> Writes:
         """Judge a shard whose leader and majority talk to the daemon. They can still store nothing."""
+        with_errors = set(filter(self._disks.has_errors, quorum.working)) if self._disks.probes.evidence else set()
+        if with_errors and _are_needed(with_errors, quorum, leader):
+            return self._verdict("failing", "{node} can't write to [its disk|their disks]", tuple(sorted(with_errors)))
         quiet = {node for node, replica in shard.group.replicas.items() if self._disks.is_quiet(node, replica.fsync_s)}
-        if not quiet:
-            return _MAJORITY
-        if leader in quiet or not quorum.is_majority(quorum.working - quiet):
-            return self._verdict("quiet", "its writes have ended: its clients may have stopped, or its disks hang")
+        if quiet and _are_needed(quiet, quorum, leader):
+            return self._verdict("quiet", "it has a leader and a majority, and has stored no write for some time")
         return _MAJORITY
 
     def _is_seen_committing(self, shard: Shard, quorum: Quorum, leader: int) -> bool:
@@ -258,12 +286,21 @@ class WritesJudge:
         elif state == "unknown":
             # The last leader has not been seen to fail, as after a restart.
             wait_ms = max(wait_ms, _RESTART_ELECTION_MS)
+        return self._report_due_ms(quorum, from_ms=leaderless.end_ms or 0, wait_ms=wait_ms)
+
+    def _report_due_ms(self, quorum: Quorum, from_ms: int, wait_ms: int) -> int:
+        """Return when the replicas would have reported a Raft event that happens within ``wait_ms`` of an instant."""
         seen = [self._members[node] for node in quorum.voters if self._members.liveness(node) == SEEN]
         lost_ms = max((member.lost_ms for member in seen), default=0)
         lag_ms = max((member.lag_ms for member in seen), default=0)
         # An election may have been lost with other events, or have happened while the daemon did not run.
-        from_ms = max(leaderless.end_ms or 0, lost_ms, self._time.listening_ms)
+        from_ms = max(from_ms, lost_ms, self._time.listening_ms)
         return from_ms + wait_ms + min(lag_ms, _MAX_ELECTION_LAG_MS)
+
+
+def _are_needed(nodes: set[int], quorum: Quorum, leader: int) -> bool:
+    """Return whether a shard can't take writes without some of its replicas."""
+    return leader in nodes or not quorum.is_majority(quorum.working - nodes)
 
 
 def _do_failures_outrank(writes: Writes, quorum: Quorum) -> bool:

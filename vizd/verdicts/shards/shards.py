@@ -1,15 +1,16 @@
 """The shards of the cluster: decides which of them need a new verdict, and answers questions about them.
 
 A cluster has thousands of shards. So a shard is judged again only if its verdict has expired, or if the evidence about
-the shard or about one of its nodes has changed. In this module, a ``number`` is the number of a shard.
+the shard, about one of its nodes, or about the contact between two of them has changed. In this module, a ``number`` is
+the number of a shard.
 """
 
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 
 from vizd.eventlog.window import Position
 from vizd.state.timeline.fold import Timeline
 from vizd.verdicts.event import LogTime
-from vizd.verdicts.nodes.members import GONE, Members
+from vizd.verdicts.nodes.members import GONE, Members, NodeChanges
 from vizd.verdicts.shards.departures import Departures, last_reports_s
 from vizd.verdicts.shards.quorum import Quorums
 from vizd.verdicts.shards.replicas import Group
@@ -29,6 +30,8 @@ _SWEEP_S = 60
 """The interval of the search for ``Departures``. It visits all shards, and finds only what is minutes old."""
 _REFRESH_S = 10
 """An engine reports at least this often. The open shards of a watched node count as reported at this interval."""
+_UNDECIDED = ("electing", "leader-unseen", "majority-unseen", "quiet")
+"""The values of ``writes_reason`` that a shard has in the first seconds of an outage."""
 _CAUSED_BY_ANY_MEMBER = ("no-majority", "majority-unseen", "leader-unseen")
 """The values of ``writes_reason`` that a node can cause even if it is not known as a replica."""
 
@@ -63,10 +66,10 @@ class Shards:
         self.evidence = self._store.evidence
         self.disks = Disks(time, members)
         self.quorums = Quorums(members, self.disks, replication_factor)
-        self._fsyncs = ReplicaFsyncs(time, statuses, members, self.disks, self._store)
+        self._fsyncs = ReplicaFsyncs(time, statuses, members, self.disks, self._store, timeline)
         self.events = ShardEvents(time, statuses, members, self._store, self._fsyncs)
         self._departures = Departures(time, statuses, members)
-        self._pause_judge = PauseJudge(time, statuses, members, self.disks, timeline)
+        self._pause_judge = PauseJudge(time, members, self.disks, timeline)
         self._judge = ShardJudge(
             time=time,
             statuses=statuses,
@@ -87,6 +90,11 @@ class Shards:
         """Whether further shards are ignored."""
         return self._store.is_full
 
+    @property
+    def has_unproven_disks(self) -> bool:
+        """Whether the steady fsyncs of a node have ended, and no probe shows that its disk still works."""
+        return any(disk.pause and self.has_replicas(node) for node, disk in self.disks.evidence.items())
+
     def of_node(self, node: int) -> set[int]:
         """Return the shards of which a node is a replica or the last leader. The result must not be changed."""
         return self._store.index.of_node(node)
@@ -105,6 +113,22 @@ class Shards:
             affected |= self.of_node(node)
         return affected
 
+    def explain_failures(self, node: int) -> bool:
+        """Return whether writes to a node are expected to fail, because a shard lacks a leader or a majority."""
+        return self._statuses.has_trouble(self.of_node(node), counts_failing=False)
+
+    def count_threatened(self, within_ms: int) -> int:
+        """Return how many shards take no writes, are at risk, or have come into doubt in the last ``within_ms``."""
+        now_ms = self._time.now_ms
+        due_ms = self._store.index.due_ms
+        count = 0
+        for number, status in self._statuses.shards.items():
+            is_new_doubt = status.writes_reason in _UNDECIDED and now_ms - status.changed_ms <= within_ms
+            # A finding about one of its engines changes its verdict only in the next window.
+            awaits_verdict = number in due_ms and due_ms[number] <= now_ms
+            count += status.is_stopped or status.at_risk or is_new_doubt or awaits_verdict
+        return count
+
     def led_by(self, node: int) -> list[int]:
         """Return the shards that a node leads, in order."""
         return sorted(number for number in self.of_node(node) if self._statuses.shards[number].leader == node)
@@ -115,11 +139,11 @@ class Shards:
 
     # Evidence from findings.
 
-    def clear_stalled(self) -> None:
-        """Forget which engines store no writes."""
+    def check_stalled(self, is_stalled: Callable[[int, int], bool]) -> None:
+        """Ask again for each stalled engine, by its node and its shard, whether it stores no writes."""
         for number in list(self.evidence):
             for node in self.evidence[number].stalled:
-                self.set_stalled(node, number, is_stalled=False)
+                self.set_stalled(node, number, is_stalled=is_stalled(node, number))
 
     def set_stalled(self, node: int, number: int, *, is_stalled: bool) -> None:
         """Record whether the engine of a shard on a node stores no writes. The next window judges the shard."""
@@ -136,10 +160,27 @@ class Shards:
 
     # Evidence about nodes.
 
+    def _process_changes(self, changes: NodeChanges) -> None:
+        """Find the shards that need a new verdict because of their nodes."""
+        if changes.nodes or changes.links:
+            self._judge.clear_caches()
+        if changes.nodes:
+            self._process_nodes(changes.nodes)
+        affected: set[int] = set()
+        for node in changes.nodes:
+            affected |= self.of_node(node)
+        # A verdict that rests on recent writes can be outdated before it is due.
+        for node in changes.reported:
+            affected |= self._store.index.due_ms.keys() & self.of_node(node)
+        for reporter, node in changes.links:
+            affected |= self.of_node(reporter) & self.of_node(node)
+        for number in affected - self._store.to_judge:
+            if not self._keeps_writes(number, changes.nodes):
+                self._store.to_judge.add(number)
+
     def _process_nodes(self, nodes: set[int]) -> None:
         """Process that the evidence about some nodes has changed."""
         members = self._members
-        self._judge.clear_caches()
         # A node may have restarted within this second, so that the same facet now shows an open shard.
         self.events.forget_facets()
         # Whether a shard is at risk also depends on nodes that have none of its replicas.
@@ -154,13 +195,6 @@ class Shards:
                 self._fsyncs.excuse_missed_writes(node)
             if node not in members:
                 self._forget_node(node)
-
-        affected: set[int] = set()
-        for node in nodes:
-            affected |= self.of_node(node)
-        for number in affected - self._store.to_judge:
-            if not self._keeps_writes(number, nodes):
-                self._store.to_judge.add(number)
 
     def _forget_node(self, node: int) -> None:
         """Remove the replicas of a node that is no member any more, and the shards that have no other node."""
@@ -180,8 +214,9 @@ class Shards:
             return False
         if number in self._store.index.oversized or number in self._store.index.due_ms:
             return False
-        quorum = self.quorums.of(self.evidence[number])
-        return quorum.is_majority(quorum.working)
+        if self.disks.probes.evidence and any(map(self.disks.has_errors, status.replicas)):
+            return False
+        return self.quorums.has_working_majority(self.evidence[number])
 
     # Replicas that have moved, and shards that were deleted. No event reports either.
 
@@ -218,19 +253,18 @@ class Shards:
 
     # Verdicts.
 
-    def settle(self, nodes: set[int]) -> None:
-        """Update the statuses at the end of a window, after those of the nodes.
-
-        :param nodes: the nodes whose evidence has changed in this window.
-        """
+    def settle(self, changes: NodeChanges) -> None:
+        """Update the statuses at the end of a window, after those of the nodes."""
         store = self._store
-        if nodes:
-            self._process_nodes(nodes)
+        for node in self.disks.probes.settle():
+            self.reconsider_node(node)
+        if changes.nodes or changes.reported:
+            self._process_changes(changes)
         if self._time.is_new_second:
             self._process_second()
         if self._time.now_ms >= store.index.next_due_ms:
             store.to_judge.update(store.index.take_due(self._time.now_ms))
-        if not (store.to_judge or nodes or self._time.is_new_second):
+        if not (store.to_judge or changes.nodes or self._time.is_new_second):
             return
 
         # The verdicts depend on the usual size, so it has to include the new evidence first.
@@ -250,12 +284,30 @@ class Shards:
     def _process_second(self) -> None:
         # In an oversized group, time alone can show which replica was replaced.
         self._store.to_judge |= self._store.index.oversized
-        for node in self._pause_judge.judge_pauses(self._fsyncs.peers):
+        self._fsyncs.judge_expected_writes()
+        for node in self._pause_judge.judge_pauses(self._outages_ms):
             self.reconsider_node(node)
         if self._is_new_interval(_REFRESH_S):
             self.events.refresh_watched()
         if self._is_new_interval(_SWEEP_S):
             self._remove_departed()
+
+    def _outages_ms(self) -> set[int]:
+        """Return when shards have stopped, or have probably lost their majority through failures of nodes.
+
+        A node that only sends no data is no such failure, and neither is one that its shards can do without.
+        """
+        statuses = self._statuses
+        members = self._members
+        if not (statuses.stopped_count or statuses.shards_at_risk):
+            return set()
+        reported = {node for node in members.evidence if members.reports.about(node)}
+        outages_ms = set()
+        for number, status in statuses.shards.items():
+            lacks_majority = status.at_risk and 2 * len(reported.intersection(status.replicas)) >= len(status.replicas)
+            if status.is_stopped or lacks_majority:
+                outages_ms.add(self.evidence[number].trouble_ms or status.changed_ms)
+        return outages_ms
 
     def _is_new_interval(self, interval_s: int) -> bool:
         """Return whether the time has crossed a multiple of ``interval_s`` since the previous window."""

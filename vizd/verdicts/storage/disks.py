@@ -1,7 +1,7 @@
 """Whether each node stores writes, judged from its fsyncs.
 
 An fsync is reported when it ends. A disk that hangs therefore reports nothing, and so does a node whose clients have
-stopped. Two comparisons tell these cases apart (``docs/reference/verdicts.md``, "Disks"):
+stopped. Without ``disk_probes``, two comparisons tell these cases apart:
 
 - With the leaders: a follower has to store what its leaders store. Otherwise it has *missed* writes.
 - With its own past: if a steady *run* of fsyncs ends, the node has a *pause*, and ``disk_pauses`` looks for a reason.
@@ -13,22 +13,28 @@ import msgspec
 
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.nodes.members import Members
+from vizd.verdicts.storage.disk_probes import FAILING, FULL, HANGING, DiskProbes
 
-__all__ = ["BLOCKED", "IDLE", "QUIET", "Disks", "NodeFsyncs"]
+__all__ = ["BLOCKED", "IDLE", "QUIET", "SAME_WRITE_MS", "Disks", "ExpectedWrite", "NodeFsyncs"]
 
 # The states of a node whose steady fsyncs have ended.
 QUIET = "quiet"
 """The reason is not known."""
 BLOCKED = "blocked"
-"""A node or a shard failed at about the same time, so the clients are probably not the reason."""
+"""Another disk stopped, or a shard lost its majority, at the same time. The clients are probably not the reason."""
 IDLE = "idle"
 """The node has been quiet for so long that its clients are taken to have stopped."""
 
 _NODE_MISSED_SECONDS = 6
 """The fsyncs of a node have stopped if it has none in this many seconds in which its leaders have some. A node that
 sends nothing at all is marked as silent sooner, so its disk is not blamed."""
+SAME_WRITE_MS = 3_000
+"""A follower may have reported a write this long before its leader began to sync it. This includes a second by which
+``NodeFsyncs.fsync_ms`` can be too old."""
 _MAX_INTERVAL_MS = 4_000
 """Fsyncs that follow each other within this time are one run."""
+_IN_USE_MS = 20_000
+"""A replica without an fsync in this time before the last one of its node had no clients any more."""
 _MAX_FSYNC_LAG_MS = 30_000
 """A node whose messages lag has that much longer to report an fsync, up to this limit: a clock that was set back looks
 like a lag, too."""
@@ -37,16 +43,28 @@ _CURRENT_AFTER_MS = 2_000
 within a second."""
 
 
+class ExpectedWrite(msgspec.Struct, array_like=True, frozen=True):
+    """A write that a leader has stored, and that an idle follower has not stored yet.
+
+    :ivar at_ms: when the leader's fsync arrived.
+    :ivar is_missed: the follower's fsync is overdue.
+    """
+
+    leader: int
+    at_ms: int
+    is_missed: bool = False
+
+
 class NodeFsyncs(msgspec.Struct, array_like=True):
     """The fsyncs of one node.
 
     :ivar fsync_ms: when the node last had an fsync.
     :ivar counted_s: the last second in which it had an fsync, or missed one.
-    :ivar missed: in how many seconds since its last fsync the leader of one of its shards had one. It is set to the
-        limit at once if the node has stopped together with all its peers, while other nodes continue.
+    :ivar missed: in how many seconds since its last fsync the leader of one of its shards had one.
     :ivar run_ms: when its last run of fsyncs started; ``None`` if the node has gone away or restarted since.
     :ivar rate: the fsyncs per second in that run; ``None`` until the run has ended.
     :ivar pause: ``QUIET``, ``BLOCKED`` or ``IDLE``; empty while its fsyncs are as usual.
+    :ivar expected: the first write since its last fsync that it surely has to store; ``None`` if there is none.
     """
 
     fsync_ms: int
@@ -55,34 +73,65 @@ class NodeFsyncs(msgspec.Struct, array_like=True):
     run_ms: int | None = None
     rate: float | None = None
     pause: str = ""
+    expected: ExpectedWrite | None = None
 
 
 class Disks:
     """The fsyncs of the nodes, and what they say about their disks.
 
     :ivar evidence: the fsyncs of each node that has reported some, by the number of the node.
+    :ivar probes: what the nodes report about their disks themselves.
     """
 
     def __init__(self, time: LogTime, members: Members) -> None:
         self.evidence: dict[int, NodeFsyncs] = {}
+        self.probes = DiskProbes(time, members)
         self._time = time
         self._members = members
 
     def has_stopped(self, node: int) -> bool:
-        """Return whether the fsyncs of a node have stopped, and something shows that its clients are not the reason."""
-        return self.has_missed_writes(node) or (node in self.evidence and self.evidence[node].pause == BLOCKED)
+        """Return whether direct evidence shows that a node stores nothing."""
+        return self.has_missed_writes(node) or self.probes.state(node) == HANGING
 
-    def has_missed_writes(self, node: int) -> bool:
-        """Return whether the writes of other nodes show that a node should have stored some, too."""
-        return node in self.evidence and self.evidence[node].missed >= _NODE_MISSED_SECONDS
+    def stopped_ms(self, node: int) -> int:
+        """Return when the disk of a node was last seen to work; 0 if it never was."""
+        if self.probes.state(node) == HANGING:
+            return self.probes.evidence[node].since_ms
+        return self.evidence[node].fsync_ms if node in self.evidence else 0
 
-    def is_quiet(self, node: int, fsync_s: int) -> bool:
-        """Return whether a node is ``QUIET``, and one of its replicas had writes until then.
+    def has_errors(self, node: int) -> bool:
+        """Return whether the probe of a node can't write. Writes to files that have their space may still succeed."""
+        return self.probes.state(node) in (FULL, FAILING)
+
+    def is_blocked(self, node: int, fsync_s: int) -> bool:
+        """Return whether a node is ``BLOCKED``, and one of its replicas had writes until then.
 
         :param fsync_s: the second of the last fsync of that replica.
         """
         disk = self.evidence.get(node)
-        if disk is None or disk.pause != QUIET:
+        return disk is not None and disk.pause == BLOCKED and disk.fsync_ms - fsync_s * 1_000 <= _IN_USE_MS
+
+    def has_missed_writes(self, node: int) -> bool:
+        """Return whether the writes of other nodes show that a node should have stored some, too."""
+        disk = self.evidence.get(node)
+        if disk is None:
+            return False
+        return disk.missed >= _NODE_MISSED_SECONDS or (disk.expected is not None and disk.expected.is_missed)
+
+    def missed_since_ms(self, node: int) -> int:
+        """Return since when a node without fsyncs is known to store nothing. An idle one may have worked for long."""
+        disk = self.evidence[node]
+        if disk.expected is not None and disk.missed < _NODE_MISSED_SECONDS and disk.pause != BLOCKED:
+            return disk.expected.at_ms
+        return disk.fsync_ms
+
+    def is_quiet(self, node: int, fsync_s: int) -> bool:
+        """Return whether a node is ``QUIET`` or ``BLOCKED``, and one of its replicas had writes until then.
+
+        :param fsync_s: the second of the last fsync of that replica.
+        """
+        disk = self.evidence.get(node)
+        if disk is None or disk.pause not in (QUIET, BLOCKED):
             return False
         # A replica that had no writes in the last run of its node was idle anyway.
         run_s = (disk.run_ms or 0) // 1_000
@@ -126,10 +175,10 @@ class Disks:
     # Evidence.
 
     def count_fsync(self, node: int) -> bool:
-        """Record an fsync, which ends all doubts about a disk. Return whether the node had stopped or was ``QUIET``."""
+        """Record an fsync, which ends all doubts about a disk. Return whether the node was doubted."""
         now_ms = self._time.now_ms
         before = self.evidence.get(node)
-        was_doubted = before is not None and (self.has_stopped(node) or before.pause == QUIET)
+        was_doubted = before is not None and (self.has_missed_writes(node) or before.pause in (QUIET, BLOCKED))
         run_ms = now_ms
         if before is not None and before.run_ms is not None and now_ms - before.fsync_ms <= _MAX_INTERVAL_MS:
             run_ms = before.run_ms
@@ -152,9 +201,13 @@ class Disks:
                     stopped.append(node)
         return stopped
 
-    def mark_stopped(self, node: int) -> None:
-        """Count the fsyncs of a node as stopped, just as if it had missed the writes of its leaders."""
-        self.evidence[node].missed = _NODE_MISSED_SECONDS
+    def expect_write(self, nodes: Iterable[int], leader: int) -> None:
+        """Remember the write that a leader has just stored, for those of its followers that were idle before it."""
+        now_ms = self._time.now_ms
+        for node in nodes:
+            disk = self.evidence[node]
+            if disk.expected is None and now_ms - disk.fsync_ms > SAME_WRITE_MS:
+                disk.expected = ExpectedWrite(leader, now_ms)
 
     def process_node(self, node: int) -> None:
         """Drop what no longer says anything about the disk of a node, after the evidence about the node has changed."""
@@ -166,6 +219,7 @@ class Disks:
         # A node that is away or partitioned may not get the writes of its leaders, so its disk is not to blame.
         if not self._members.is_up(node):
             disk.missed = 0
+            disk.expected = None
         # Its run has ended with its stream or its process, which says nothing about its disk.
         has_restarted = member.process_ms > disk.fsync_ms
         if member.is_away or has_restarted:

@@ -9,6 +9,7 @@ import msgspec
 from msgspec.structs import replace
 
 __all__ = [
+    "ERROR_MEMORY_MS",
     "FAILED",
     "MAX_REPORTS",
     "NOT_LEADER",
@@ -33,6 +34,12 @@ _MIN_REPORTS = 3
 """A series counts as lasting only with this many reports of failures, however far apart they are."""
 _MIN_DURATION_MS = 5_000
 """A series counts as lasting only after this time. An ordinary election can cause a shorter one."""
+_MIN_UNANSWERED_MS = 10_000
+"""The same if its writes only have no outcome, because the next success would show that this is harmless."""
+ERROR_MEMORY_MS = 300_000
+"""Errors that follow each other within this time can be one problem. At night, writes are minutes apart."""
+_ENOUGH_WRITES = 20
+"""Fewer writes say little about the share of errors. A series with errors keeps older reports until it has so many."""
 RECOVERED_MS = 7_000
 """A series ends after only successes for this time. A client with a timeout of 5 s would have failed again by then."""
 _MIN_RECOVERED_MS = 3_000
@@ -65,8 +72,10 @@ class Failures(msgspec.Struct, array_like=True, frozen=True):
     :ivar last_ms: the time of the last report with failures.
     :ivar count: the number of reports with failures.
     :ivar succeeding_ms: since when writes have only succeeded; ``None`` if none has since the last failure.
-    :ivar reports: the reports of the last ``_KEPT_MS``, also those without failures. Their ``not_leader`` counts only
+    :ivar reports: the recent reports, also those without failures. Their ``not_leader`` counts only
         the writes that no other node can have served.
+    :ivar is_explained: at the last failure, a shard of the node lacked a leader or a majority.
+    :ivar blocked_ms: when a write last had no outcome while none succeeded in the cluster.
     """
 
     since_ms: int
@@ -74,6 +83,18 @@ class Failures(msgspec.Struct, array_like=True, frozen=True):
     count: int = 0
     succeeding_ms: int | None = None
     reports: tuple[WriteReport, ...] = ()
+    is_explained: bool = False
+    blocked_ms: int = 0
+
+    @property
+    def has_own_errors(self) -> bool:
+        """Whether writes have ended with errors that no outage explains. Only successes disprove these."""
+        return not self.is_explained and any(report.failed for report in self.reports)
+
+    @property
+    def is_only_unanswered(self) -> bool:
+        """Whether all its failures are writes without an outcome."""
+        return not any(report.failed or report.not_leader for report in self.reports)
 
     @property
     def duration_ms(self) -> int:
@@ -107,19 +128,24 @@ class Failures(msgspec.Struct, array_like=True, frozen=True):
             NOT_LEADER: sum(report.not_leader for report in self.reports),
         }
 
-    @property
-    def recovery_ms(self) -> int:
-        """For how long writes must succeed to end the series: twice its longest pause, within fixed limits."""
+    def has_recovered(self, now_ms: int) -> bool:
+        """Return whether writes have only succeeded for twice the longest pause between failures, within limits."""
+        if self.succeeding_ms is None:
+            return False
+        successes = sum(report.succeeded for report in self.reports if report.at_ms > self.last_ms)
+        may_be_chance = self.has_own_errors and successes < _ENOUGH_WRITES
+        needed_ms = ERROR_MEMORY_MS if may_be_chance else RECOVERED_MS
         times_ms = [report.at_ms for report in self.reports if report.unsuccessful]
-        if not self.is_lasting or len(times_ms) < _MIN_REPORTS:
-            return RECOVERED_MS
-        longest_ms = max(later_ms - earlier_ms for earlier_ms, later_ms in pairwise(times_ms))
-        return min(max(_MIN_RECOVERED_MS, 2 * longest_ms), RECOVERED_MS)
+        if self.is_lasting and len(times_ms) >= _MIN_REPORTS:
+            longest_ms = max(later_ms - earlier_ms for earlier_ms, later_ms in pairwise(times_ms))
+            needed_ms = min(max(_MIN_RECOVERED_MS, 2 * longest_ms), needed_ms)
+        return now_ms - self.succeeding_ms >= needed_ms
 
     @property
     def is_lasting(self) -> bool:
         """Whether the series is too long for an election, and has more than a few stray failures."""
-        return self.count >= _MIN_REPORTS and self.duration_ms >= _MIN_DURATION_MS
+        needed_ms = _MIN_UNANSWERED_MS if self.is_only_unanswered else _MIN_DURATION_MS
+        return self.count >= _MIN_REPORTS and self.duration_ms >= needed_ms
 
 
 def continue_series(failures: Failures | None, report: WriteReport) -> Failures | None:
@@ -137,8 +163,14 @@ def continue_series(failures: Failures | None, report: WriteReport) -> Failures 
 
 def _with_report(failures: Failures, report: WriteReport) -> Failures:
     """Return a series with one more report, and without those that are too old."""
-    kept = [earlier for earlier in failures.reports[-MAX_REPORTS:] if report.at_ms - earlier.at_ms < _KEPT_MS]
-    reports = (*kept, report)
+    needed_writes = _ENOUGH_WRITES if failures.has_own_errors else 0
+    kept: list[WriteReport] = []
+    for earlier in reversed(failures.reports[-MAX_REPORTS:]):
+        if report.at_ms - earlier.at_ms >= _KEPT_MS and needed_writes <= 0:
+            break
+        kept.append(earlier)
+        needed_writes -= earlier.succeeded + earlier.unsuccessful
+    reports = (*reversed(kept), report)
     if report.unsuccessful:
         return replace(failures, reports=reports, last_ms=report.at_ms, count=failures.count + 1, succeeding_ms=None)
     if failures.succeeding_ms is None:
@@ -152,7 +184,7 @@ def _has_ended(failures: Failures, *, was_lasting: bool) -> bool:
     :param was_lasting: ``Failures.is_lasting`` before that report.
     """
     report = failures.reports[-1]
-    if failures.succeeding_ms is not None and report.at_ms - failures.succeeding_ms >= failures.recovery_ms:
+    if failures.has_recovered(report.at_ms):
         return True
     if report.unsuccessful and not was_lasting:
         # Stray failures must not prolong a series that a short burst has started.

@@ -1,0 +1,118 @@
+"""Tests of ``vizd.insight.rules.disk``, and of what a probe means for the verdicts. Node 1 leads all shards."""
+
+from typing import Any
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.folds.notified_cluster import NotifiedCluster
+
+GIB = 1 << 30
+ALL_UP = "All 3 nodes are up, all 12 shards take writes."
+
+
+class ProbeTests(SynchronousTestCase):
+    def setUp(self) -> None:
+        self.cluster = NotifiedCluster(leaders=[1])
+
+    def probe(self, seconds: int, kind: str = "DiskProbe", node: int = 1, **fields: Any) -> None:
+        """Let one node report this result in each second, and the others a disk that works."""
+        cluster = self.cluster
+        talking = set(cluster.talking())
+        usual = {"ms": 1, "free_bytes": 50 * GIB, "total_bytes": 100 * GIB}
+        fields = (usual if kind == "DiskProbe" else {"ms": 1}) | fields
+        for _ in range(seconds):
+            others = [cluster.event("Lsm.DiskProbe", each, node=each, **usual) for each in talking - {node}]
+            cluster.send(cluster.event(f"Lsm.{kind}", node, node=node, **fields), *others)
+            cluster.wait(0.95)
+
+    def test_shards_take_writes_after_a_burst_while_the_probes_succeed(self) -> None:
+        self.cluster.write(20, 1, 2, 3)
+        self.probe(30)
+        self.assertEqual((self.cluster.said(), self.cluster.reasons()), (ALL_UP, {"majority": 12}))
+        self.cluster.wait(20)
+        self.assertEqual(self.cluster.reasons(), {"quiet": 12})
+
+    def test_a_good_probe_does_not_excuse_a_follower_that_stores_nothing(self) -> None:
+        self.cluster.write(5, 1, 2, 3)
+        for _ in range(10):
+            self.cluster.write(1, 1, 2)
+            self.probe(1)
+        self.assertEqual(
+            self.cluster.said(),
+            "[warning] Fsyncs have stopped on node 3. Its disk works, but it does not follow its leaders.",
+        )
+
+    def test_a_probe_of_eight_seconds_wakes_nobody(self) -> None:
+        self.probe(5)
+        for second in range(1, 9):
+            self.probe(1, "DiskProbePending", ms=second * 1_000)
+        self.assertEqual(self.cluster.reasons(), {"stalled": 12})
+        self.probe(20)
+        self.assertEqual((self.cluster.said(), self.cluster.titles()), (ALL_UP, []))
+
+    def test_a_full_disk_pages_once_without_traffic_and_ends_only_with_a_good_probe(self) -> None:
+        cluster = self.cluster
+        self.probe(6, "DiskProbeFailed", full=True)
+        self.assertEqual(cluster.titles(), ["CRITICAL: The disk of node 1 is full."])
+        self.assertEqual(cluster.reasons(), {"failing": 12})
+        cluster.fall_silent(1)
+        cluster.wait(60)
+        self.assertEqual(cluster.kinds(), ["failure"])
+        cluster.reconnect(1)
+        self.probe(35)
+        self.assertEqual(cluster.kinds(), ["failure", "success"])
+
+    def test_the_full_disk_of_a_follower_stops_no_shard_until_it_is_needed(self) -> None:
+        self.probe(6, "DiskProbeFailed", node=2, full=True)
+        self.assertEqual((self.cluster.reasons(), self.cluster.kinds()), ({"majority": 12}, ["failure"]))
+        self.cluster.kill(3)
+        self.assertEqual(self.cluster.reasons(), {"failing": 12})
+
+    def test_an_error_is_critical_only_if_the_probe_has_worked(self) -> None:
+        self.probe(15, "DiskProbeFailed", full=False, error="{no} directory")
+        self.assertEqual(self.cluster.said(), "[warning] The disk probe of node 1 does not work.")
+        self.probe(1)
+        self.probe(8, "DiskProbeFailed", full=False)
+        self.assertEqual(self.cluster.titles(), ["CRITICAL: Node 1 can't write to its disk."])
+
+    def test_a_restart_repairs_no_disk(self) -> None:
+        self.probe(1)
+        self.probe(8, "DiskProbeFailed", node=2, full=False)
+        self.cluster.revive(2)
+        self.probe(60, "DiskProbeFailed", node=2, full=False)
+        self.assertEqual(self.cluster.kinds(), ["failure"])
+
+    def test_a_hanging_probe_that_is_stopped_gives_no_all_clear(self) -> None:
+        self.probe(15, "DiskProbePending", ms=6_000)
+        self.cluster.wait(60)
+        self.assertEqual(self.cluster.kinds(), ["failure", "info"])
+
+    def test_a_full_disk_beside_a_dead_node_is_one_further_message_that_names_both(self) -> None:
+        self.cluster.kill(3)
+        self.probe(60)
+        self.probe(40, "DiskProbeFailed", node=2, full=True)
+        self.assertEqual(self.cluster.titles()[1:], ["CRITICAL: Node 3 died; the disk of node 2 is full."])
+
+    def test_a_full_disk_is_sent_during_a_restart_loop(self) -> None:
+        for _ in range(4):
+            self.cluster.kill(3)
+            self.cluster.revive(3)
+            self.probe(20)
+        self.probe(6, "DiskProbeFailed", node=3, full=True)
+        self.assertEqual(self.cluster.titles()[-1], "CRITICAL: The disk of node 3 is full.")
+
+    def test_little_space_is_a_warning_and_an_unknown_size_is_none(self) -> None:
+        self.probe(5, free_bytes=0, total_bytes=0)
+        self.assertEqual(self.cluster.said(), ALL_UP)
+        self.probe(1, free_bytes=3 * GIB)
+        self.assertEqual(
+            self.cluster.said(), "[warning] The disk of node 1 may soon be full. Less than 4 GiB are free."
+        )
+
+    def test_space_that_keeps_falling_is_a_warning_and_one_step_is_none(self) -> None:
+        self.probe(70, free_bytes=90 * GIB)
+        self.probe(70)
+        self.assertEqual(self.cluster.rules(), set())
+        for free_gib in range(49, 41, -1):
+            self.probe(10, free_bytes=free_gib * GIB)
+        self.assertEqual(self.cluster.rules(), {"disk-nearly-full"})

@@ -1,0 +1,114 @@
+"""Scenarios in which nodes report on their own storage: with a probe of the disk, and with the counters of engines."""
+
+from collections.abc import Mapping
+from functools import partial
+
+from vizd.sim.scenarios.healthy import start_healthy_activity
+from vizd.sim.scenarios.repeated import repeated_fault
+from vizd.sim.scenarios.scenario import MINUTE_MS, Scenario, ScenarioCluster, schedule_text, time_text
+from vizd.wire.vizd_pb2 import LsmEvt, VizEvent
+
+__all__ = ["SCENARIOS"]
+
+_FIRST_FAULT_MS = 5_000
+_EVERY_MS = 2 * MINUTE_MS
+_FAULT_S = 20
+_FAULT_TEXT = time_text(_FAULT_S * 1_000)
+_PROBES_TEXT = f"all nodes probe their disks; {schedule_text(_FIRST_FAULT_MS, _EVERY_MS)}"
+_GIB = 1 << 30
+
+
+def _success(free_gib: int = 60) -> LsmEvt:
+    return LsmEvt(disk_probe=LsmEvt.DiskProbe(ms=2, free_bytes=free_gib * _GIB, total_bytes=100 * _GIB))
+
+
+def _failures(error: str, *, is_full: bool = False) -> list[LsmEvt]:
+    return [LsmEvt(disk_probe_failed=LsmEvt.DiskProbeFailed(error=error, full=is_full))] * _FAULT_S
+
+
+def _report(cluster: ScenarioCluster, node: int, content: LsmEvt, shard: int | None = None) -> None:
+    event = VizEvent(owner_shard=shard, lsm=content)
+    event.lsm.node = node
+    cluster.context.report(node, event)
+
+
+def _start_probes(cluster: ScenarioCluster, first_results: list[LsmEvt] | None = None) -> dict[int, list[LsmEvt]]:
+    """Let all nodes report a probe each second. Return the next results of each node; when it has none, it succeeds.
+
+    :param first_results: those of the first node.
+    """
+    start_healthy_activity(cluster)
+    results = {cluster.nodes[0]: list(first_results or ())}
+
+    def report(_: ScenarioCluster) -> None:
+        for node in cluster.nodes:
+            planned = results.get(node)
+            _report(cluster, node, planned.pop(0) if planned else _success())
+
+    cluster.schedule_repeatedly(first_ms=1_000, every_ms=1_000, act=report)
+    return results
+
+
+def _disk_fault(text: str, fault: list[LsmEvt], findings: tuple[str, ...], *, hangs: bool = False) -> Scenario:
+    """Return a scenario in which the probe of the busiest node has the results ``fault`` again and again."""
+
+    def start(cluster: ScenarioCluster) -> None:
+        results = _start_probes(cluster)
+
+        def start_fault(_: ScenarioCluster) -> None:
+            node = cluster.busiest_leader()
+            results[node] = list(fault)
+            if hangs:
+                cluster.membership.hang_disk(node, for_ms=len(fault) * 1_000)
+
+        cluster.schedule_repeatedly(first_ms=_FIRST_FAULT_MS, every_ms=_EVERY_MS, act=start_fault)
+
+    return Scenario(
+        f"{_PROBES_TEXT}, {text}", start, findings=findings, needs_planned_nodes=True, min_nodes=3 if hangs else 1
+    )
+
+
+def _start_with_wrong_directory(cluster: ScenarioCluster) -> None:
+    _start_probes(cluster, _failures("No such file or directory"))
+
+
+def _hang_write(cluster: ScenarioCluster) -> None:
+    engine = cluster.random_engine()
+    report = partial(_report, cluster, engine.node, shard=engine.shard)
+    report(LsmEvt(writes_overdue=LsmEvt.WritesOverdue(count=1)))
+    ended = LsmEvt(operations=LsmEvt.Operations(writes_ended=1))
+    cluster.context.scheduler.after(_FAULT_S * 1_000 - 5_000, lambda: report(ended))
+
+
+SCENARIOS: Mapping[str, Scenario] = {
+    "hung-probe": _disk_fault(
+        f"the disk of one node hangs for {_FAULT_TEXT}",
+        [LsmEvt(disk_probe_pending=LsmEvt.DiskProbePending(ms=1_000 * second)) for second in range(1, _FAULT_S + 1)],
+        ("disk-hanging",),
+        hangs=True,
+    ),
+    "full-disk": _disk_fault(
+        f"the disk of one node fills up, and stays full for {_FAULT_TEXT}",
+        [*map(_success, range(10, 0, -1)), *_failures("No space left on device", is_full=True)],
+        ("disk-nearly-full", "disk-full", "shard-at-risk"),
+    ),
+    "read-only-disk": _disk_fault(
+        f"the file system of one node is read-only for {_FAULT_TEXT}",
+        _failures("Read-only file system"),
+        ("disk-failing", "shard-at-risk"),
+    ),
+    "wrong-directory": Scenario(
+        f"all nodes probe their disks; on one, the directory of the probe is missing for the first {_FAULT_TEXT}",
+        _start_with_wrong_directory,
+        findings=("probe-failing",),
+        needs_planned_nodes=True,
+    ),
+    "overdue-write": repeated_fault(
+        _hang_write,
+        f"the counters of one engine show a write that takes {_FAULT_TEXT}",
+        first_ms=_FIRST_FAULT_MS,
+        every_ms=10 * MINUTE_MS,
+        findings=("writes-overdue",),
+        needs_planned_nodes=True,
+    ),
+}
