@@ -14,7 +14,8 @@ class NameTests(ScriptedTests):
 
     def revive(self, *nodes: int) -> None:
         self.cluster.start(*nodes)
-        self.cluster.report("Alive", nodes, [1])
+        self.cluster.open_shards(*nodes)
+        self.cluster.report("Alive", nodes, [1, *nodes])
 
     def test_a_slow_disk_after_an_outage_is_an_incident_of_its_own(self) -> None:
         cluster = self.cluster

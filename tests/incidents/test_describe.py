@@ -108,7 +108,9 @@ class DescribeTests(ScriptedTests):
 
     def test_slow_fsyncs_are_not_blamed_on_the_disk_and_end_in_the_past_tense(self) -> None:
         self.cluster.write(12, 1, 2, 3, ms=300)
-        self.assertEqual(self.cluster.said(), "[warning] fsync is slow on nodes 1, 2 and 3. fsync p99 is 300 ms.")
+        self.assertEqual(
+            self.cluster.said(), "[warning] fsync is slow on nodes 1, 2 and 3. fsync p99 was 300 ms in one second."
+        )
         self.cluster.write(8, 1, 2, 3)
         self.assertEqual(self.cluster.said(), "[warning] fsync was slow on nodes 1, 2 and 3.")
 

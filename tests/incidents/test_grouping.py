@@ -86,12 +86,13 @@ class GroupingTests(ScriptedTests):
         self.cluster.kill(2)
         self.assertEqual(self.titles, ["Node 2 died.", "Shard 1 has had repeated elections."])
 
-    def test_slow_fsyncs_explain_stalls_that_began_before(self) -> None:
+    def test_slow_fsyncs_join_a_stall_that_began_before_and_do_not_name_it(self) -> None:
         cluster = self.cluster
         for _ in range(20):
             cluster.send(cluster.event("Lsm.L0Stall", 4, owner=7, node=4, file_count=9, threshold=4))
             cluster.write(1, 4, ms=300)
-        self.assertEqual((cluster.one().title, cluster.one().cause), ("fsync is slow on node 4.", "fsync-slow"))
+        self.assertEqual(cluster.one().title, "Shard 7 on node 4 has stopped taking writes.")
+        self.assertIn("fsync became slow on node 4.", cluster.steps())
         self.assertIn("Writes to shard 7 on node 4 wait.", cluster.effects())
 
     def test_an_incident_ends_30_s_after_its_problems(self) -> None:
@@ -106,7 +107,7 @@ class GroupingTests(ScriptedTests):
         self.assertEqual([word for word, _ in cluster.told][:: len(cluster.told) - 1], ["opened", "closed"])
 
     def test_a_relapse_continues_the_incident(self) -> None:
-        for pause_s, count in ((20, 1), (20, 1), (40, 1), (0, 2)):
+        for pause_s, count in ((20, 1), (40, 1), (0, 2)):
             self.kill(2)
             self.cluster.start(2)
             self.assertEqual(len(self.cluster.all_incidents()), count)

@@ -3,9 +3,9 @@
 import json
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
+from vizd.incidents import condense
 from vizd.incidents.history.store import IncidentStore
 from vizd.incidents.incident import Incident
-from vizd.incidents.tracking import record
 from vizd.insight.thresholds import Thresholds
 
 MAX_BYTES = 64 * 1024
@@ -21,7 +21,9 @@ class LimitTests(ScriptedTests):
     def test_999_nodes_that_die_at_once(self) -> None:
         cluster = ScriptedCluster(1_000, 0)
         cluster.kill(*range(2, 1_001))
-        self.assertEqual((cluster.one().title, cluster.one().omitted), ("999 nodes died.", {"findings": 100}))
+        self.assertEqual(
+            (cluster.one().title, cluster.one().omitted), ("Nodes 2, 3, 4 and 996 more died.", {"findings": 100})
+        )
         self.assertEqual(cluster.incidents.summary().nodes, {"total": 1_000, "up": 1})
         self.assertSmall(cluster.one())
 
@@ -61,7 +63,7 @@ class LimitTests(ScriptedTests):
                 self.assertIn(f"{count} shards", text)
 
     def test_problems_that_are_dropped_from_an_open_incident_are_counted(self) -> None:
-        self.patch(record, "_MAX_ENDED", 2)
+        self.patch(condense, "_MAX_ENDED", 2)
         self.cluster.kill(2)
         self.cluster.wait(5)
         findings = len(self.cluster.one().findings)
@@ -70,7 +72,7 @@ class LimitTests(ScriptedTests):
         incident = self.cluster.one()
         self.assertEqual(incident.title, "Node 2 died.")
         self.assertLess(len(incident.findings), findings)
-        self.assertEqual(incident.omitted, {"steps": findings - len(incident.findings)})
+        self.assertEqual(incident.omitted, {"findings": findings - len(incident.findings)})
 
     def test_a_node_that_is_flapping_for_hours(self) -> None:
         cluster = self.cluster
@@ -84,7 +86,7 @@ class LimitTests(ScriptedTests):
         )
         self.assertGreater(incident.omitted["findings"], 40)
         self.assertGreater(incident.omitted["steps"], 400)
-        self.assertEqual(incident.steps[0].text, "Node 2 began to flap.")
+        self.assertEqual(cluster.steps()[:2], ["Node 2 lost contact with other nodes.", "Node 2 began to flap."])
         self.assertSmall(incident)
 
     def test_a_long_election_storm_says_that_it_counts_only_the_last_elections(self) -> None:
@@ -99,9 +101,42 @@ class LimitTests(ScriptedTests):
         for _ in range(12):
             cluster.send(*(cluster.event("Wal.Fsync", node, node=node, ms=200 + node) for node in cluster.nodes))
             cluster.wait(0.95)
-        self.assertEqual((cluster.one().title, cluster.one().rest), ("fsync is slow on 120 nodes.", ""))
+        self.assertEqual(
+            (cluster.one().title, cluster.one().rest), ("fsync is slow on nodes 1, 2, 3 and 117 more.", "")
+        )
         self.assertEqual([word for word, _ in cluster.told].count("opened"), 1)
         self.assertSmall(cluster.one())
+
+    def test_both_sides_of_a_past_partition_of_100_nodes_are_whole(self) -> None:
+        cluster = ScriptedCluster(100, 0)
+        sides = (tuple(range(1, 51)), tuple(range(51, 101)))
+        cluster.partition(*sides, kinds=["Suspect"])
+        cluster.wait(3)
+        cluster.report("Alive", cluster.nodes, [1])
+        cluster.wait(40)
+        self.assertEqual((cluster.one().open, cluster.one().sides), (False, sides))
+
+    def test_all_sides_of_a_partition_count_as_effects(self) -> None:
+        cluster = ScriptedCluster(30, 0)
+        cluster.report("Suspect", cluster.nodes, cluster.nodes)
+        self.assertEqual((len(cluster.effects()), cluster.one().omitted), (10, {"effects": 20}))
+
+    def test_all_slow_leaders_count_as_effects(self) -> None:
+        cluster = ScriptedCluster(12, 12, has_storage=False)
+        for _ in range(12):
+            cluster.send(*(cluster.event("Wal.Fsync", node, node=node, ms=300) for node in cluster.nodes))
+            cluster.wait(0.95)
+        self.assertEqual((len(cluster.effects()), cluster.one().omitted), (10, {"effects": 2}))
+
+    def test_a_report_says_that_versions_of_a_node_are_missing(self) -> None:
+        cluster = self.cluster
+        cluster.kill(2)
+        truncations = []
+        for version in "abcde":
+            cluster.send(marks=[cluster.mark(1, version=version)])
+            incident = cluster.incidents.get(cluster.one().id)
+            truncations.append(incident and incident.observation and incident.observation.is_truncated)
+        self.assertEqual(truncations, [False, False, False, False, True])
 
     def test_one_rule_opens_at_most_ten_incidents(self) -> None:
         cluster = ScriptedCluster(15, 0)
@@ -120,7 +155,7 @@ class LimitTests(ScriptedTests):
         incidents = cluster.incidents
         self.assertEqual(len(cluster.all_incidents()), 3)
         newest = cluster.all_incidents()[0]
-        incidents.trim((newest.to_ms or 0) - 1)
+        incidents.trim(newest.observation.at_ms - 1)
         self.assertEqual(cluster.all_incidents(), [newest])
-        incidents.trim((newest.to_ms or 0) + 1)
+        incidents.trim(newest.observation.at_ms + 1)
         self.assertEqual((cluster.all_incidents(), incidents.get(newest.id)), ([], None))

@@ -7,10 +7,12 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import window_event
 from tests.support.folds.logged_cluster import LoggedCluster
+from tests.support.folds.scripted_cluster import ScriptedCluster
 from tests.support.folds.windows import mark
 from tests.support.sim.recordings import played
 from tests.support.web.served_log import serve_file, serve_log
 from vizd.eventlog.marks import INTERRUPTED
+from vizd.incidents.incident import Impact
 from vizd.incidents.text.report import report
 
 HOSTILE = (
@@ -48,6 +50,21 @@ class ReportTests(SynchronousTestCase):
             "| 2025-12-06 05:47:06.0 | 2025-12-06 05:47:41.0 | Node 1 had closed its stream. |",
         ):
             self.assertIn(line, text.splitlines())
+
+    def test_all_of_many_nodes_are_named(self) -> None:
+        cluster = ScriptedCluster(19, 1)
+        cluster.kill(*range(11, 20))
+        first_eight = ", ".join(f"node {node}" for node in range(11, 19))
+        self.assertIn(f"- Nodes involved: {first_eight} and node 19.", report(cluster.one()))
+
+    def test_long_times_have_hours_and_days(self) -> None:
+        cluster = ScriptedCluster()
+        for _ in range(15):
+            cluster.send(marks=[cluster.mark(2, skew_ms=4_748_510_000)])
+            cluster.wait(1)
+        text = report(replace(cluster.one(), impact=Impact(shards=1, no_writes_ms=93_740_600)))
+        self.assertIn("54 d 23 h ahead", text)
+        self.assertIn("1 shard took no writes for 1 d 2 h.", text)
 
     def long_outage(self, history_ms: int) -> LoggedCluster:
         """Node 2 is dead for five minutes and returns with a new version. Meanwhile the daemon misses events."""

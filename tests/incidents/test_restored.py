@@ -12,10 +12,9 @@ from tests.support.search import examples, given
 from tests.support.sim.incidents import run
 from vizd.eventlog.window import Window
 from vizd.folds import Folds, Settings
-from vizd.incidents import keyframe
+from vizd.incidents import condense, keyframe
 from vizd.incidents.history import versions
 from vizd.incidents.history.store import IncidentStore
-from vizd.incidents.tracking import record
 from vizd.incidents.tracking.grouping import Groups
 from vizd.insight.cases import Cases
 from vizd.insight.finding import FindingStore
@@ -37,6 +36,7 @@ def answers(folds: Folds) -> dict[str, Any]:
         "earlier": [incidents.at(at_ms) for at_ms in instants],
         "summaries": [incidents.summary(at_ms) for at_ms in (None, *instants)],
         "reachability": [incidents.reachability(at_ms) for at_ms in (None, *instants)],
+        "complete": incidents.complete_from_ms,
         "copies": folds.cluster.statuses.replicas_by_shard(),
     }
 
@@ -138,8 +138,11 @@ class AnyLogTests(SynchronousTestCase):
             (IncidentStore, "MAX_ENDED", 2),
             (Groups, "MAX_OF_RULE", 2),
             (Reports, "MAX_REPORTS", 3),
-            (record, "_MAX_ENDED", 2),
-            (versions, "_MAX_BYTES", 500),
+            (condense, "_MAX_ENDED", 2),
+            (condense, "_MIN_SETTLED", 1),
+            (Reports, "CHUNK_REPORTS", 2),
+            (versions, "_CHUNK_BYTES", 500),
+            (versions, "_MAX_PACKED_BYTES", 2_000),
         ):
             self.patch(owner, name, bound)
         self.check(spiced(WindowWriter().windows(log), spices), 60_000, seed)

@@ -133,13 +133,27 @@ class EarlierInstantTests(ScriptedTests):
         )
         self.assertEqual(self.cluster.incidents.at(dead_ms + 200_000)[0].title, "Node 2 died.")
 
-    def test_beyond_the_limit_the_history_is_coarser_and_never_ahead(self) -> None:
-        self.patch(versions, "_MAX_BYTES", 2_000)
+    def test_beyond_the_limit_the_history_says_since_when_it_is_exact(self) -> None:
+        self.patch(versions, "_CHUNK_BYTES", 1_000)
+        self.patch(versions, "_MAX_PACKED_BYTES", 2_000)
         cluster = self.cluster
-        times_ms = {}
+        said = {}
         for ms in range(200, 400):
             cluster.write(1, 1, 2, 3, ms=ms, shards=[0])
-            times_ms[ms] = cluster.now_ms
-        found = {ms: int(cluster.said(times_ms[ms]).split()[-2]) for ms in range(220, 400)}
-        self.assertEqual([ms for ms, said in found.items() if said > ms], [])
-        self.assertTrue(5 < len(set(found.values())) < 100)
+            said[cluster.now_ms - 2_000] = cluster.said(cluster.now_ms - 2_000)
+        kept = {at_ms: text for at_ms, text in said.items() if at_ms >= cluster.incidents.complete_from_ms}
+        self.assertEqual({at_ms: cluster.said(at_ms) for at_ms in kept}, kept)
+        self.assertTrue(5 < len(kept) < 100)
+
+
+class ElectionTests(ScriptedTests):
+    def test_an_ordinary_election_keeps_the_headline_and_a_long_one_does_not(self) -> None:
+        cluster = self.cluster
+        cluster.wait(20)
+        before = cluster.said()
+        cluster.send(cluster.event("Raft.StepDown", 1, shard=0, term=1))
+        cluster.wait(2)
+        self.assertEqual((cluster.reasons()["electing"], cluster.said()), (1, before))
+        self.assertEqual(cluster.incidents.summary().shards["pausing"], 1)
+        cluster.wait(2)
+        self.assertEqual(cluster.said(), "[critical] Shard 0 has no leader. It takes no writes.")

@@ -15,11 +15,13 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from vizd.eventlog.window import Window
+from vizd.incidents.condense import condense
 from vizd.incidents.history.answers import Answers, LiveAnswers, RewoundAnswers, ranked
 from vizd.incidents.history.store import IncidentStore
 from vizd.incidents.history.version_writer import Listener, VersionWriter
 from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.keyframe import IncidentsHeader, StoredIncidents, keyframe_pieces, read_keyframe
+from vizd.incidents.text.affected import has_new_risks
 from vizd.incidents.text.descriptions import Descriptions
 from vizd.incidents.text.topics import HeldTopics
 from vizd.incidents.tracking.absences import Absences, current_links
@@ -29,6 +31,7 @@ from vizd.incidents.tracking.measurements import Measurements
 from vizd.incidents.tracking.observation import Observer
 from vizd.incidents.tracking.rebuild import rebuild_from_findings
 from vizd.insight.fold import Insight
+from vizd.state.packed_history import ALL_TIME, TimeRange
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.nodes.reports import Reachability
 
@@ -90,6 +93,8 @@ class Incidents:
             self._measurements.count_elections()
             self._groups.process_changes(changes)
             self._refresh_records()
+        elif has_new_risks(cluster):
+            self._descriptions.note_change(self._groups.records.values())
         if time.is_new_second or self._is_update_due():
             self._update()
 
@@ -125,6 +130,9 @@ class Incidents:
         now_ms = self._time.now_ms
         self._end_incidents_that_are_over(now_ms)
         self._measure_due(now_ms)
+        for record in self._groups.records.values():
+            if condense(record, now_ms):
+                self._descriptions.note_change([record])
         self._writer.write_changes(self._groups.records.values())
         self.update_count += 1
 
@@ -133,8 +141,6 @@ class Incidents:
         for record in self._groups.records.values():
             if record.quiet_ms is None and now_ms >= record.measure_ms:
                 self._measurements.read_baseline(record)
-                # Dropping visits all problems, so it is done only as often as measuring.
-                record.drop_old(now_ms)
                 self._measurements.compare(record)
                 self._descriptions.note_change([record])
 
@@ -162,10 +168,10 @@ class Incidents:
 
     # Keyframes: the saved state, from which a restart continues.
 
-    def keyframe(self, from_ms: int | None = None, to_ms: int | None = None) -> Iterator[bytes]:
+    def keyframe(self, time_range: TimeRange = ALL_TIME) -> Iterator[bytes]:
         """Return the pieces of a keyframe of the current state. ``fold`` may be called before all of them are read.
 
-        Ended incidents outside the time range are left out.
+        :param time_range: ended incidents and versions of other times may be left out.
         """
         header = IncidentsHeader(
             changes=self.change_count,
@@ -175,12 +181,13 @@ class Incidents:
             handovers=list(self._absences.handovers.waiting),
             elections=self._measurements.elections,
             summary=self._store.newest_summary,
-            summaries=self._store.summaries,
+            summaries=self._store.summaries.copy(time_range),
             changed_ms=self._descriptions.changed_ms,
             observed=self._observer.state,
             held=self._descriptions.held,
+            dropped_until_ms=self._store.dropped_until_ms,
         )
-        return keyframe_pieces(StoredIncidents(header, self._store.copy_between(from_ms, to_ms)))
+        return keyframe_pieces(StoredIncidents(header, self._store.copy_between(time_range)))
 
     def restore(self, pieces: Iterable[bytes]) -> None:
         """Restore the state from a keyframe, after ``insight`` was restored. Listeners are not called.
@@ -216,6 +223,7 @@ class Incidents:
         self._store.restore(stored.incidents)
         self._store.newest_summary = header.summary
         self._store.summaries = header.summaries
+        self._store.dropped_until_ms = header.dropped_until_ms
         self._descriptions.changed_ms = header.changed_ms
         self._descriptions.held = header.held
         self._measurements.elections = header.elections
@@ -263,6 +271,15 @@ class Incidents:
         return ranked(incident.as_of(now_ms) for incident in self._store.newest.values() if incident.open)
 
     # Answers about the present and the past.
+
+    @property
+    def complete_from_ms(self) -> int:
+        """Before this time of the log, incidents, verdicts or reports are missing because of a limit; 0: none are."""
+        histories = (self._store, self._cluster.history, self._cluster.members.reports.packed)
+        complete_from_ms = max(history.complete_from_ms for history in histories)
+        # The versions of an ended incident are not trimmed, so their note can be about a time before the log.
+        log_start_ms = self._cluster.coverage.oldest_ms or 0
+        return complete_from_ms if complete_from_ms > log_start_ms else 0
 
     def get(self, incident_id: str) -> Incident | None:
         """Return an incident as it is now, also if it has become a part of another one; or ``None``."""

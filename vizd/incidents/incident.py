@@ -116,7 +116,8 @@ class Headline:
     :ivar severity: that of the problems that last.
     :ivar stake: how bad it is for writes, see ``stake_of`` in ``vizd.incidents.text.affected``.
     :ivar hold_ms: for how long the summary keeps these sentences, so that they can be read; 0: it follows each change.
-    :ivar has_timed_out: it has ended because a node was away for too long, and not by a recovery.
+    :ivar has_timed_out: it has ended without evidence of a recovery, as when a node was away for too long.
+    :ivar totals: sentences that count all shards without writes or at risk; empty unless several effects have these.
     """
 
     clause: str = ""
@@ -128,6 +129,7 @@ class Headline:
     stake: int = 0
     hold_ms: int = 0
     has_timed_out: bool = False
+    totals: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -183,6 +185,7 @@ class Incident:
     :ivar change: the number of the change that made this version. It increases over all incidents.
     :ivar observation: added at its end, and by ``Incidents.get`` while it is open. It is ``None`` for an incident that
         was merged, or that an older daemon has ended.
+    :ivar node_labels: those of ``nodes``, for the report; empty if they are so few that the sentences name all.
     """
 
     id: str
@@ -208,6 +211,7 @@ class Incident:
     observation: Observation | None = None
     advice: tuple[Advice, ...] = ()
     archived: bool = False
+    node_labels: tuple[str, ...] = ()
 
     def overlaps(self, from_ms: int | None, to_ms: int | None) -> bool:
         """Return whether the incident overlaps a time range; ``None``: the range is open at this end."""

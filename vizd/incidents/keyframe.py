@@ -1,15 +1,16 @@
 """The format of the part ``incidents`` of a keyframe, which is the saved state of the folds at one position.
 
 A part is a series of pieces, which the log stores one at a time while windows go on. The first piece has the objects
-that the next window can change, such as the records of the open incidents. The others have the newest version of each
-incident, with its history.
+that the next window can change, such as the records of the open incidents. If these are large, their lists follow.
+The other pieces have the newest version of each incident, with its history.
 """
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
-from itertools import chain
+from itertools import chain, islice
 
 import msgspec
+from msgspec.structs import replace
 
 from vizd.incidents.history.versions import History
 from vizd.incidents.incident import Incident, Summary
@@ -17,17 +18,24 @@ from vizd.incidents.text.topics import HeldTopics
 from vizd.incidents.tracking.absence import Absence
 from vizd.incidents.tracking.handovers import Handover
 from vizd.incidents.tracking.observation import Observed
-from vizd.incidents.tracking.problem import RULES_BY_NAME
+from vizd.incidents.tracking.problem import RULES_BY_NAME, Problem
 from vizd.incidents.tracking.record import Record
+from vizd.incidents.tracking.series import Series
 from vizd.state.codec import KeyframeCodec, batched
 
 __all__ = ["VERSION", "IncidentsHeader", "StoredIncidents", "keyframe_pieces", "read_keyframe"]
 
 VERSION = 2
-"""Must be increased with each change of the format, except for a new last field with a default. ``vizd.legacy`` reads
-version 1."""
-_ROWS = 16
-"""The number of incidents in a piece, so that making a piece takes about 0.3 ms."""
+"""Must be increased with each change of the format, except for a new last field with a default, or a new kind of
+piece. ``vizd.legacy`` reads version 1."""
+_ROWS = 3
+"""The number of incidents in a piece. With the largest histories, it still fits into a chunk of an incident file."""
+_MAX_HEADER_RECORDS_BYTES = 768 * 1024
+"""Records up to this size stay whole in the header. They have fewer values than an incident file allows in a piece."""
+_PROBLEM_ROWS = 1_000
+"""The number of problems in a piece. Each has about 25 values, and an incident file allows a million in a piece."""
+_WIDE_ROWS = 7
+"""The same for absences and series. Each can have two values for each of 65,536 shards."""
 
 
 class IncidentsHeader(msgspec.Struct, array_like=True, tag="place"):
@@ -41,6 +49,7 @@ class IncidentsHeader(msgspec.Struct, array_like=True, tag="place"):
     :ivar changed_ms: the time of a change that ``summary`` does not have yet; ``None`` if there is none.
     :ivar observed: the versions of the nodes, and the times without their events.
     :ivar held: the sentences that the summary keeps steady.
+    :ivar dropped_until_ms: that of ``IncidentStore``.
     """
 
     changes: int
@@ -54,6 +63,7 @@ class IncidentsHeader(msgspec.Struct, array_like=True, tag="place"):
     changed_ms: int | None = None
     observed: Observed = msgspec.field(default_factory=Observed)
     held: HeldTopics = msgspec.field(default_factory=HeldTopics)
+    dropped_until_ms: int = 0
 
 
 class _Incidents(msgspec.Struct, array_like=True, tag="incidents"):
@@ -62,7 +72,17 @@ class _Incidents(msgspec.Struct, array_like=True, tag="incidents"):
     newest: list[tuple[Incident, History]]
 
 
-_codec: KeyframeCodec[IncidentsHeader | _Incidents] = KeyframeCodec(VERSION, IncidentsHeader | _Incidents)
+class _RecordRows(msgspec.Struct, array_like=True, tag="record"):
+    """Further items for the lists of a record. Up to version 1.0.0, the header had all of them."""
+
+    id: str
+    problems: list[Problem] = []
+    absences: list[Absence] = []
+    series: list[Series] = []
+
+
+_Content = IncidentsHeader | _RecordRows | _Incidents
+_codec: KeyframeCodec[_Content] = KeyframeCodec(VERSION, _Content)
 
 
 @dataclass(slots=True)
@@ -74,12 +94,33 @@ class StoredIncidents:
 
 
 def keyframe_pieces(stored: StoredIncidents) -> Iterator[bytes]:
-    """Return the pieces of the part. All but the first are encoded when they are read."""
+    """Return the pieces of the part. Those with versions are encoded when they are read."""
+    changing = _header_contents(stored.header)
     batches = map(_Incidents, batched(stored.incidents, _ROWS))
-    pieces = _codec.encode_contents(chain([stored.header], batches))
-    # The header is encoded now, because the next window can change its objects.
-    header_piece = next(pieces)
-    return chain([header_piece], pieces)
+    pieces = _codec.encode_contents(chain(changing, batches))
+    # These are encoded now, because the next window can change their objects.
+    first_pieces = list(islice(pieces, len(changing)))
+    return chain(first_pieces, pieces)
+
+
+def _header_contents(header: IncidentsHeader) -> list[_Content]:
+    """Return the header, and the lists of its records separately if they are too large for one piece."""
+    records_bytes = len(msgspec.msgpack.encode(header.records))
+    # Version 1.0.0 can read only this form. It may share the log, or open an exported file.
+    if records_bytes <= _MAX_HEADER_RECORDS_BYTES:
+        return [header]
+    without_rows = [replace(record, problems=[], absences=[], series=[]) for record in header.records]
+    rows = chain.from_iterable(map(_rows_of, header.records))
+    return [replace(header, records=without_rows), *rows]
+
+
+def _rows_of(record: Record) -> Iterator[_RecordRows]:
+    for problems in batched(record.problems, _PROBLEM_ROWS):
+        yield _RecordRows(record.id, problems=problems)
+    for absences in batched(record.absences, _WIDE_ROWS):
+        yield _RecordRows(record.id, absences=absences)
+    for series in batched(record.series, _WIDE_ROWS):
+        yield _RecordRows(record.id, series=series)
 
 
 def read_keyframe(pieces: Iterable[bytes]) -> StoredIncidents:
@@ -94,7 +135,15 @@ def read_keyframe(pieces: Iterable[bytes]) -> StoredIncidents:
         raise ValueError(f"keyframe: this version has no rule {min(unknown_rules)!r}")
 
     stored = StoredIncidents(header)
+    records = {record.id: record for record in header.records}
     for content in contents:
         if isinstance(content, _Incidents):
             stored.incidents += content.newest
+        elif isinstance(content, _RecordRows):
+            record = records.get(content.id)
+            if record is None:
+                raise ValueError(f"keyframe: a piece belongs to the incident {content.id!r}, which is not open")
+            record.problems += content.problems
+            record.absences += content.absences
+            record.series += content.series
     return stored

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-__all__ = ["Span", "Stopwatch", "earliest", "join_spans", "overlap"]
+__all__ = ["Span", "Stopwatch", "earliest", "exact_spans", "join_spans", "overlap"]
 
 Span = tuple[int, int | None]
 """A start and an end, in milliseconds. The end is ``None`` while the span lasts."""
@@ -27,9 +27,9 @@ def overlap(one: Span, other: Span) -> bool:
 
 
 def join_spans(spans: Iterable[Span]) -> list[Span]:
-    """Return at most ``_MAX_SPANS`` spans that cover these and do not overlap, in order.
+    """Return the spans in order, with those joined that overlap.
 
-    If there would be more, the oldest ones become one.
+    Beyond ``_MAX_SPANS``, the oldest are left out. The first one stays, because it shows the cause of an incident.
     """
     joined: list[Span] = []
     for span in sorted(spans, key=lambda span: span[0]):
@@ -39,9 +39,16 @@ def join_spans(spans: Iterable[Span]) -> list[Span]:
             joined.append(span)
     excess = len(joined) - _MAX_SPANS
     if excess > 0:
-        oldest_as_one = _cover(joined[0], joined[excess])
-        return [oldest_as_one, *joined[excess + 1 :]]
+        del joined[1 : excess + 1]
     return joined
+
+
+def exact_spans(stored: Sequence[Span]) -> Sequence[Span]:
+    """Return a stored result of ``join_spans``, without a first span that may be too long.
+
+    Up to version 1.0.0, the first span of a full list covered all that were left out, and the time between them.
+    """
+    return stored[1:] if len(stored) >= _MAX_SPANS else stored
 
 
 def _cover(earlier: Span, later: Span) -> Span:

@@ -170,6 +170,9 @@ class _ShardCounts(TypedDict):
     without_writes: Annotated[int, "those whose `writes` is `no`; missing with older daemons"]
     at_risk: NotRequired[Annotated[int, "those that are `at_risk`; missing if there are none"]]
     unopened: NotRequired[Annotated[int, "those that are `not-open` or `partly-open`; missing if there are none"]]
+    pausing: NotRequired[
+        Annotated[int, "those that are `quiet`, or in an ordinary election; missing if there are none"]
+    ]
 
 
 class Stale(TypedDict):
@@ -260,6 +263,8 @@ class Reachability(TypedDict):
     nodes: Annotated[list[ReachabilityNode], "the nodes that have not left"]
     reports: Annotated[list[Report], "which node reports which other one as unreachable"]
     sides: _Sides
+    truncated: NotRequired[Annotated[bool, "true: there was more data than the daemon keeps"]]
+    complete_from_ms: NotRequired[Annotated[Ms, "only with `truncated`: data before this time is missing"]]
 
 
 class ShardCopies(TypedDict):

@@ -13,7 +13,8 @@ from vizd.incidents.text.descriptions import Descriptions
 from vizd.incidents.text.summary import summarize_stored
 from vizd.insight.finding import SEVERITIES
 from vizd.verdicts.cluster import Cluster
-from vizd.verdicts.nodes.reports import Reachability
+from vizd.verdicts.nodes.reports import Reachability, find_reachability
+from vizd.verdicts.status import NodeStatus
 
 __all__ = ["Answers", "LiveAnswers", "RewoundAnswers", "ranked"]
 
@@ -61,15 +62,19 @@ class Answers(ABC):
         if not self._has_data(at_ms):
             return summarize_stored(statuses=(), incidents=())
         version = self._store.summaries.at(at_ms, Summary)
-        if version is None:
-            return summarize_stored(self._cluster.statuses.at(at_ms), self.incidents_at(at_ms))
-        return version.as_of(at_ms)
+        if version is not None:
+            return version.as_of(at_ms)
+        # Counts of only some statuses would be wrong.
+        if at_ms < self._cluster.history.complete_from_ms:
+            return summarize_stored(statuses=(), incidents=())
+        return summarize_stored(self._cluster.history.at(at_ms), self.incidents_at(at_ms))
 
     def reachability_at(self, at_ms: int) -> Reachability:
         """Return who could not reach whom at an instant."""
         if not self._has_data(at_ms):
             return Reachability()
-        return self._cluster.members.reachability(at_ms)
+        nodes = [status for status in self._cluster.history.at(at_ms) if isinstance(status, NodeStatus)]
+        return find_reachability(nodes, self._cluster.members.reports.at(at_ms))
 
     def _version_at(self, incident_id: str, at_ms: int) -> Incident | None:
         return self._store.histories[incident_id].at(at_ms, Incident)

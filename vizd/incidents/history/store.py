@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from vizd.incidents.history.versions import History
 from vizd.incidents.incident import Incident, Summary
+from vizd.state.packed_history import TimeRange
 
 __all__ = ["IncidentStore"]
 
@@ -21,6 +22,7 @@ class IncidentStore:
     :ivar histories: all versions of each incident, by id.
     :ivar newest_summary: the newest version of the summary; ``None`` before the first.
     :ivar summaries: all versions of the summary.
+    :ivar dropped_until_ms: incidents that were open before this time of the log may be missing; 0: none are.
     :cvar MAX_ENDED: at most this many ended incidents are kept, since each is in memory and in every keyframe.
     """
 
@@ -32,6 +34,13 @@ class IncidentStore:
         self.histories: dict[str, History] = {}
         self.newest_summary: Summary | None = None
         self.summaries = History()
+        self.dropped_until_ms = 0
+
+    @property
+    def complete_from_ms(self) -> int:
+        """Before this time of the log, incidents or versions are missing because of a limit; 0 if none are."""
+        histories = (self.summaries, *self.histories.values())
+        return max(self.dropped_until_ms, *(history.packed.complete_from_ms for history in histories))
 
     @property
     def newest_summary_ms(self) -> int | None:
@@ -63,18 +72,23 @@ class IncidentStore:
         if not version.open:
             self.ended[version.id] = version
             while len(self.ended) > self.MAX_ENDED:
-                self._remove(next(iter(self.ended)))
+                oldest_id = next(iter(self.ended))
+                self.dropped_until_ms = self.histories[oldest_id].newest_ms
+                self._remove(oldest_id)
         return version
 
     def remove_ended(self, before_ms: int) -> bool:
-        """Remove the incidents that ended before ``before_ms``. Return whether there were any.
+        """Remove the incidents that were last open before ``before_ms``. Return whether there were any.
 
         It goes through ``ended`` in order, and stops at the first incident that has to stay.
         """
+        if self.dropped_until_ms <= before_ms:
+            self.dropped_until_ms = 0
         has_removed = False
         while self.ended:
             oldest = next(iter(self.ended.values()))
-            if (oldest.to_ms or 0) >= before_ms:
+            # Not ``to_ms``: an incident stays open for some time after its problems have ended.
+            if self.histories[oldest.id].newest_ms >= before_ms:
                 break
             self._remove(oldest.id)
             has_removed = True
@@ -100,10 +114,15 @@ class IncidentStore:
 
     # Keyframes and files.
 
-    def copy_between(self, from_ms: int | None, to_ms: int | None) -> list[tuple[Incident, History]]:
-        """Return the incidents that are open or overlap a time range, with copies of their histories."""
-        kept = [incident for incident in self.newest.values() if incident.open or incident.overlaps(from_ms, to_ms)]
-        return [(incident, self.histories[incident.id].copy()) for incident in kept]
+    def copy_between(self, time_range: TimeRange) -> list[tuple[Incident, History]]:
+        """Return the incidents that are open, or were in a time range, with copies of their histories."""
+        from_ms, to_ms = time_range
+        copies = []
+        for incident in self.newest.values():
+            history = self.histories[incident.id]
+            if incident.open or (incident.from_ms <= to_ms and history.newest_ms >= from_ms):
+                copies.append((incident, history.copy(time_range)))
+        return copies
 
     def restore(self, incidents: Iterable[tuple[Incident, History]]) -> None:
         """Replace the incidents with a result of ``copy_between``."""
@@ -118,6 +137,8 @@ class IncidentStore:
 
     def rewind(self, at_ms: int) -> None:
         """Remove all versions of incidents after an instant. ``add`` must not be called any more."""
+        # An incident whose versions of that time were dropped is removed here, with its note about them.
+        self.dropped_until_ms = self.complete_from_ms
         versions = []
         for history in self.histories.values():
             history.rewind(at_ms)

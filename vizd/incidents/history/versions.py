@@ -1,6 +1,7 @@
 """The earlier versions of an incident or of the summary, so that a client can ask what was known at a past time.
 
-Only the first version is stored completely. Each later one has the fields that differ from the one before.
+Only the first version is stored completely. Each later one has the fields that differ from the one before. When
+there are many, they are compressed, and the newest one becomes the first.
 """
 
 from bisect import bisect_right
@@ -9,12 +10,18 @@ from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 
+from vizd.state.packed_history import Chunk, PackedHistory, TimeRange, pack, unpack
+
 __all__ = ["History"]
 
-_MAX_BYTES = 256 * 1024
-"""The limit for ``History.size_bytes``: about an hour of a number that changes each second."""
+_CHUNK_BYTES = 256 * 1024
+"""The versions are compressed when ``History.size_bytes`` exceeds this. That takes about 1 ms."""
+_MAX_PACKED_BYTES = 4 << 20
+"""The limit for the compressed versions of one history. An hour of a restart loop needs less than half of it."""
+_MAX_UNPACKED_BYTES = 16 * _CHUNK_BYTES
+"""A chunk also has its first version, and the names of the fields."""
 _VERSION_BYTES = 20
-"""What a version counts for that limit, beside its fields."""
+"""What a version counts for ``History.size_bytes``, beside its fields."""
 
 T = TypeVar("T")
 
@@ -37,14 +44,14 @@ class _Version(NamedTuple):
 class History(msgspec.Struct, array_like=True):
     """The versions of a dataclass, in the order of time.
 
-    Beyond ``_MAX_BYTES``, versions that have held for a short time are merged into the next one. The answer for their
-    time is then the version before them.
-
-    :ivar size_bytes: the size of all versions except the first.
+    :ivar versions: the last ones.
+    :ivar size_bytes: the size of these, except the first.
+    :ivar packed: the earlier ones.
     """
 
     versions: list[_Version] = []
     size_bytes: int = 0
+    packed: PackedHistory = msgspec.field(default_factory=PackedHistory)
 
     @property
     def newest_ms(self) -> int:
@@ -66,13 +73,16 @@ class History(msgspec.Struct, array_like=True):
         version = _Version(since_ms, _encode_fields(value, changed_names))
         self.versions.append(version)
         self.size_bytes += version.size_bytes
-        while self.size_bytes > _MAX_BYTES and len(self.versions) > 2:
-            self._merge_shortest()
+        if self.size_bytes > _CHUNK_BYTES:
+            chunk = Chunk(self.versions[0].since_ms, since_ms, pack(self.versions[:-1]))
+            self.packed.append(chunk, _MAX_PACKED_BYTES)
+            self.versions = [_Version(since_ms, _encode_fields(value, names))]
+            self.size_bytes = 0
 
     def at(self, at_ms: int, value_type: type[T]) -> T | None:
-        """Return the version that held at an instant; ``None`` if there was none."""
+        """Return the version that held at an instant; ``None`` if there was none, or it was dropped."""
         encoded_fields: dict[str, bytes] = {}
-        for version in self.versions[: self._count_until(at_ms)]:
+        for version in self._versions_until(at_ms):
             encoded_fields |= version.changed
         if not encoded_fields:
             return None
@@ -82,43 +92,29 @@ class History(msgspec.Struct, array_like=True):
 
     def trim(self, before_ms: int) -> None:
         """Remove the versions that were replaced before ``before_ms``. Fast if there are none."""
+        self.packed.trim(before_ms)
         while len(self.versions) > 1 and self.versions[1].since_ms <= before_ms:
             # The second version becomes the first, which does not count.
-            self.size_bytes -= self.versions[1].size_bytes
-            self._merge_into_next(0)
+            first, second = self.versions[:2]
+            self.size_bytes -= second.size_bytes
+            self.versions[:2] = [_Version(second.since_ms, first.changed | second.changed)]
 
     def rewind(self, at_ms: int) -> None:
         """Remove the versions after an instant."""
-        kept_count = self._count_until(at_ms)
-        # The first version does not count for the size.
-        self.size_bytes -= sum(version.size_bytes for version in self.versions[max(kept_count, 1) :])
-        del self.versions[kept_count:]
-
-    def copy(self) -> "History":
-        """Return a copy that later versions do not change."""
-        return History(list(self.versions), self.size_bytes)
-
-    def _count_until(self, at_ms: int) -> int:
-        return bisect_right(self.versions, at_ms, key=lambda version: version.since_ms)
-
-    def _merge_shortest(self) -> None:
-        """Merge about a quarter of the versions into their successors, preferring those that held for a short time."""
-
-        def duration_ms(index: int) -> int:
-            return self.versions[index + 1].since_ms - self.versions[index].since_ms
-
-        # Only every second version is a candidate, so that no long run of short ones disappears as a whole.
-        candidates = sorted(range(1, len(self.versions) - 1, 2), key=duration_ms)
-        shortest = candidates[: len(candidates) // 2 + 1]
-        # From the end, so that the other indexes stay valid.
-        for index in sorted(shortest, reverse=True):
-            self._merge_into_next(index)
+        self.versions = self._versions_until(at_ms)
         self.size_bytes = sum(version.size_bytes for version in self.versions[1:])
+        self.packed.chunks = [chunk for chunk in self.packed.chunks if chunk.to_ms <= at_ms]
 
-    def _merge_into_next(self, index: int) -> None:
-        earlier = self.versions.pop(index)
-        later = self.versions[index]
-        self.versions[index] = _Version(later.since_ms, earlier.changed | later.changed)
+    def copy(self, time_range: TimeRange) -> "History":
+        """Return a copy that later versions do not change. It has the newest version, and all of a time range."""
+        return History(list(self.versions), self.size_bytes, self.packed.copy(time_range))
+
+    def _versions_until(self, at_ms: int) -> list[_Version]:
+        """Return the versions up to an instant, from the last complete one on."""
+        chunks = self.packed.at(at_ms)
+        versions = unpack(chunks[0].content, list[_Version], _MAX_UNPACKED_BYTES) if chunks else self.versions
+        count = bisect_right(versions, at_ms, key=lambda version: version.since_ms)
+        return versions[:count]
 
 
 def _encode_fields(value: Any, names: list[str]) -> dict[str, bytes]:

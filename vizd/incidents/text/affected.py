@@ -12,7 +12,7 @@ from vizd.verdicts.nodes.members import SILENCE_MS
 from vizd.verdicts.phrases import shard_count
 from vizd.verdicts.status import STOPPED_REASONS, Statuses, WritesReason
 
-__all__ = ["AT_RISK", "STOPPED", "AffectedShards", "risk_clause", "stake_of"]
+__all__ = ["AT_RISK", "STOPPED", "AffectedShards", "has_new_risks", "risk_clause", "stake_of"]
 
 # The stake says how bad a problem is for writes. A worse one is a higher number.
 _NO_STAKE = 0
@@ -29,6 +29,14 @@ def stake_of(stopped_count: int, at_risk_count: int) -> int:
     if at_risk_count:
         return AT_RISK
     return _NO_STAKE
+
+
+def has_new_risks(cluster: Cluster) -> bool:
+    """Return whether time alone may have raised ``AffectedShards.count_long_at_risk`` since the previous second."""
+    from_ms = cluster.time.previous_second * 1_000 - SILENCE_MS
+    to_ms = cluster.time.now_ms - SILENCE_MS
+    evidence = cluster.shards.evidence
+    return any(from_ms <= (evidence[shard].trouble_ms or 0) <= to_ms for shard in cluster.statuses.shards_at_risk)
 
 
 def risk_clause(statuses: Statuses, at_risk: Collection[int], fill_in: Callable[[str, int], str] = shard_count) -> str:
@@ -95,14 +103,21 @@ class AffectedShards:
         """Whether one of them takes no writes, or may take none."""
         return bool(self.stopped or self.at_risk or self.unseen or self.electing)
 
-    def count_long_at_risk(self) -> int:
+    def count_long_at_risk(self, *, with_failing: bool) -> int:
         """Return how many have been at risk for ``SILENCE_MS``, even if their rule has no finding yet.
 
         The notification about frozen nodes then has their shards, and no second one has to follow.
+
+        :param with_failing: also count those whose writes fail, because a rule has already found the reason.
         """
         latest_ms = self._cluster.time.now_ms - SILENCE_MS
         evidence = self._cluster.shards.evidence
-        return sum((evidence[shard].trouble_ms or 0) <= latest_ms for shard in self.at_risk)
+        statuses = self._cluster.statuses.shards
+        return sum(
+            (evidence[shard].trouble_ms or 0) <= latest_ms
+            or (with_failing and statuses[shard].writes_reason == "failing")
+            for shard in self.at_risk
+        )
 
     def clause(self) -> str:
         """Return the worst that can be said about their writes; an empty string unless ``is_any_in_doubt``."""

@@ -7,6 +7,7 @@ In a critical incident, not every problem may be the cause. A *lesser* one, whic
 accompany or follow the outage, and must not rename the incident then. So this module also compares their times.
 """
 
+from bisect import bisect_right
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -84,6 +85,7 @@ class _Outages:
             recovery_ms = min(_RECOVERY_MS, (end_ms - from_ms) // 2)
             self._whole.append((from_ms - _NOTICED_LATE_MS, to_ms))
             self._before_recovery.append((from_ms - _NOTICED_LATE_MS, end_ms - recovery_ms))
+        self._starts_ms = [from_ms for from_ms, _ in self._whole]
 
     def may_follow_from_problem(self, problem: Problem) -> bool:
         """Return whether a problem can have caused one of the outages."""
@@ -91,6 +93,9 @@ class _Outages:
         # explains absences, such as a restart loop, is found only after the first of them.
         if problem.traits.may_lose_data or problem.traits.explains_absence:
             return True
+        # A measurement such as a slow disk is common on a busy host, and does not say what is critical.
+        if not _is_failure(problem):
+            return False
         return self._overlaps(problem.span, is_severe=problem.rule_class.severity == CRITICAL)
 
     def may_follow_from_absence(self, absence: Absence) -> bool:
@@ -99,7 +104,10 @@ class _Outages:
 
     def _overlaps(self, span: Span, *, is_severe: bool) -> bool:
         outages = self._whole if is_severe else self._before_recovery
-        return any(overlap(span, outage) for outage in outages)
+        # Of the outages that have started by the end of the span, the last one also ends last.
+        _, to_ms = span
+        started_count = len(outages) if to_ms is None else bisect_right(self._starts_ms, to_ms)
+        return started_count > 0 and overlap(span, outages[started_count - 1])
 
 
 def present_cause(record: Record, absences: Sequence[Absence], now_ms: int) -> Cause | None:
@@ -121,7 +129,7 @@ def present_cause(record: Record, absences: Sequence[Absence], now_ms: int) -> C
 
 def _possible_causes(record: Record, original: Cause) -> list[Problem]:
     """Return the lasting problems that may name a critical incident whose cause in retrospect is ``original``."""
-    problems = [problem for problem in record.lasting if _is_failure(problem) or problem.rule == original.rule]
+    problems = [problem for problem in record.lasting if _is_failure(problem)]
     if record.has_worst_problem:
         return problems
     # The critical problems have ended. What is left counts only if it can have caused them.
@@ -130,6 +138,7 @@ def _possible_causes(record: Record, original: Cause) -> list[Problem]:
 
 
 def _is_failure(problem: Problem) -> bool:
-    """Return whether a problem is critical, or a failure of a node, which can stop writes."""
+    """Return whether a problem is critical, or a failure of a node or an engine, which can stop writes."""
     rule = problem.rule_class
-    return rule.severity == CRITICAL or rule.traits.is_absence or rule.traits.explains_absence or rule.traits.stops_node
+    is_of_node = rule.traits.is_absence or rule.traits.explains_absence or rule.traits.stops_node
+    return rule.severity == CRITICAL or is_of_node or rule.stops_engine

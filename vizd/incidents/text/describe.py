@@ -13,7 +13,7 @@ from vizd.incidents.text.advice import past_advice, present_advice
 from vizd.incidents.text.affected import AffectedShards
 from vizd.incidents.text.cause import Cause, main_absences, past_cause, present_cause
 from vizd.incidents.text.changes import current_changes, describe_change
-from vizd.incidents.text.effects import MAX_NUMBERS, effects_of
+from vizd.incidents.text.effects import MAX_NUMBERS, effects_of, total_sentences
 from vizd.incidents.text.node_advice import lost_majorities
 from vizd.incidents.text.steps import steps_of
 from vizd.incidents.text.titles import Text, past_text, present_text, recovery_text
@@ -21,16 +21,18 @@ from vizd.incidents.tracking.absence import EXPIRED, Absence
 from vizd.incidents.tracking.impact import impact_clauses, impact_of
 from vizd.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, cause_of, nodes_of, shards_of, worst
 from vizd.incidents.tracking.record import Measured, Record
+from vizd.insight.case import OVER
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.labels import Labels
+from vizd.verdicts.phrases import MAX_LISTED
 from vizd.verdicts.shards.shard_recovery import MAX_RECOVERY_MS
-from vizd.verdicts.status import LEFT, PARTITIONED
+from vizd.verdicts.status import LEFT, PARTITIONED, UNOPENED_REASONS
 
-__all__ = ["describe"]
+__all__ = ["MAX_FINDINGS", "describe"]
 
 # These two limits keep a version small, however many shards fail. ``Incident.omitted`` counts what they leave out.
 _MAX_EFFECTS = 10
-_MAX_FINDINGS = 100
+MAX_FINDINGS = 100
 
 _HOLD_MS = 10_000
 """The summary keeps the sentences about a minor topic for this time: enough to read them and to look at a plot."""
@@ -71,12 +73,13 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
     nodes = _involved_nodes(record, absences)
     shards = _involved_shards(record, absences)
     omitted = {
-        "findings": len(findings) - _MAX_FINDINGS,
-        "steps": record.dropped + omitted_steps,
+        "findings": record.dropped_findings + len(findings[MAX_FINDINGS:]),
+        "steps": record.dropped_steps + omitted_steps,
         "effects": len(parts.effects) - _MAX_EFFECTS,
         "nodes": len(nodes) - MAX_NUMBERS,
         "shards": len(shards) - MAX_NUMBERS,
     }
+    node_labels = labels.in_order(nodes[:MAX_NUMBERS]) if len(nodes) > MAX_LISTED else []
     headline = parts.headline
     # A shard that takes no writes makes the incident critical before its rule has a finding.
     severity = CRITICAL if headline.severity == CRITICAL else worst(record.rules)
@@ -96,7 +99,7 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
         steps=tuple(steps),
         effects=tuple(parts.effects[:_MAX_EFFECTS]),
         changes=tuple(describe_change(measured, labels) for measured in parts.measured),
-        findings=tuple(findings[:_MAX_FINDINGS]),
+        findings=tuple(findings[:MAX_FINDINGS]),
         nodes=tuple(nodes[:MAX_NUMBERS]),
         shards=tuple(shards[:MAX_NUMBERS]),
         sides=parts.text.sides,
@@ -105,6 +108,7 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
         impact=parts.impact,
         headline=headline,
         advice=parts.advice,
+        node_labels=tuple(node_labels),
     )
 
 
@@ -143,11 +147,14 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     is_urgent = severity == CRITICAL or affected.is_any_in_doubt
     hold_ms = 0 if is_urgent else _hold_ms(cause.absences)
     impact = impact_of(record, cluster.statuses)
-    at_risk_now = max(impact.at_risk_now, affected.count_long_at_risk())
+    at_risk_now = max(impact.at_risk_now, affected.count_long_at_risk(with_failing=impact.has_failed_writes))
+    totals = total_sentences(cluster, affected)
     return _Parts(
         cause=rule,
         text=text,
-        headline=Headline(text.title, text.since_ms, severity=severity, stake=affected.stake, hold_ms=hold_ms),
+        headline=Headline(
+            text.title, text.since_ms, severity=severity, stake=affected.stake, hold_ms=hold_ms, totals=totals
+        ),
         impact=replace(impact, at_risk_now=at_risk_now),
         advice=present_advice(cluster, lasting, cause.absences, text.sides, lost_majorities(cluster, affected)),
         measured=current_changes(record.measured, cluster),
@@ -212,6 +219,20 @@ def _hold_ms(absences: Sequence[Absence]) -> int:
 # After the problems have ended.
 
 
+def _lacks_recovery(cluster: Cluster, record: Record) -> bool:
+    """Return whether a problem has ended only because there is no further evidence of it."""
+    if any(absence.has_ended_as(EXPIRED) for absence in record.absences):
+        return True
+    statuses = cluster.statuses.shards
+    shards = (record.stopped_shards | record.risk_shards) & statuses.keys()
+    if any(statuses[shard].writes_reason in UNOPENED_REASONS for shard in shards):
+        return True
+    # Writes that have failed because shards had stopped end with that outage.
+    critical = [problem for problem in record.problems if problem.rule_class.severity == CRITICAL]
+    last_ends = {problem.key: problem.end for problem in critical if problem.harms_writes_of_node}
+    return not record.stopped_shards and any(end != OVER for end in last_ends.values())
+
+
 def _past_parts(cluster: Cluster, record: Record, cause: Cause) -> _Parts:
     # A lesser problem that has ended later does not make the incident longer.
     worst_problems = [problem for problem in record.problems if problem.rule_class.severity == record.severity]
@@ -224,7 +245,7 @@ def _past_parts(cluster: Cluster, record: Record, cause: Cause) -> _Parts:
         ended_ms=ended_ms,
         lasted_ms=text.lasted_ms,
         is_notable=text.is_notable,
-        has_timed_out=any(absence.has_ended_as(EXPIRED) for absence in record.absences),
+        has_timed_out=_lacks_recovery(cluster, record),
     )
     advice = past_advice(cluster, cause.rule, cause.problems, text.absences)
     return _Parts(

@@ -13,15 +13,15 @@ from vizd.incidents.text.affected import AffectedShards, risk_clause
 from vizd.incidents.tracking.problem import Problem
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.nodes.partitions import Sides
-from vizd.verdicts.phrases import MAX_LISTED, shard_count, shards_text
+from vizd.verdicts.phrases import shard_count, shards_text
 from vizd.verdicts.status import UNREACHABLE, WritesReason
 
-__all__ = ["MAX_NUMBERS", "effects_of"]
+__all__ = ["MAX_NUMBERS", "effects_of", "total_sentences"]
 
 MAX_NUMBERS = 1_000
 """A list in an incident has at most this many nodes or shards. Its sentences count all."""
 _SIDE_NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
-"""The names of the sides of a partition. Further sides get no effect."""
+"""The names of the sides of a partition. Further sides have numbers."""
 
 
 def effects_of(cluster: Cluster, affected: AffectedShards, lasting: Sequence[Problem], sides: Sides) -> list[Effect]:
@@ -39,6 +39,24 @@ def effects_of(cluster: Cluster, affected: AffectedShards, lasting: Sequence[Pro
         *_partition_effects(cluster, sides),
         *_slow_leader_effects(cluster, current),
     ]
+
+
+def total_sentences(cluster: Cluster, affected: AffectedShards) -> tuple[str, ...]:
+    """Return sentences that count all shards without writes, and all at risk; none if one effect has them all."""
+    if not affected.stopped:
+        return ()
+    groups = _group_by_replica_count(cluster, affected)
+    stopped_counts = [len(group.shards) for count, group in groups.items() if count.reason == "no-majority"]
+    leaderless = affected.with_reason("no-leader")
+    if leaderless:
+        stopped_counts.append(len(leaderless))
+    effect_count = len(stopped_counts) + bool(affected.at_risk)
+    if effect_count < 2:
+        return ()
+    stopped = shard_count("{shards} [takes|take] no writes.", sum(stopped_counts))
+    if affected.at_risk:
+        return stopped, _risk_sentence(cluster, affected)
+    return (stopped,)
 
 
 # The effects that the verdicts of the shards show.
@@ -69,11 +87,15 @@ class _ShardGroup:
 
 
 def _group_by_replica_count(cluster: Cluster, affected: AffectedShards) -> dict[_ReplicaCount, _ShardGroup]:
-    """Return the shards that are not at risk in groups, sorted by their reason and then by what remains."""
+    """Return the shards that may miss replicas and are not at risk in groups, by reason and then by what remains."""
     nodes = cluster.statuses.nodes
     groups: dict[_ReplicaCount, _ShardGroup] = {}
-    for (reason, _), shards in affected.alike.items():
+    for (reason, opened), shards in affected.alike.items():
         evidence = cluster.shards.evidence[shards[0]]
+        # In a partition, this saves the counting for most shards.
+        is_whole = len(opened) == len(evidence.group.replicas) and not evidence.group.forgotten
+        if reason != "no-majority" and is_whole and all(map(cluster.members.is_talking, opened)):
+            continue
         quorum = cluster.shards.quorums.of(evidence)
         unreachable = [node for node in quorum.unseen if node in nodes and nodes[node].verdict == UNREACHABLE]
         missing = [*quorum.gone, *unreachable, *quorum.unopened]
@@ -98,11 +120,15 @@ def _leader_and_risk_effects(cluster: Cluster, affected: AffectedShards) -> Iter
     if leaderless:
         yield _counting_effect("{shards} [has|have] no leader and [takes|take] no writes.", leaderless)
     if affected.at_risk:
-        risk = risk_clause(cluster.statuses, affected.at_risk)
-        yield _effect(f"{risk[0].upper()}{risk[1:]}.", affected.at_risk)
+        yield _effect(_risk_sentence(cluster, affected), affected.at_risk)
     unknown = affected.unseen + affected.electing
     if unknown:
         yield _counting_effect("It is not known whether {shards} [takes|take] writes.", unknown)
+
+
+def _risk_sentence(cluster: Cluster, affected: AffectedShards) -> str:
+    risk = risk_clause(cluster.statuses, affected.at_risk)
+    return f"{risk[0].upper()}{risk[1:]}."
 
 
 def _lost_replica_effects(groups: Mapping[_ReplicaCount, _ShardGroup]) -> Iterator[Effect]:
@@ -129,14 +155,15 @@ def _waiting_effects(cluster: Cluster, problems: Iterable[Problem]) -> Iterator[
 
 
 def _partition_effects(cluster: Cluster, sides: Sides) -> Iterator[Effect]:
-    for name, side in zip(_SIDE_NAMES, sides, strict=False):
+    for index, side in enumerate(sides):
+        name = _SIDE_NAMES[index] if index < len(_SIDE_NAMES) else index + 1
         led = [shard for node in side for shard in cluster.shards.led_by(node)]
         yield _counting_effect(f"Side {name} ({cluster.members.labels.text(side)}) leads {{shards}}.", led, side)
 
 
 def _slow_leader_effects(cluster: Cluster, problems: Iterable[Problem]) -> Iterator[Effect]:
     slow_nodes = [problem.node for problem in problems if problem.traits.delays_leader and problem.node is not None]
-    for node in sorted(slow_nodes)[:MAX_LISTED]:
+    for node in sorted(slow_nodes):
         led = cluster.shards.led_by(node)
         if led:
             label = cluster.members.labels[node]

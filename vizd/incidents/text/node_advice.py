@@ -62,8 +62,8 @@ def _sufficient_nodes(cluster: Cluster, shards: Sequence[int]) -> set[int]:
     """
     evidence = cluster.shards.evidence
     quorum = cluster.shards.quorums.of(evidence[shards[0]])
-    # Fsyncs also end when the majority is lost. A node counts as stalled only if it has missed writes.
-    stalled = {node for node in quorum.stalled if cluster.shards.disks.has_missed_writes(node)}
+    # Fsyncs also end when the majority is lost. A node counts as stalled only with direct evidence.
+    stalled = {node for node in quorum.stalled if cluster.shards.disks.has_stopped(node)}
     for shard in shards:
         stalled.update(evidence[shard].stalled)
     working = {node for node in quorum.voters if cluster.members.is_up(node)} - stalled
@@ -91,6 +91,9 @@ def node_actions(cluster: Cluster, absences: Sequence[Absence], sides: Sides, lo
             continue
         if PARTITIONED in rule.traits.absence_kinds and sides:
             yield Advice(_network_text(sides, labels))
+        elif members.are_all_down and not ended and all(map(members.is_watched, nodes)):
+            # A watcher that starts without DNS can ask no node.
+            yield Advice(f"{labels.clause(rule.advice.action, nodes)} If --watch has host names, also check DNS.")
         else:
             yield Advice(labels.clause(rule.advice.action, nodes))
     if unwatched:

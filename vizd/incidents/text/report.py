@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 
 from vizd.incidents.incident import Advice, Incident, NodeVersion, Observation, Unseen
 from vizd.incidents.tracking.impact import impact_sentences
-from vizd.verdicts.phrases import duration_text, joined
+from vizd.verdicts.phrases import duration_text, exact_duration_text, joined
 
 __all__ = ["iso_time", "report"]
 
@@ -84,7 +84,7 @@ def _sections(incident: Incident) -> dict[str, str]:
 
 def _impact_items(incident: Incident) -> Iterator[str]:
     impact = incident.impact
-    yield from impact_sentences(impact, _seconds)
+    yield from impact_sentences(impact, exact_duration_text)
     # Shards count for the impact only after some seconds. Until then, the effects below have them.
     if not (impact.shards or impact.unknown_shards or incident.headline.stake):
         yield "No shard is known to have stopped taking writes."
@@ -92,16 +92,25 @@ def _impact_items(incident: Incident) -> Iterator[str]:
         yield "Acknowledged writes may be lost."
     for effect in incident.effects:
         yield f"Now: {_text(effect.text)}"
+    if incident.node_labels:
+        labels = [_text(label) for label in incident.node_labels]
+        yield f"Nodes involved: {_with_more(labels, incident.omitted.get('nodes', 0))}."
     if incident.shards:
         listed = [str(shard) for shard in incident.shards[:_MAX_SHARDS]]
         unlisted_count = len(incident.shards) + incident.omitted.get("shards", 0) - len(listed)
-        if unlisted_count:
-            listed.append(f"{unlisted_count:,} more")
-        yield f"Shards involved: {joined(listed)}."
+        yield f"Shards involved: {_with_more(listed, unlisted_count)}."
+
+
+def _with_more(listed: Sequence[str], unlisted_count: int) -> str:
+    more = [f"{unlisted_count:,} more"] if unlisted_count else []
+    return joined([*listed, *more])
 
 
 def _steps_section(incident: Incident) -> str:
-    rows = [(_time(step.at_ms), _seconds(step.at_ms - incident.from_ms), _text(step.text)) for step in incident.steps]
+    rows = [
+        (_time(step.at_ms), exact_duration_text(step.at_ms - incident.from_ms), _text(step.text))
+        for step in incident.steps
+    ]
     section = _table(("time (UTC)", "after", "step"), rows)
     omitted_count = incident.omitted.get("steps")
     if omitted_count:
@@ -186,12 +195,6 @@ def _safe_in_code(character: str) -> str:
 
 
 # Times.
-
-
-def _seconds(duration_ms: int) -> str:
-    """Return a duration with tenths of a second. It is rounded down, like the durations in sentences."""
-    tenths = duration_ms // 100
-    return f"{tenths / 10:,.1f} s"
 
 
 def _time(at_ms: int) -> str:

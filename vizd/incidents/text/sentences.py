@@ -6,6 +6,7 @@ forms for one subject and for several; ``vizd.insight.rule.Wording`` explains th
 
 import re
 from collections.abc import Collection, Iterable, Sequence
+from functools import lru_cache
 from itertools import pairwise
 
 from vizd.eventlog.marks import CLOSED, SILENT
@@ -16,7 +17,15 @@ from vizd.verdicts.nodes.partitions import Link, Sides, find_sides
 from vizd.verdicts.phrases import inflected, joined, shards_text
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
-__all__ = ["absence_clause", "past_kind", "problem_clause", "sides_of", "with_times"]
+__all__ = [
+    "absence_clause",
+    "have_same_values",
+    "past_kind",
+    "problem_clause",
+    "sides_of",
+    "subjects_clause",
+    "with_times",
+]
 
 _RESTARTED = "restarted"
 """A kind that an absence has only in retrospect."""
@@ -48,8 +57,32 @@ _MAX_TIMES = 3
 
 def problem_clause(template: str, problems: Sequence[Problem], labels: Labels) -> str:
     """Fill in a template of ``Wording`` for some problems of one rule."""
-    nodes = nodes_of(problems)
-    shards = shards_of(problems)
+    return subjects_clause(
+        template,
+        labels,
+        nodes=nodes_of(problems),
+        shards=shards_of(problems),
+        values=problems[-1].values,
+        are_values_shared=have_same_values(problems),
+    )
+
+
+def have_same_values(problems: Sequence[Problem]) -> bool:
+    """Return whether some problems have values for placeholders, and all the same."""
+    values = problems[-1].values
+    return bool(values) and all(problem.values == values for problem in problems)
+
+
+def subjects_clause(
+    template: str,
+    labels: Labels,
+    *,
+    nodes: Collection[int],
+    shards: Collection[int],
+    values: dict[str, str],
+    are_values_shared: bool,
+) -> str:
+    """Fill in a template for some nodes and shards."""
     subjects = {"node": labels.text(nodes), "shard": shards_text(shards), "engine": labels.text(nodes)}
     if shards and nodes:
         subjects["engine"] = f"{subjects['shard']} on {subjects['node']}"
@@ -57,9 +90,7 @@ def problem_clause(template: str, problems: Sequence[Problem], labels: Labels) -
     is_about_nodes = "{node}" in template or not shards
     count = len(nodes) if is_about_nodes else len(shards)
 
-    values = problems[-1].values
-    have_same_values = bool(values) and all(problem.values == values for problem in problems)
-    form = "with_values" if have_same_values else "without_values"
+    form = "with_values" if are_values_shared else "without_values"
     template = _OPTIONAL.sub(lambda match: match[form], template)
     return inflected(template, count).format_map(values | subjects)
 
@@ -102,8 +133,14 @@ def past_kind(absence: Absence) -> str:
 
 def sides_of(links: Collection[Link]) -> Sides:
     """Return the sides that these links divide their nodes into; empty unless each side reports another one."""
+    return _sides_of(frozenset(links))
+
+
+@lru_cache(maxsize=1)
+def _sides_of(links: frozenset[Link]) -> Sides:
+    """The result is cached, because one description asks several times about thousands of links."""
     nodes = {node for link in links for node in link}
-    return find_sides(nodes, list(links))
+    return find_sides(nodes, links)
 
 
 def absence_clause(absences: Sequence[Absence], links: Collection[Link], labels: Labels, *, is_past: bool) -> str:
@@ -133,6 +170,9 @@ def absence_clause(absences: Sequence[Absence], links: Collection[Link], labels:
 
 def _is_rolling_restart(absences: Sequence[Absence]) -> bool:
     """Return whether the absences are restarts of which each has ended before the next one."""
+    # The times of merged absences are not known any more.
+    if any(absence.count > 1 for absence in absences):
+        return False
     in_order = sorted(absences, key=lambda absence: absence.since_ms)
     are_consecutive = all(earlier.end and earlier.end.at_ms <= later.since_ms for earlier, later in pairwise(in_order))
     # A crash is no part of a planned restart, so all nodes must have left in order, or none.

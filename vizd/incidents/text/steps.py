@@ -1,26 +1,36 @@
 """The steps of an incident: what has happened, one sentence after the other, in the order of time.
 
 They are made anew for each version, from the absences and the problems in its record. Similar changes in close
-succession are one step, such as "Nodes 2 and 3 disconnected."
+succession are one ``Series``, which makes one step, such as "Nodes 2 and 3 disconnected." A long incident stores the
+series of what has ended, and these are joined with the new ones.
 """
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
 from typing import Any, NamedTuple, TypeVar
 
 from vizd.eventlog.marks import CLOSED, SILENT
-from vizd.eventlog.window import Position
 from vizd.incidents.incident import Step
 from vizd.incidents.spans import overlap
-from vizd.incidents.text.sentences import problem_clause
-from vizd.incidents.tracking.absence import BACK, EXPIRED, NEW_PROCESS, REFUSING, REMOVED, SUSPECTED, Absence, Milestone
-from vizd.incidents.tracking.problem import Problem, nodes_of, shards_of
+from vizd.incidents.text.sentences import have_same_values, subjects_clause
+from vizd.incidents.tracking.absence import (
+    BACK,
+    ELECTED,
+    EXPIRED,
+    NEW_PROCESS,
+    REFUSING,
+    REMOVED,
+    SUSPECTED,
+    Absence,
+    Milestone,
+)
+from vizd.incidents.tracking.problem import RULES_BY_NAME, Problem, group_by_rule, nodes_of, shards_of
 from vizd.incidents.tracking.record import Record
+from vizd.incidents.tracking.series import BEGAN, REPEATED, Series
 from vizd.insight.case import LAPSED, OVER
 from vizd.verdicts.labels import Labels
-from vizd.verdicts.phrases import shards_text
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
-__all__ = ["MAX_STEPS", "steps_of"]
+__all__ = ["MAX_STEPS", "steps_of", "store_steps"]
 
 MAX_STEPS = 40
 """An incident shows at most this many steps. Of more, it keeps the first and the last ones, and prefers outages."""
@@ -46,7 +56,15 @@ _MILESTONE_TEMPLATES: Mapping[str, str] = {
     REMOVED: "an operator removed {node} from the members",
     EXPIRED: "{node} had been away for too long, and [was|were] removed from the members",
 }
-"""By the kind of a milestone. Steps of the same time are in this order. ``[a|b]`` is for one node and for several."""
+"""By the kind of a milestone. ``[a|b]`` is for one node and for several."""
+_ABSENCE_TEMPLATES: Mapping[str, str] = {
+    **_MILESTONE_TEMPLATES,
+    # "At least", because a long incident drops the absences of a node that has been well for an hour.
+    REPEATED: "{node} restarted at least {count} more times",
+    ELECTED: "{shard} elected [a new leader|new leaders]: {node}",
+}
+_KINDS = (*_ABSENCE_TEMPLATES, BEGAN, OVER, LAPSED)
+"""Steps of the same time are in this order."""
 
 T = TypeVar("T")
 
@@ -56,33 +74,122 @@ def steps_of(record: Record, absences: Sequence[Absence], labels: Labels) -> tup
 
     :param absences: those of its absences that get steps.
     """
-    outage_steps = _new_steps(record, _problem_steps(_outage_problems(record), labels))
-    new_other_steps = [
-        *_absence_steps(absences, labels),
-        *_election_steps(absences, labels),
-        *_problem_steps(_other_problems(record), labels),
-    ]
-    other_steps = _in_order([*record.earlier_steps, *_new_steps(record, new_other_steps)])
+    problems = [*_outage_problems(record), *_other_problems(record)]
+    repeats = _repeated_restarts(absences)
+    all_series = _join([*record.series, *_new_series(problems, absences, repeats)])
+    all_series += map(_restarts_series, repeats.values())
+    # ``earlier_steps`` already describe the others.
+    new_series = [series for series in sorted(all_series, key=_order) if series.at_ms > record.earlier_ms]
+    outage_steps = [series for series in new_series if series.is_outage]
+    other_steps = _in_order([*record.earlier_steps, *(series for series in new_series if not series.is_outage)])
     total = len(outage_steps) + len(other_steps)
 
     # Outages get their room first, but leave up to half of it to the other steps, which show their causes.
     room_for_others = min(len(other_steps), MAX_STEPS // 2)
     outage_steps = _first_and_last(outage_steps, MAX_STEPS - room_for_others)
     other_steps = _first_and_last(other_steps, MAX_STEPS - len(outage_steps))
-    steps = _in_order([*other_steps, *outage_steps])
+    shown = _in_order([*other_steps, *outage_steps])
+    steps = [step if isinstance(step, Step) else _step_of(step, labels) for step in shown]
     return steps, total - len(steps)
 
 
-def _in_order(steps: Iterable[Step]) -> list[Step]:
+def store_steps(record: Record, absences: Sequence[Absence], ended: Set[Problem | Absence]) -> None:
+    """Store the steps of some ended problems and absences in their record, so that these can be dropped.
+
+    :param absences: as for ``steps_of``.
+    """
+    problems = [*_outage_problems(record), *_other_problems(record)]
+    repeats = _repeated_restarts(absences)
+    ended_problems = [problem for problem in problems if problem in ended]
+    ended_absences = [absence for absence in absences if absence in ended]
+    record.series = _join([*record.series, *_new_series(ended_problems, ended_absences, repeats)])
+
+    # A problem without steps must not get some when the one that describes it better is dropped.
+    described = set(record.problems).difference(problems)
+    for item in ended | described:
+        item.needs_steps = False
+    _drop_middle(record, pending=_new_series(problems, absences, repeats))
+
+
+def _drop_middle(record: Record, pending: Sequence[Series]) -> None:
+    """Drop and count the stored series that are never shown, unless one of ``pending`` is a part of the same step."""
+    in_order = sorted(record.series, key=_order)
+    outages = [series for series in in_order if series.is_outage]
+    others = [series for series in in_order if not series.is_outage]
+    record.series = []
+    for group in (outages, others):
+        middle = range(MAX_STEPS // 2, len(group) - MAX_STEPS // 2)
+        for index, series in enumerate(group):
+            if index in middle and not any(_are_one_step(series, other) for other in pending):
+                record.dropped_steps += 1
+            else:
+                record.series.append(series)
+
+
+def _new_series(
+    problems: Iterable[Problem], absences: Iterable[Absence], repeats: Mapping[int, list[Absence]]
+) -> list[Series]:
+    """Return the series of the problems and absences whose steps are not stored. ``repeats`` get only elections."""
+    absences = [absence for absence in absences if absence.needs_steps]
+    singles = [absence for absence in absences if absence not in repeats.get(absence.node, ())]
+    problems = [problem for problem in problems if problem.needs_steps]
+    return [*_milestone_series(singles), *_election_series(absences), *_problem_series(problems)]
+
+
+def _join(all_series: Iterable[Series]) -> list[Series]:
+    """Return the series, with those joined that are one step."""
+    by_template: dict[str, list[Series]] = {}
+    for series in all_series:
+        by_template.setdefault(_template(series.rule, series.kind), []).append(series)
+    joined: list[Series] = []
+    for alike in by_template.values():
+        for series in sorted(alike, key=lambda series: series.first_ms):
+            if joined and _are_one_step(joined[-1], series):
+                joined[-1] = joined[-1].including(series)
+            else:
+                joined.append(series)
+    return joined
+
+
+def _are_one_step(one: Series, other: Series) -> bool:
+    pause_ms = max(one.first_ms - other.last_ms, other.first_ms - one.last_ms)
+    together_ms = _NODES_TOGETHER_MS if one.kind in _MILESTONE_TEMPLATES else _TOGETHER_MS
+    return pause_ms <= together_ms and _template(one.rule, one.kind) == _template(other.rule, other.kind)
+
+
+def _template(rule: str, kind: str) -> str:
+    """Return the template for a series; an empty string if its rule has no words for this kind."""
+    if not rule:
+        return _ABSENCE_TEMPLATES[kind]
+    wording = RULES_BY_NAME[rule].wording
+    if kind == BEGAN:
+        return wording.began or wording.ended
+    return wording.over if kind == OVER else wording.lapsed
+
+
+def _step_of(series: Series, labels: Labels) -> Step:
+    clause = subjects_clause(
+        _template(series.rule, series.kind),
+        labels,
+        nodes=series.nodes,
+        shards=series.shards,
+        values=series.values,
+        are_values_shared=series.have_same_values,
+    )
+    is_about_nodes = bool(series.nodes) and series.kind != ELECTED
+    subject = _subject("node", series.nodes) if is_about_nodes else _subject("shard", series.shards)
+    return Step(series.at_ms, labels.sentence(clause), series.position, subject, series.is_over)
+
+
+def _order(series: Series) -> tuple[int, int]:
+    return series.at_ms, _KINDS.index(series.kind)
+
+
+def _in_order(steps: Iterable[Step | Series]) -> list[Step | Series]:
     return sorted(steps, key=lambda step: step.at_ms)
 
 
-def _new_steps(record: Record, steps: Iterable[Step]) -> list[Step]:
-    """Return the steps in order, without those that ``record.earlier_steps`` already describe."""
-    return _in_order(step for step in steps if step.at_ms > record.earlier_ms)
-
-
-def _first_and_last(steps: list[Step], count: int) -> list[Step]:
+def _first_and_last(steps: list[T], count: int) -> list[T]:
     """Return at most ``count`` steps, without those in the middle. ``count`` must be at least 2."""
     if len(steps) <= count:
         return steps
@@ -90,7 +197,7 @@ def _first_and_last(steps: list[Step], count: int) -> list[Step]:
     return steps[: count - last_count] + steps[-last_count:]
 
 
-def _series(items: Iterable[T], time_ms: Callable[[T], int], together_ms: int) -> Iterator[list[T]]:
+def _divide(items: Iterable[T], time_ms: Callable[[T], int], together_ms: int) -> Iterator[list[T]]:
     """Sort the items by time, and divide them at each pause of more than ``together_ms``."""
     series: list[T] = []
     for item in sorted(items, key=time_ms):
@@ -126,14 +233,6 @@ def _change_ms(change: _NodeChange) -> int:
     return change.milestone.at_ms
 
 
-def _absence_steps(absences: Sequence[Absence], labels: Labels) -> Iterator[Step]:
-    repeats = _repeated_restarts(absences)
-    singles = [absence for absence in absences if absence not in repeats.get(absence.node, ())]
-    yield from _milestone_steps(singles, labels)
-    for restarts in repeats.values():
-        yield _restarts_step(restarts, labels)
-
-
 def _repeated_restarts(absences: Sequence[Absence]) -> dict[int, list[Absence]]:
     """Return, by node, the restarts after its first one, if there are at least ``_MIN_REPEATS``."""
     restarts_by_node: dict[int, list[Absence]] = {}
@@ -144,15 +243,15 @@ def _repeated_restarts(absences: Sequence[Absence]) -> dict[int, list[Absence]]:
     return {node: repeats for node, repeats in repeats_by_node.items() if len(repeats) >= _MIN_REPEATS}
 
 
-def _restarts_step(restarts: Sequence[Absence], labels: Labels) -> Step:
+def _restarts_series(restarts: Sequence[Absence]) -> Series:
     first = restarts[0]
-    # "At least", because the record of a long incident drops old absences.
-    clause = f"{labels[first.node]} restarted at least {len(restarts):,} more times"
+    count = sum(restart.count for restart in restarts)
     position = first.milestones[0].position if first.milestones else None
-    return Step(first.since_ms, labels.sentence(clause), position, {"node": first.node})
+    last_ms = restarts[-1].since_ms
+    return Series(REPEATED, first.since_ms, last_ms, position, nodes=(first.node,), values={"count": f"{count:,}"})
 
 
-def _milestone_steps(absences: Sequence[Absence], labels: Labels) -> Iterator[Step]:
+def _milestone_series(absences: Sequence[Absence]) -> Iterator[Series]:
     changes_by_kind: dict[str, list[_NodeChange]] = {kind: [] for kind in _MILESTONE_TEMPLATES}
     for absence in absences:
         for milestone in (*absence.milestones, absence.end):
@@ -161,32 +260,32 @@ def _milestone_steps(absences: Sequence[Absence], labels: Labels) -> Iterator[St
                 changes_by_kind[milestone.kind].append(_NodeChange(milestone, absence))
 
     for kind, changes in changes_by_kind.items():
-        for series in _series(changes, _change_ms, _NODES_TOGETHER_MS):
+        for series in _divide(changes, _change_ms, _NODES_TOGETHER_MS):
             first = series[0].milestone
             nodes = {absence.node for _, absence in series}
-            yield Step(
-                at_ms=first.at_ms,
-                text=labels.sentence(labels.clause(_MILESTONE_TEMPLATES[kind], nodes)),
+            yield Series(
+                kind=kind,
+                first_ms=first.at_ms,
+                last_ms=_change_ms(series[-1]),
                 position=first.position,
-                subject=_subject("node", nodes),
+                nodes=tuple(sorted(nodes)),
                 is_over=all(absence.end or absence.kind == LEFT for _, absence in series),
             )
 
 
-def _election_steps(absences: Sequence[Absence], labels: Labels) -> Iterator[Step]:
+def _election_series(absences: Sequence[Absence]) -> Iterator[Series]:
     elections = [_NodeChange(absence.elected, absence) for absence in absences if absence.elected]
-    for series in _series(elections, _change_ms, _TOGETHER_MS):
-        leader_by_shard: dict[int, int] = {}
-        for _, absence in series:
-            leader_by_shard |= absence.new_leaders
-        leaders = set(leader_by_shard.values())
-        noun = "new leaders" if len(leaders) > 1 else "a new leader"
+    for series in _divide(elections, _change_ms, _TOGETHER_MS):
+        shards = {shard for _, absence in series for shard in absence.new_leaders}
+        leaders = {leader for _, absence in series for leader in absence.new_leaders.values()}
         last = series[-1].milestone
-        yield Step(
-            at_ms=last.at_ms,
-            text=labels.sentence(f"{shards_text(leader_by_shard)} elected {noun}: {labels.text(leaders)}"),
+        yield Series(
+            kind=ELECTED,
+            first_ms=_change_ms(series[0]),
+            last_ms=last.at_ms,
             position=last.position,
-            subject=_subject("shard", leader_by_shard),
+            nodes=tuple(sorted(leaders)),
+            shards=tuple(sorted(shards)),
         )
 
 
@@ -195,27 +294,31 @@ def _election_steps(absences: Sequence[Absence], labels: Labels) -> Iterator[Ste
 
 def _outage_problems(record: Record) -> list[Problem]:
     """Return the problems of shards without writes, except those that another problem describes better."""
-    outages = [problem for problem in record.problems if problem.traits.is_outage]
+    problems_by_rule = group_by_rule(record.problems)
     kept_by_shard: dict[int | None, list[Problem]] = {}
-    for problem in sorted(outages, key=lambda problem: problem.traits.precedence):
-        kept = kept_by_shard.setdefault(problem.shard, [])
-        if not any(_explains(cause, problem) for cause in kept):
-            kept.append(problem)
+    for rule, problems in problems_by_rule:
+        if not rule.traits.is_outage:
+            continue
+        unexplained = [problem for problem in problems if not _is_explained(problem, kept_by_shard.get(problem.shard))]
+        for problem in unexplained:
+            kept_by_shard.setdefault(problem.shard, []).append(problem)
     outages = [problem for kept in kept_by_shard.values() for problem in kept]
 
     # The steps about failing writes say more exactly what the risk was, so only certain outages keep theirs.
-    if any(problem.traits.fails_writes for problem in record.problems):
+    if any(rule.traits.fails_writes for rule, _ in problems_by_rule):
         return [problem for problem in outages if problem.traits.writes_reason]
     return outages
 
 
-def _explains(cause: Problem, effect: Problem) -> bool:
-    """Return whether a problem of a shard makes the step about another one of the same shard needless.
+def _is_explained(effect: Problem, causes: Sequence[Problem] | None) -> bool:
+    """Return whether the step about a problem is needless, given the problems of its shard with earlier rules.
 
     A shard without a majority has no leader either, and is at risk until it has recovered.
     """
-    is_earlier = cause.from_ms <= effect.from_ms + _TOGETHER_MS
-    return cause.rule != effect.rule and is_earlier and overlap(cause.span, effect.span)
+    if not causes:
+        return False
+    latest_ms = effect.from_ms + _TOGETHER_MS
+    return any(cause.from_ms <= latest_ms and overlap(cause.span, effect.span) for cause in causes)
 
 
 def _other_problems(record: Record) -> list[Problem]:
@@ -231,37 +334,36 @@ def _other_problems(record: Record) -> list[Problem]:
     return others
 
 
-def _problem_steps(problems: Sequence[Problem], labels: Labels) -> Iterator[Step]:
-    """Yield a step for each series of problems that start, and for each that ends if its rule has words for that."""
-    starts_by_template: dict[str, list[Problem]] = {}
-    ends_by_template: dict[str, list[Problem]] = {}
+def _problem_series(problems: Sequence[Problem]) -> Iterator[Series]:
+    """Yield each series of problems that start, and each of problems that end if their rule has words for that."""
+    by_change: dict[tuple[str, str], list[Problem]] = {}
     for problem in problems:
-        wording = problem.rule_class.wording
-        starts_by_template.setdefault(wording.began or wording.ended, []).append(problem)
-        end_template = {OVER: wording.over, LAPSED: wording.lapsed}.get(problem.end)
-        if end_template:
-            ends_by_template.setdefault(end_template, []).append(problem)
+        by_change.setdefault((problem.rule, BEGAN), []).append(problem)
+        if problem.end in (OVER, LAPSED):
+            by_change.setdefault((problem.rule, problem.end), []).append(problem)
 
-    for template, starts in starts_by_template.items():
-        for series in _series(starts, lambda problem: problem.from_ms, _TOGETHER_MS):
-            first = series[0]
-            yield _problem_step(template, series, labels, at_ms=first.from_ms, position=first.position)
-    for template, ends in ends_by_template.items():
-        for series in _series(ends, _end_ms, _TOGETHER_MS):
-            last = series[-1]
-            yield _problem_step(template, series, labels, at_ms=_end_ms(last), position=last.end_position)
+    for (rule, kind), alike in by_change.items():
+        if not _template(rule, kind):
+            continue
+        time_ms = _start_ms if kind == BEGAN else _end_ms
+        for series in _divide(alike, time_ms, _TOGETHER_MS):
+            first, last = series[0], series[-1]
+            yield Series(
+                kind=kind,
+                first_ms=time_ms(first),
+                last_ms=time_ms(last),
+                position=first.position if kind == BEGAN else last.end_position,
+                nodes=tuple(sorted(nodes_of(series))),
+                shards=tuple(sorted(shards_of(series))),
+                is_over=all(problem.to_ms is not None for problem in series),
+                rule=rule,
+                values=last.values,
+                have_same_values=have_same_values(series),
+            )
 
 
-def _problem_step(
-    template: str, problems: Sequence[Problem], labels: Labels, *, at_ms: int, position: Position | None
-) -> Step:
-    return Step(
-        at_ms=at_ms,
-        text=labels.sentence(problem_clause(template, problems, labels)),
-        position=position,
-        subject=_subject("node", nodes_of(problems)) or _subject("shard", shards_of(problems)),
-        is_over=all(problem.to_ms is not None for problem in problems),
-    )
+def _start_ms(problem: Problem) -> int:
+    return problem.from_ms
 
 
 def _end_ms(problem: Problem) -> int:

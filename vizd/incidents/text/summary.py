@@ -17,13 +17,11 @@ from vizd.incidents.incident import AGE, Incident, Summary
 from vizd.incidents.text.affected import AT_RISK, STOPPED, risk_clause, stake_of
 from vizd.incidents.text.topics import Topic
 from vizd.insight.finding import SEVERITIES
-from vizd.state.rounding import round_down
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.labels import Labels
 from vizd.verdicts.nodes.members import SEEN, VOUCHED
 from vizd.verdicts.phrases import all_of, duration_text, inflected
 from vizd.verdicts.status import LEFT, TALKING, UNOPENED_REASONS, UP, NodeStatus, ShardStatus, Statuses, SubjectStatus
-from vizd.verdicts.storage.disks import IDLE, QUIET
 
 __all__ = ["summarize", "summarize_stored"]
 
@@ -33,8 +31,8 @@ _LEFT_NAMED_MS = 3_600_000
 """After a node has left, the summary says so for this time."""
 _SEVERITY_BY_STAKE = {STOPPED: "critical", AT_RISK: "warning"}
 """The severity of shards without writes until their rules have waited long enough, or if these are disabled."""
-_ROUGH_STEPS_MS = (3_600_000, 600_000, 60_000, 10_000, 5_000)
-"""A duration is rounded down to the largest of these that it has reached."""
+_ORDINARY_ELECTION_MS = 3_000
+"""Clients wait for an election of this length, so it does not change the summary."""
 
 
 def summarize(cluster: Cluster, topics: Sequence[Topic], last: Incident | None) -> Summary:
@@ -50,7 +48,7 @@ def summarize(cluster: Cluster, topics: Sequence[Topic], last: Incident | None) 
         return _about_topics(cluster, topics)
 
     if not cluster.statuses.nodes and not cluster.members.former:
-        return _without_data("No node has sent data yet.", _count_nodes(cluster), _count_shards(cluster.statuses))
+        return _without_data("No node has sent data yet.", _count_nodes(cluster), _count_shards(cluster))
     if last is None:
         return _overview(cluster)
     return replace(_overview(cluster), also=_last_incident_text(last), since_ms=last.headline.ended_ms or 0)
@@ -98,8 +96,6 @@ def _about_topics(cluster: Cluster, topics: Sequence[Topic]) -> Summary:
         # No incident explains these shards yet, or a worse one is about something else.
         severity = min(severity, _SEVERITY_BY_STAKE[stake], key=SEVERITIES.index)
         clauses += _stake_clauses(statuses)
-    elif statuses.shards_by_reason["quiet"]:
-        clauses += _quiet_clauses(cluster)
 
     sentences = [first.rest] if first.rest else []
     sentences += map(cluster.members.labels.sentence, clauses)
@@ -110,7 +106,7 @@ def _about_topics(cluster: Cluster, topics: Sequence[Topic]) -> Summary:
         also=f"The problem began {AGE} ago. {_others_text(others)}".rstrip(),
         short=first.title.removesuffix("."),
         nodes=_count_nodes(cluster),
-        shards=_count_shards(statuses),
+        shards=_count_shards(cluster),
         since_ms=first.since_ms,
     )
 
@@ -132,8 +128,11 @@ def _overview(cluster: Cluster) -> Summary:
     statuses = cluster.statuses
     labels = cluster.members.labels
     nodes = _count_nodes(cluster)
-    shards = _count_shards(statuses)
+    shards = _count_shards(cluster)
     left = [node for node, status in statuses.nodes.items() if status.verdict == LEFT]
+
+    are_all_up = nodes["up"] == nodes["total"]
+    working = shards["with_writes"] + shards.get("pausing", 0)
 
     severity: str | None
     if left and not nodes["total"]:
@@ -143,12 +142,11 @@ def _overview(cluster: Cluster) -> Summary:
     else:
         severity = _SEVERITY_BY_STAKE.get(_cluster_stake(statuses))
         short = _up_clause(cluster, nodes["up"], nodes["total"])
-        rest = [*_stake_clauses(statuses), *_doubt_clauses(statuses), *_quiet_clauses(cluster), *_node_clauses(cluster)]
+        rest = [*_stake_clauses(statuses), *_doubt_clauses(statuses, working), *_node_clauses(cluster)]
 
     title = short
-    do_all_take_writes = shards["total"] > 0 and shards["with_writes"] == shards["total"]
-    if nodes["up"] == nodes["total"] and do_all_take_writes:
-        title += f", {_all_take_writes_clause(statuses)}"
+    if are_all_up and 0 < working == shards["total"]:
+        title += f", {_all_work_clause(cluster)}"
     return Summary(
         severity=severity,
         title=labels.sentence(title),
@@ -190,8 +188,9 @@ def _count_nodes(cluster: Cluster) -> dict[str, int]:
     return {"total": len(cluster.statuses.nodes) - len(left), "up": up}
 
 
-def _count_shards(statuses: Statuses) -> dict[str, int]:
-    """Return the counts of shards as clients receive them. ``at_risk`` and ``unopened`` are left out if they are 0."""
+def _count_shards(cluster: Cluster) -> dict[str, int]:
+    """Return the counts of shards as clients receive them. The optional ones are left out if they are 0."""
+    statuses = cluster.statuses
     counts = {
         "total": len(statuses.shards),
         "led": len(statuses.shards) - statuses.shards_by_leader[None],
@@ -203,7 +202,24 @@ def _count_shards(statuses: Statuses) -> dict[str, int]:
     unopened = _count_unopened(statuses)
     if unopened:
         counts["unopened"] = unopened
+    pausing = statuses.shards_by_reason["quiet"] + _count_ordinary_elections(cluster)
+    if pausing:
+        counts["pausing"] = pausing
     return counts
+
+
+def _count_ordinary_elections(cluster: Cluster) -> int:
+    """Return the number of shards whose leader has only just stepped down, while all nodes are up."""
+    statuses = cluster.statuses
+    if not statuses.shards_by_reason["electing"]:
+        return 0
+    nodes = _count_nodes(cluster)
+    if nodes["up"] < nodes["total"]:
+        return 0
+    recent_ms = cluster.time.now_ms - _ORDINARY_ELECTION_MS
+    electing = (status for status in statuses.shards.values() if status.writes_reason == "electing")
+    handed_over = (status for status in electing if status.reason == "stepped-down" and not status.at_risk)
+    return sum(status.since_ms >= recent_ms for status in handed_over)
 
 
 def _count_unopened(statuses: Statuses) -> int:
@@ -260,14 +276,17 @@ def _node_clauses(cluster: Cluster) -> Iterator[str]:
 # Clauses about shards.
 
 
-def _all_take_writes_clause(statuses: Statuses) -> str:
-    shards = statuses.shards
+def _all_work_clause(cluster: Cluster) -> str:
+    """Return what is known of shards without a problem. An idle disk looks like one that hangs, unless it is probed."""
+    shards = cluster.statuses.shards
+    template = "[has|have] a leader" if cluster.shards.has_unproven_disks else "[takes|take] writes"
+    predicate = inflected(template, len(shards))
     if len(shards) == 1:
-        return "the shard takes writes"
+        return f"the shard {predicate}"
     # Shards are numbered without gaps. The missing ones are not open yet, or on nodes that have never connected.
     has_gaps = max(shards) - min(shards) >= len(shards)
     noun = "known shards" if has_gaps else "shards"
-    return f"{all_of(len(shards), noun)} take writes"
+    return f"{all_of(len(shards), noun)} {predicate}"
 
 
 def _share_clause(statuses: Statuses, template: str, count: int) -> str:
@@ -286,41 +305,15 @@ def _stake_clauses(statuses: Statuses) -> Iterator[str]:
         yield risk_clause(statuses, statuses.shards_at_risk, fill_in=partial(_share_clause, statuses))
 
 
-def _doubt_clauses(statuses: Statuses) -> Iterator[str]:
-    """Yield what is not known about the shards that are not at risk. ``_quiet_clauses`` has the quiet ones."""
-    count = statuses.count_shards("unknown") - len(statuses.shards_at_risk) - statuses.shards_by_reason["quiet"]
+def _doubt_clauses(statuses: Statuses, working: int) -> Iterator[str]:
+    """Yield what is not known about the shards that are not at risk.
+
+    :param working: the number of shards that take writes, are idle, or have an ordinary election.
+    """
+    count = len(statuses.shards) - working - statuses.count_shards("no") - len(statuses.shards_at_risk)
     if not count:
         return
-    if count == _count_unopened(statuses) and statuses.count_shards("yes"):
+    if count == _count_unopened(statuses) and working:
         yield _share_clause(statuses, "{shards} [is|are] not open yet", count)
     else:
         yield _share_clause(statuses, "it is not known whether {shards} [takes|take] writes", count)
-
-
-def _quiet_clauses(cluster: Cluster) -> Iterator[str]:
-    """Yield that nodes which used to write steadily have stopped, if no failure explains it."""
-    disks = cluster.shards.disks.evidence
-    paused = {node: disk for node, disk in disks.items() if disk.pause in (QUIET, IDLE)}
-    if not paused:
-        return
-    last_fsync_ms = max(disk.fsync_ms for disk in paused.values())
-    duration = _rough_duration_text(cluster.time.now_ms - last_fsync_ms)
-    rate = sum(disk.rate or 0 for disk in paused.values())
-    before = f"before, there were {rate:,.0f} fsyncs a second"
-    is_whole_cluster = all(disk.fsync_ms <= last_fsync_ms for disk in disks.values())
-    is_in_doubt = bool(cluster.statuses.shards_by_reason["quiet"])
-    if is_whole_cluster:
-        yield f"no write was stored for {duration}; {before}"
-        if is_in_doubt:
-            yield "the clients may have stopped, or all disks hang"
-    elif is_in_doubt:
-        yield cluster.members.labels.clause(f"{{node}} stored no write for {duration}; {before}", paused)
-        yield "the clients may have stopped, or disks hang"
-
-
-def _rough_duration_text(duration_ms: int) -> str:
-    """Return a duration that is rounded down, so that the summary does not change each second."""
-    for step_ms in _ROUGH_STEPS_MS:
-        if duration_ms >= step_ms:
-            return duration_text(round_down(duration_ms, step_ms))
-    return duration_text(duration_ms)

@@ -85,7 +85,7 @@ def _failures_clause(
     other_failures = [
         problem
         for problem in cause.problems
-        if (problem.traits.explains_absence or problem.traits.stops_node) and problem.node not in absent_nodes
+        if (problem.traits.explains_absence or problem.is_failure_of_storage) and problem.node not in absent_nodes
     ]
     clauses = [absence_clause(absences, links, labels, is_past=is_past)]
     for rule, problems in group_by_rule(other_failures):
@@ -138,9 +138,9 @@ def _present_absences(
 ) -> Text:
     """Return the sentences about nodes that are away."""
     title = _failures_clause(cause, absences, links, cluster.members.labels, is_past=False)
-    # The title is true since the last of its nodes failed. Confirmed failures count first.
-    confirmed = [absence for absence in absences if absence.kind in (DEAD, UNREACHABLE)]
-    since_ms = max(absence.failed_ms for absence in confirmed or absences)
+    # The title is true since the last of its nodes failed. Gossip can add a mere suspicion at any time.
+    failed = [absence for absence in absences if absence.kind not in (PARTITIONED, LEFT)]
+    since_ms = max(absence.failed_ms for absence in failed or absences)
     rest = [_shards_clause(cluster, absences, links, affected)]
     # After several clauses, it would not be clear which nodes a sentence with "they" is about.
     if not _has_several_clauses(title):
@@ -173,8 +173,8 @@ def _shards_clause(
         return shard_count("{shards} that the daemon can't see probably [takes|take] writes", len(affected.unseen))
     clause = affected.clause() or _new_leaders_clause(cluster, absences, is_past=False)
     # Nodes that only seem partitioned may be frozen, and their shards about to notice it.
-    if not clause and not links and _do_all_shards_take_writes(cluster):
-        return "all shards take writes"
+    if not clause and not links and _do_all_shards_work(cluster):
+        return "all shards have a leader" if cluster.shards.has_unproven_disks else "all shards take writes"
     return clause
 
 
@@ -188,9 +188,10 @@ def _are_still_reached(cluster: Cluster, absences: Sequence[Absence]) -> bool:
     return all(cluster.members.is_still_reached(absence.node) for absence in absences)
 
 
-def _do_all_shards_take_writes(cluster: Cluster) -> bool:
-    total = len(cluster.statuses.shards)
-    return total > 0 and cluster.statuses.count_shards("yes") == total
+def _do_all_shards_work(cluster: Cluster) -> bool:
+    statuses = cluster.statuses
+    working = statuses.count_shards("yes") + statuses.shards_by_reason["quiet"]
+    return 0 < working == len(statuses.shards)
 
 
 def _doubt_clause(absences: Sequence[Absence]) -> str:

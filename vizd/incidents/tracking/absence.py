@@ -79,6 +79,8 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     :ivar elected: the last of these elections.
     :ivar links: who could not reach whom in this time, from Swim's reports about the node and by the node.
     :ivar incident: the id of the open incident that it belongs to.
+    :ivar needs_steps: false once ``Record.series`` has its steps.
+    :ivar count: the number of similar absences of the node that it stands for. It has their elections and links, too.
     """
 
     number: int
@@ -92,6 +94,8 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     elected: Milestone | None = None
     links: set[Link] = set()
     incident: str | None = None
+    needs_steps: bool = True
+    count: int = 1
 
     def has_been(self, kind: str) -> bool:
         """Return whether it has had this kind at any time."""

@@ -5,6 +5,7 @@ its whole history.
 """
 
 from collections.abc import Iterable
+from itertools import product
 
 from vizd.eventlog.marks import CLOSED, INTERRUPTED, SILENT
 from vizd.incidents.tracking.absence import (
@@ -46,7 +47,8 @@ _KEPT_MS = 30_000
 _LATE_MS = 1_000
 """A report that arrives this late was made while the stream of its node was away."""
 _MAX_LINKS = 200
-"""An absence stops collecting broken links at this number, because each keyframe stores them."""
+"""An absence stops collecting broken links at this number, because each keyframe stores them. One of 100 nodes has
+at most 198."""
 
 
 class Absences:
@@ -145,7 +147,7 @@ class Absences:
         if absence is None:
             absence = self._start(node, kind, away_ms)
             absence.links.update(self._earlier_links(node))
-        elif absence.incarnation not in (None, self._cluster.members.incarnation(node)):
+        elif self._has_restarted(absence):
             # A new process has connected, and is not up either.
             absence.end = self._milestone(NEW_PROCESS)
             absence = self._start(node, kind, away_ms)
@@ -196,8 +198,12 @@ class Absences:
             return REMOVED if former and former.by_operator else EXPIRED
         if status.stream != TALKING:
             return BACK if status.state == ALIVE else UNKNOWN_END
-        is_same_process = absence.incarnation in (None, members.incarnation(status.node))
-        return BACK if is_same_process else NEW_PROCESS
+        return NEW_PROCESS if self._has_restarted(absence) else BACK
+
+    def _has_restarted(self, absence: Absence) -> bool:
+        member = self._cluster.members[absence.node]
+        # The incarnation also changes when a node takes over from its watcher.
+        return absence.incarnation not in (None, member.incarnation) and member.is_restart
 
     # Elections.
 
@@ -236,12 +242,16 @@ class Absences:
 
 def current_links(members: Members, absences: Iterable[Absence]) -> frozenset[Link]:
     """Return the broken links between the nodes that are partitioned now and those that send data."""
-    links: set[Link] = set()
-    for absence in absences:
-        if absence.kind == PARTITIONED and absence.end is None:
-            node = absence.node
-            links.update((other, node) for other in members.reports.about(node) if members.is_talking(other))
-            links.update((node, other) for other in members.reports.by(node) if members.is_talking(other))
+    partitioned = {absence.node for absence in absences if absence.kind == PARTITIONED and absence.end is None}
+    if not partitioned:
+        return frozenset()
+    # This runs for each window with a report, and 100 nodes have up to 9,900 links. So it has no loop over the links.
+    talking = set(filter(members.is_talking, members.evidence))
+    others = talking - partitioned
+    links: list[Link] = []
+    for node in partitioned:
+        links += product(talking.intersection(members.reports.about(node)), [node])
+        links += product([node], members.reports.by(node).keys() & others)
     return frozenset(links)
 
 

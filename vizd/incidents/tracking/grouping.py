@@ -13,10 +13,11 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from vizd.incidents.tracking.absence import Absence
 from vizd.incidents.tracking.absences import Absences
 from vizd.incidents.tracking.problem import Problem
 from vizd.incidents.tracking.record import Record
-from vizd.incidents.tracking.related import IncidentIndex
+from vizd.incidents.tracking.related import TOGETHER_MS, IncidentIndex
 from vizd.incidents.tracking.suspects import Suspects
 from vizd.insight.case import CaseChange
 from vizd.insight.rule import Rule
@@ -129,7 +130,7 @@ class Groups:
         for problem in problems:
             suspects.complete(problem)
             absences = suspects.absences_of(problem)
-            fitting = index.incidents_for(problem, absences)
+            fitting = index.incidents_for(problem, absences) or self._sharing_outage(problem)
             if fitting:
                 record = self._merge(fitting)
             else:
@@ -146,6 +147,13 @@ class Groups:
                 if absence.incident is None:
                     record.add_absence(absence)
                     index.add_absence(record, absence)
+
+    def _sharing_outage(self, problem: Problem) -> list[Record]:
+        """Return the incident about an absent node, if shards stop because the storage of another one fails, too."""
+        if problem.node is None or not problem.is_failure_of_storage:
+            return []
+        record = self._record_about_absence_of(self._peers_in_outage(problem.node))
+        return [record] if record else []
 
     def _note_lasting(self, record: Record, problems: Iterable[Problem]) -> None:
         for problem in problems:
@@ -197,7 +205,7 @@ class Groups:
         left_over = []
         for problem in record.lasting:
             # The copy goes on. The original ends, so that this incident can be described in the past tense.
-            left_over.append(replace(problem))
+            left_over.append(replace(problem, needs_steps=True))
             del self._lasting[problem.rule, problem.key]
             record.end_problem(problem, record.quiet_ms or 0)
         for absence in record.absences:
@@ -208,16 +216,32 @@ class Groups:
     # Absences that have no finding.
 
     def adopt_restarts(self) -> None:
-        """Add restarts that were too short for a finding to an incident about the restart of another node."""
-        absences = self._absences.newest.values()
-        restarts = [absence for absence in absences if absence.incident is None and absence.is_restart]
-        if not restarts:
-            return
+        """Make one incident of restarts that follow each other, whether or not each was long enough for a finding."""
+        now_ms = self._cluster.time.now_ms
+        for restart in self._absences.newest.values():
+            is_new = restart.incident is None or restart.end_ms(now_ms) == now_ms
+            if restart.is_restart and is_new:
+                self._adopt_restart(restart)
+
+    def _adopt_restart(self, restart: Absence) -> None:
+        own = self.records.get(restart.incident or "")
         for record in self.records.values():
-            if any(absence.is_restart for absence in record.absences):
-                for restart in restarts:
-                    record.add_absence(restart)
-                return
+            restarts = [absence for absence in record.absences if absence.is_restart]
+            if record is own or not restarts:
+                continue
+            is_next_node = all(absence.node != restart.node for absence in restarts)
+            is_in_turn = restart.since_ms - max(absence.end_ms(0) for absence in restarts) <= TOGETHER_MS
+            is_rolling = is_next_node and is_in_turn and not record.has_loop
+            if own is None:
+                record.add_absence(restart)
+            elif is_rolling and record.from_ms <= own.from_ms:
+                self._merge([record, own])
+            else:
+                continue
+            # The wait for its end starts again, because a further node may follow.
+            if is_rolling:
+                record.quiet_ms = None
+            return
 
     def adopt_further_failures(self) -> None:
         """If a node has just gone away and a shard stops, add it to the incident about another replica of that shard.

@@ -90,7 +90,7 @@ def impact_clauses(impact: Impact, format_duration: Callable[[int], str] = durat
         yield shard_count(f"{{shards}} probably took no writes for [|up to ]{at_risk_for}", impact.unknown_shards)
     elif impact.unknown_ms:
         # Each shard that was at risk has also stopped, so the first clause has counted it.
-        yield inflected(f"[it was|they were] also at risk for [|up to ]{at_risk_for}", impact.shards)
+        yield inflected(f"writes had probably also stopped for [|up to ]{at_risk_for}", impact.shards)
 
 
 def impact_sentences(impact: Impact, format_duration: Callable[[int], str] = duration_text) -> list[str]:

@@ -26,7 +26,7 @@ _MAX_PAUSE_MS = 60_000
 """The longest such time. Between the two, an incident is measured whenever its age has doubled."""
 _LEAST_FACTOR_OF_OTHERS = 3
 """The storage of a node that the incident is not about must change by this factor. Its pressure always varies."""
-_MAX_NODES = 50
+_MAX_NODES = 100
 """At most this many nodes are measured for an incident, so that this takes only a few milliseconds."""
 _MINUTE_S = 60
 _KEPT_S = 3 * _MINUTE_S
@@ -85,13 +85,13 @@ class Measurements:
 
         If this is not known, there is only the total, which is 0.
         """
-        statuses = self._cluster.statuses
+        history = self._cluster.history
         # The history of the statuses must reach back to the start of the incident.
-        if statuses.last_dropped_ms() >= from_ms:
+        if history.known_from_ms >= from_ms:
             return {SHARDS_LED: 0}
 
         count_by_leader = Counter[int]()
-        for status in statuses.at(from_ms - 1):
+        for status in history.at(from_ms - 1):
             if not isinstance(status, ShardStatus):
                 continue
             # A shard can replace its leader before the absence of that node is noticed.

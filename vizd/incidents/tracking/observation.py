@@ -93,7 +93,7 @@ class Observed(msgspec.Struct, array_like=True):
     :ivar lasting: the nodes that send no data now.
     :ivar losses: the newest loss of each node, while it can continue.
     :ivar ended: all other blind spots, about in the order of their ends.
-    :ivar dropped_ms: the latest end of a blind spot that was dropped because there were too many.
+    :ivar dropped_ms: the latest end of a blind spot or a version that was dropped because there were too many.
     """
 
     first_ms: int = 0
@@ -136,7 +136,9 @@ class Observer:
         runs = self.state.versions.setdefault(node, [])
         if not runs or runs[-1].version != version:
             runs.append(_VersionRun(at_ms, version))
-            del runs[:-_MAX_VERSIONS]
+        if len(runs) > _MAX_VERSIONS:
+            del runs[0]
+            self.state.dropped_ms = max(self.state.dropped_ms, runs[0].since_ms)
 
     def _process_node(self, status: NodeStatus) -> None:
         """End the blind spot of a node if its stream has changed, and start the next one unless it sends data."""

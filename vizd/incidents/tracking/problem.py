@@ -54,6 +54,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
     :ivar to_ms: when it ended; ``None`` while it lasts.
     :ivar end: how it ended, see ``CaseChange``.
     :ivar end_position: the position after the window in which it ended.
+    :ivar needs_steps: false once ``Record.series`` has its steps, or those of a problem that describes it better.
     """
 
     rule: str
@@ -69,6 +70,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
     to_ms: int | None = None
     end: str = ""
     end_position: Position | None = None
+    needs_steps: bool = True
 
     @property
     def rule_class(self) -> type[Rule]:
@@ -90,11 +92,17 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
         """Whether its node stores no writes, or writes to the shards of this node fail."""
         return self.traits.stops_node or self.traits.fails_writes
 
+    @property
+    def is_failure_of_storage(self) -> bool:
+        """Whether it harms the writes of its node, and can't be the result of an outage."""
+        return self.harms_writes_of_node and not self.traits.shows_outage
+
     @classmethod
     def of_case(cls, rule: Rule, case: Case) -> "Problem":
         """Return the problem of a case."""
         # The evidence of a loss of data can be much older: the first of two leaders may have led for hours.
-        from_ms = case.seen_ms if rule.traits.may_lose_data else case.since_ms
+        starts_when_seen = rule.traits.may_lose_data and not rule.traits.loses_data_at_start
+        from_ms = case.seen_ms if starts_when_seen else case.since_ms
         # A case keeps the positions of its first and its last evidence.
         positions = (position for position in (*case.first, *case.last) if (position.end_ms or 0) >= from_ms)
         return cls(

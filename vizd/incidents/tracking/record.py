@@ -5,23 +5,20 @@ A ``Record`` has no sentences: ``describe`` makes these from the record and from
 Keyframes store the structs of this module as arrays, so a new field must be the last one, and needs a default.
 """
 
+from collections.abc import Set
 from typing import NamedTuple
 
 import msgspec
 
 from vizd.incidents.incident import Step
-from vizd.incidents.spans import Span, Stopwatch, join_spans, overlap
+from vizd.incidents.spans import Span, Stopwatch, join_spans
 from vizd.incidents.tracking.absence import Absence
-from vizd.incidents.tracking.problem import CRITICAL, Problem, worst
+from vizd.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem, worst
+from vizd.incidents.tracking.series import Series
 from vizd.insight.finding import SEVERITIES
 from vizd.verdicts.nodes.partitions import Link
 
 __all__ = ["Measured", "Record"]
-
-_MAX_ENDED = 25_000
-"""``drop_old`` keeps at most this many ended problems and absences: room for two problems in each of 10,000 shards."""
-_KEPT_MS = 3_600_000
-"""A long incident keeps a problem or an absence for this time after its end, unless it overlaps an outage."""
 
 
 class Measured(msgspec.Struct, array_like=True, frozen=True):
@@ -53,9 +50,12 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     What has happened:
 
     :ivar from_ms: when its first problem or absence began.
-    :ivar problems: those that last, and those that have ended and were not dropped by ``drop_old``.
-    :ivar absences: the times in which its nodes were not up. ``drop_old`` drops these too.
-    :ivar dropped: the number of problems and absences that were dropped.
+    :ivar problems: those that last, and those that have ended and were not dropped by ``condense``.
+    :ivar absences: the times in which its nodes were not up. ``condense`` drops these too.
+    :ivar series: the first and the last steps of the problems and absences that ``condense`` has processed.
+    :ivar dropped_steps: the number of the steps between these.
+    :ivar dropped_findings: the number of dropped problems that had a finding.
+    :ivar condense_ms: when ``condense`` has to examine it again.
     :ivar rules: by the name of each rule that has had a problem in it, the number of those problems that last.
     :ivar severity: the worst severity of these rules.
     :ivar quiet_ms: since when no problem keeps it open, see ``has_worst_problem``; ``None`` while one does.
@@ -92,7 +92,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     rules: dict[str, int] = {}
     severity: str = SEVERITIES[-1]
     quiet_ms: int | None = None
-    dropped: int = 0
+    dropped_steps: int = 0
     stopped_shards: set[int] = set()
     no_writes_ms: int = 0
     stopped_ms: int | None = None
@@ -112,6 +112,9 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     outages: list[Span] = []
     broken_links: _CurrentLinks = _CurrentLinks(frozenset(), since_ms=0)
     steadiest_links: _PastLinks = _PastLinks(frozenset(), lasted_ms=0)
+    series: list[Series] = []
+    dropped_findings: int = 0
+    condense_ms: int = 0
 
     @property
     def time_stopped(self) -> Stopwatch:
@@ -148,11 +151,19 @@ class Record(msgspec.Struct, array_like=True, eq=False):
 
     @property
     def has_worst_problem(self) -> bool:
-        """Whether a problem lasts that keeps it open. In a critical incident, only a critical problem does."""
+        """Whether a problem lasts that keeps it open. In a critical incident, only a critical problem does.
+
+        A restart loop counts as one there: the time between two of its crashes is no recovery.
+        """
         lasting_rules = self.lasting_rules
         if not lasting_rules:
             return False
-        return self.severity != CRITICAL or worst(lasting_rules) == CRITICAL
+        return self.severity != CRITICAL or worst(lasting_rules) == CRITICAL or self.has_loop
+
+    @property
+    def has_loop(self) -> bool:
+        """Whether one of its nodes is in a restart loop."""
+        return any(RULES_BY_NAME[rule].traits.explains_absence for rule in self.lasting_rules)
 
     def add_problem(self, problem: Problem) -> None:
         """Add a problem, which may have ended."""
@@ -208,7 +219,9 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         # The other one may have rules whose problems it has dropped.
         self.rules = dict.fromkeys(other.rules, 0) | self.rules
         self.from_ms = min(self.from_ms, other.from_ms)
-        self.dropped += other.dropped
+        self.series += other.series
+        self.dropped_steps += other.dropped_steps
+        self.dropped_findings += other.dropped_findings
         self.earlier_steps += other.earlier_steps
         self.earlier_ms = max(self.earlier_ms, other.earlier_ms)
         self.stopped_shards |= other.stopped_shards
@@ -220,29 +233,8 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         # Its next version is not delayed, because the other one ends now.
         self.shown_ms = 0
 
-    def drop_old(self, now_ms: int) -> None:
-        """Drop problems and absences that ended long ago, or are too many. Call it only while a problem lasts."""
-        first_kept_end_ms = self._first_end_within_limit_ms()
-
-        def is_kept(span: Span) -> bool:
-            _, to_ms = span
-            if to_ms is None:
-                return True
-            if to_ms < first_kept_end_ms:
-                return False
-            return to_ms >= now_ms - _KEPT_MS or any(overlap(span, outage) for outage in self.outages)
-
-        count_before = len(self.problems) + len(self.absences)
-        self.problems = [problem for problem in self.problems if is_kept(problem.span)]
-        self.absences = [absence for absence in self.absences if is_kept(absence.span)]
-        self.dropped += count_before - len(self.problems) - len(self.absences)
-
-    def _first_end_within_limit_ms(self) -> int:
-        """Return the time from which on at most ``_MAX_ENDED`` problems and absences have ended."""
-        ends_ms = [problem.to_ms for problem in self.problems if problem.to_ms is not None]
-        ends_ms += [absence.end.at_ms for absence in self.absences if absence.end]
-        excess = len(ends_ms) - _MAX_ENDED
-        if excess <= 0:
-            return 0
-        last_dropped_ms = sorted(ends_ms)[excess - 1]
-        return last_dropped_ms + 1
+    def drop(self, ended: Set[Problem | Absence]) -> None:
+        """Drop some ended problems and absences, whose steps ``series`` has."""
+        self.dropped_findings += sum(1 for problem in self.problems if problem.finding and problem in ended)
+        self.problems = [problem for problem in self.problems if problem not in ended]
+        self.absences = [absence for absence in self.absences if absence not in ended]

@@ -10,7 +10,7 @@ left out that must not absorb it, such as an old warning in which a new outage w
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal, NamedTuple
 
-from vizd.incidents.tracking.absence import Absence
+from vizd.incidents.tracking.absence import REMOVED, Absence
 from vizd.incidents.tracking.problem import CRITICAL, Problem
 from vizd.incidents.tracking.record import Record
 from vizd.verdicts.event import NEVER_MS
@@ -151,7 +151,11 @@ def _fitting(related: Sequence[Record], problem: Problem, absences: Sequence[Abs
     if problem.rule_class.severity == CRITICAL or any(record.severity == CRITICAL for record in related):
         # The warning about a node that is away becomes critical with it, however long it has lasted.
         getting_worse = {absence.incident for absence in absences}
-        left_out = [record for record in long_warnings if record.id not in getting_worse]
+        left_out = [
+            record
+            for record in long_warnings
+            if record.id not in getting_worse and not _is_part_of_loop(record, problem)
+        ]
     elif problem.traits.is_absence:
         # It may be the first sign of an outage, which a long warning about something else must not name.
         left_out = [record for record in long_warnings if not record.absences]
@@ -163,16 +167,22 @@ def _fitting(related: Sequence[Record], problem: Problem, absences: Sequence[Abs
 def _can_continue(record: Record, problem: Problem, absences: Sequence[Absence]) -> bool:
     """Return ``False`` if an incident is critical and only waits for its end, and the problem is another failure.
 
-    The same kind of failure continues such an incident, and so does a problem of its recovery.
+    The same kind of failure continues such an incident, and so does a problem of its recovery. A restart loop can last
+    for hours, so another node or another kind of failure is news then, too.
     """
+    if record.severity == CRITICAL and record.has_loop and problem.node is not None:
+        is_same_node = any(absence.node == problem.node for absence in record.absences)
+        is_other_alarm = problem.rule_class.severity == CRITICAL and not problem.traits.is_absence
+        return problem.traits.shows_outage or (is_same_node and (not is_other_alarm or problem.rule in record.rules))
     if record.severity != CRITICAL or record.quiet_ms is None or record.has_worst_problem:
         return True
     if problem.rule_class.severity != CRITICAL:
         # If another warning becomes critical in time, its incident is merged with this one then.
         return _is_part_of_loop(record, problem)
     is_part_of_recovery = problem.from_ms <= record.quiet_ms + NOTICED_LATE_MS
-    # Either both are about nodes that are away, or neither is.
-    is_same_kind = bool(absences) == bool(record.absences)
+    # Either both are about nodes that are away, or neither is. A node that was removed can't fail again.
+    of_members = [absence for absence in record.absences if not absence.has_ended_as(REMOVED)]
+    is_same_kind = bool(of_members) if absences else not record.absences
     return is_part_of_recovery or is_same_kind
 
 

@@ -90,5 +90,5 @@ class Suspects:
             long_away = {absence.node for absence in absences if absence.end is None and absence.since_ms < long_ago_ms}
             return [node for node in status.replicas if node not in long_away]
         if status.shard in self._cluster.shards.incomplete:
-            return sorted({*status.replicas, *self._away_nodes})[:_MAX_SUSPECTS]
+            return sorted({*status.replicas, *self._away_nodes})
         return status.replicas
