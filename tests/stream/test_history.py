@@ -11,7 +11,7 @@ from vizd.eventlog.memory import MemoryLog
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache
-from vizd.stream.history import PAGE_LIMITS, HistoryCursor, ReadSlots
+from vizd.stream.history import HistoryCursor
 
 EVERYTHING = Filter.of()
 WALS = Filter.of(["wal"])
@@ -41,13 +41,10 @@ class Reading:
         to_ms: int = END,
         by: Filter = EVERYTHING,
         speed: float | None = None,
-        slots: ReadSlots | None = None,
         encoder: Any = JSON,
     ) -> None:
         self.log = log
-        self.slots = slots or ReadSlots()
-        assert self.slots.take_slot()
-        self.history = HistoryCursor(log, self.slots, FrameCache(log.epoch), by, encoder, from_ms, to_ms, speed)
+        self.history = HistoryCursor(log, FrameCache(log.epoch), by, encoder, from_ms, to_ms, speed)
         self.now_ms = 500_000.0
         self._loads = json.loads if encoder is JSON else msgpack.unpackb
 
@@ -275,67 +272,3 @@ class SpeedTests(TestCase):
             self.assertEqual(starts(await reading.rest())[:1], [1_000])
             due = reading.history.due_in_ms(reading.now_ms)
             self.assertTrue(due is None or due >= 0)
-
-
-class SlotsTests(TestCase):
-    """At most eight histories are read at once; each releases its slot, however it ends."""
-
-    def test_there_are_eight_slots(self) -> None:
-        slots = ReadSlots()
-        self.assertEqual([slots.take_slot() for _ in range(9)], [True] * 8 + [False])
-        slots.release_slot()
-        self.assertEqual([slots.take_slot(), slots.take_slot()], [True, False])
-
-    async def test_a_history_that_ends_releases_its_slot(self) -> None:
-        reading = Reading(filled())
-        self.assertEqual(reading.slots.taken, 1)
-        await reading.rest()
-        self.assertEqual(reading.slots.taken, 0)
-
-    async def test_a_history_that_is_cancelled_at_any_time_releases_its_slot_once(self) -> None:
-        for speed in (None, 1.0):
-            for steps in range(4):
-                reading = Reading(filled(), speed=speed)
-                for _ in range(steps):
-                    await reading.feed()
-                    reading.say()
-                reading.history.end(cancelled=True)
-                self.assertEqual(reading.slots.taken, 0)
-
-    async def test_a_history_without_a_speed_keeps_its_slot_between_pages(self) -> None:
-        reading = Reading(filled(1_000))
-        await reading.feed()
-        self.assertEqual(reading.slots.taken, 1)
-        for _ in range(PAGE_LIMITS.windows):
-            reading.say()
-        self.assertEqual(reading.slots.taken, 1)
-
-    async def test_a_history_with_a_speed_has_a_slot_only_while_it_reads(self) -> None:
-        reading = Reading(filled(1_000), speed=1.0)
-        await reading.feed()
-        self.assertEqual(reading.slots.taken, 0)
-        reading.say()
-        reading.now_ms += 10**9
-        for _ in range(PAGE_LIMITS.windows - 1):
-            reading.say()
-        self.assertEqual(reading.slots.taken, 0)
-        self.assertIsNotNone(reading.history.next_request())
-        self.assertEqual(reading.slots.taken, 1)
-        await reading.feed()
-        self.assertEqual(reading.slots.taken, 0)
-
-    async def test_a_history_with_a_speed_waits_for_a_free_slot_and_continues(self) -> None:
-        slots = ReadSlots()
-        reading = Reading(filled(400), speed=1.0, slots=slots)
-        await reading.feed()
-        while slots.take_slot():
-            pass
-        said = await reading.rest()
-        reading.now_ms += 10**9
-        said += await reading.rest()
-        self.assertEqual(len(said), PAGE_LIMITS.windows)
-        self.assertEqual((reading.history.next_request(), reading.history.due_in_ms(reading.now_ms)), (None, None))
-        slots.release_slot()
-        said += await reading.rest()
-        self.assertEqual(len(starts(said)), 267)
-        self.assertEqual((said[-1]["type"], slots.taken), ("history_end", 7))

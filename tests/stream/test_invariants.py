@@ -26,7 +26,7 @@ from vizd.stream import head_reader, page_reader, pending_state, snapshot, state
 from vizd.stream import history as history_module
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
-from vizd.stream.history import PageRequest, ReadSlots
+from vizd.stream.history import PageRequest
 from vizd.stream.position import parse_position, position_to_text
 from vizd.stream.snapshot import ScanStep, StateRequest, ViewRequest
 
@@ -69,8 +69,7 @@ class AnyClient(RuleBasedStateMachine):
 
     def __init__(self) -> None:
         super().__init__()
-        self.slots = ReadSlots()
-        self.others = 0
+        self.refusal: str | None = None
         self.now_ms = 0.0
         self.made = 0
         self.lives = 0
@@ -196,8 +195,8 @@ class AnyClient(RuleBasedStateMachine):
         self.is_binary, self.limits, self.max_lag_ms = is_binary, limits, max_lag_ms
         encoder = MESSAGEPACK if is_binary else JSON
         self.client = Conversation(
-            self.log, encoder, self.slots, Filter.of(**limits), position, max_lag_ms, self.now_ms, self.wish,
-            self.projection, interval_ms=self.interval_ms,
+            self.log, encoder, lambda: self.refusal, Filter.of(**limits), position, max_lag_ms, self.now_ms,
+            self.wish, self.projection, interval_ms=self.interval_ms,
         )  # fmt: skip
         self.batch_interval: float | None = None
         self.held = False
@@ -215,7 +214,6 @@ class AnyClient(RuleBasedStateMachine):
         if hasattr(self, "client"):
             self.hear_everything()
             self.client.session.close()
-            assert self.slots.taken == self.others
 
     # The log.
 
@@ -432,7 +430,7 @@ class AnyClient(RuleBasedStateMachine):
         asked: dict[str, Any] = {} if speed is None else {"speed": speed}
         self.tell(type="history", from_ms=from_ms, to_ms=to_ms, state=state, **asked)
         self.cancel()
-        if self.others == ReadSlots.MAX:
+        if self.refusal:
             self.replies.append("error")
             return
         oldest = self.log.oldest
@@ -473,17 +471,9 @@ class AnyClient(RuleBasedStateMachine):
 
     # Other readers, and the time.
 
-    @precondition(lambda self: self.others < ReadSlots.MAX)
-    @rule()
-    def another_reader_takes_a_slot(self) -> None:
-        if self.slots.take_slot():
-            self.others += 1
-
-    @precondition(lambda self: self.others)
-    @rule()
-    def another_reader_releases_its_slot(self) -> None:
-        self.slots.release_slot()
-        self.others -= 1
+    @rule(refusal=st.sampled_from([None, None, "too many wait"]))
+    def the_queue_of_histories_changes(self, refusal: str | None) -> None:
+        self.refusal = refusal
 
     @rule(ms=st.integers(1, 6_000))
     def time_passes(self, ms: int) -> None:
@@ -632,7 +622,7 @@ class AnyClient(RuleBasedStateMachine):
         past = self.past
         if past is not None:
             is_paced = self.client.session.due_in_ms(self.now_ms) is not None
-            assert is_paced or self.slots.taken == ReadSlots.MAX, "the rest of the history waits for time or for a slot"
+            assert is_paced, "the rest of the history waits for time"
 
     @rule()
     def feed_one(self) -> None:
@@ -642,7 +632,6 @@ class AnyClient(RuleBasedStateMachine):
         """Read one page. One of a history may begin with a gap."""
         left = self.cursor
         wanted = self.client.wants()
-        assert self.slots.taken - self.others in (0, 1)
         if wanted is None:
             return False
         if not isinstance(wanted, PageRequest):

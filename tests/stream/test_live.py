@@ -72,15 +72,14 @@ class LiveTests(SynchronousTestCase):
         self.assertEqual([len(each["data"]["events"]) for each in heard], [10_000, 10_000])
         self.assertEqual(numbers(heard), list(range(20_000)))
 
-    def test_a_message_ends_at_the_window_that_brings_it_to_a_mebibyte(self) -> None:
+    def test_a_message_ends_before_the_window_that_would_exceed_a_mebibyte(self) -> None:
         log = memory_log()
         conversation = Conversation(log)
         event = window_event("Cache", name="x" * 250)
         for number in range(5):
-            log.append(draft(1_000 + number, [event] * 2_000))
-        sizes = [len(each["data"]["events"]) * len(event[1]) for each in conversation.hear_all()]
-        self.assertEqual(len(sizes), 3)
-        self.assertTrue(1 << 20 <= sizes[0] < (1 << 20) + 2_000 * len(event[1]), sizes)
+            log.append(draft(1_000 + number, [event] * 1_200))
+        sizes = [len(each["data"]["events"]) for each in conversation.hear_all()]
+        self.assertEqual(sizes, [2_400, 2_400, 1_200])
 
     def test_batches_events_and_bytes_are_counted(self) -> None:
         log = memory_log()

@@ -10,7 +10,6 @@ from vizd.eventlog.window import PageLimits
 from vizd.stream import history, page_reader
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
-from vizd.stream.history import ReadSlots
 
 
 class FilterMessageTests(SynchronousTestCase):
@@ -102,17 +101,28 @@ class HistoryMessageTests(SynchronousTestCase):
         heard = conversation.hear_all()
         self.assertEqual([each["data"]["window_start"] for each in heard[:-1]], [1_000])
 
+    def test_a_history_continues_from_the_same_time_with_a_new_filter(self) -> None:
+        log = memory_log()
+        for number, node in enumerate((2, 2, 1, 2)):
+            append(log, number, node=node)
+        conversation = Conversation(log)
+        conversation.tell(type="history", from_ms=0, to_ms=10_000, speed=1)
+        [last] = conversation.hear_all()
+        conversation.tell(type="history_cancel")
+        conversation.tell(type="filter", nodes=[2])
+        conversation.tell(type="history", from_ms=last["data"]["window_start"] + 1, to_ms=10_000)
+        _, *batches, _ = conversation.hear_all()
+        self.assertEqual([each["data"]["window_start"] for each in batches], [1_050, 1_150])
+
     def test_a_new_request_cancels_the_previous_one(self) -> None:
         log = memory_log()
         append(log, 0)
-        slots = ReadSlots()
-        conversation = Conversation(log, slots=slots)
+        conversation = Conversation(log)
         conversation.tell(type="history", from_ms=0, to_ms=1)
         conversation.tell(type="history", from_ms=0, to_ms=10_000)
         cancelled, batch, end = conversation.hear_all()
         self.assertEqual((cancelled["cancelled"], cancelled["to_ms"], cancelled["batches"]), (True, 1, 0))
         self.assertEqual((batch["history"], end["cancelled"], end["to_ms"]), (True, False, 10_000))
-        self.assertEqual(slots.taken, 0)
 
     def test_history_cancel_ends_a_history_and_has_no_effect_without_one(self) -> None:
         log = memory_log()
@@ -125,29 +135,15 @@ class HistoryMessageTests(SynchronousTestCase):
         [end] = conversation.hear_all()
         self.assertEqual((end["type"], end["cancelled"]), ("history_end", True))
 
-    def test_the_ninth_history_at_once_is_answered_with_busy(self) -> None:
-        slots = ReadSlots()
+    def test_a_client_that_disconnects_has_no_more_messages(self) -> None:
         log = memory_log()
         append(log, 0)
-        readers = [Conversation(log, slots=slots) for _ in range(9)]
-        for reader in readers:
-            reader.tell(type="history", from_ms=0, to_ms=10_000)
-        error = readers[8].hear()
-        self.assertEqual((error["type"], error["code"]), ("error", "busy"))
-        readers[0].session.close()
-        readers[8].tell(type="history", from_ms=0, to_ms=10_000)
-        self.assertEqual([each["type"] for each in readers[8].hear_all()], ["batch", "history_end"])
-
-    def test_a_client_that_disconnects_releases_its_slot_and_has_no_more_messages(self) -> None:
-        slots = ReadSlots()
-        log = memory_log()
-        append(log, 0)
-        conversation = Conversation(log, slots=slots)
+        conversation = Conversation(log)
         conversation.tell(type="history", from_ms=0, to_ms=10_000)
         wanted = conversation.wants()
         conversation.session.close()
         conversation.session.complete_request(wanted, conversation.read(wanted))
-        self.assertEqual((slots.taken, conversation.hear(), conversation.wants()), (0, None, None))
+        self.assertEqual((conversation.hear(), conversation.wants()), (None, None))
 
     def test_an_invalid_request_is_an_error_and_the_previous_history_continues(self) -> None:
         log = memory_log()

@@ -13,7 +13,6 @@ from vizd.state.newest.projection import Projection
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache
-from vizd.stream.history import ReadSlots
 from vizd.stream.live import LiveCursor
 from vizd.stream.present import Present
 from vizd.stream.session import Session
@@ -194,7 +193,7 @@ class IncidentsTests(UpdatesCase):
             then = folds.incidents.summary(cluster.now_ms - 30), folds.incidents.at(cluster.now_ms - 30)[0]
             past = [each.fields(*more) for each, more in zip(then, ((), (str,)), strict=True)]
             for summary, incident in (newest.values(), self.heard(self.incidents()), past):
-                statuses = folds.cluster.statuses.at(summary["at_ms"])
+                statuses = folds.cluster.history.at(summary["at_ms"])
                 count = sum(getattr(each, "writes", "") == "no" for each in statuses)
                 counts.add(count)
                 self.assertEqual(summary["shards"]["without_writes"], count)
@@ -223,7 +222,7 @@ class SessionTests(UpdatesCase):
     def session(self, updates: ClientUpdates | None) -> Session:
         log = self.cluster.log
         live = LiveCursor(log, Projection(0).view, self.frames, JSON, Filter.of(), 0, StateRequest.NONE)
-        session = Session(log, self.frames, ReadSlots(), JSON, live, updates)
+        session = Session(log, self.frames, JSON, live, updates)
         session.start_stream(Connected(version="test"), None, 0)
         return session
 

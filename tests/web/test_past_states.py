@@ -24,6 +24,7 @@ from vizd.folds import Folds, Settings
 from vizd.state.newest import keyframe as keyframe_module
 from vizd.state.newest.projection import Projection
 from vizd.state.newest.view import View
+from vizd.web import past_states
 from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler
 
@@ -95,6 +96,13 @@ class AnyPositionTests(Case):
         self.assertGreater(len(self.log.borders()), 5)
         for place in self.log.places():
             self.check(place)
+
+    def test_windows_that_are_folded_in_several_parts(self) -> None:
+        self.patch(past_states, "MAX_REPLAYED_PAGES", 1)
+        self.patch(Segment, "MAX_AGE_MS", HOUR_MS)
+        self.patch(Segment, "MIN_BLOCKS_RATIO", 10**9)
+        self.fill(110)
+        self.check(self.log.places()[-2])
 
     def test_every_position_of_a_trimmed_log(self) -> None:
         for max_age_ms, max_bytes in ((1_500, 1 << 30), (HOUR_MS, 120_000)):

@@ -12,7 +12,7 @@ from weakref import WeakValueDictionary
 
 from vizd.eventlog.window import WindowContents
 from vizd.events.catalogue import TYPES, TYPES_BY_NAME, EventClass
-from vizd.events.facet import Facet
+from vizd.events.facet import Facet, FacetMatches
 
 __all__ = ["MAX_ID", "Filter", "ids_from_text"]
 
@@ -23,7 +23,7 @@ _MAX_QUOTED_CHARACTERS = 40
 """An error repeats only this much of what the client has sent, which can be of any length."""
 
 
-class _FacetMatches(dict[Facet, bool]):
+class _FacetMatches(FacetMatches):
     """Whether a facet passes one filter. It is read for each event, so it is a plain dict that fills itself.
 
     :cvar MAX_KEPT: the dict is cleared at this size, because a node that invents ids makes any number of facets.
@@ -34,7 +34,7 @@ class _FacetMatches(dict[Facet, bool]):
     def __init__(self, event_filter: "Filter") -> None:
         self._types = event_filter.types
         self._nodes = event_filter.nodes
-        self._shards = event_filter.shards
+        self.shards = event_filter.shards
 
     def __missing__(self, facet: Facet) -> bool:
         if len(self) >= self.MAX_KEPT:
@@ -42,17 +42,18 @@ class _FacetMatches(dict[Facet, bool]):
         type_bit = 1 << facet.kind.type.index
         type_passes = not self._types or bool(self._types & type_bit)
         node_passes = not self._nodes or not self._nodes.isdisjoint(facet.nodes)
-        shard_passes = not self._shards or facet.shard is None or facet.shard in self._shards
+        shard_passes = not self.shards or facet.shard is None or facet.shard in self.shards
         passes = type_passes and node_passes and shard_passes
         self[facet] = passes
         return passes
 
 
-class _TransitionMatches(dict[Facet, bool]):
+class _TransitionMatches(FacetMatches):
     """Whether a facet passes and its events are transitions."""
 
     def __init__(self, matches: _FacetMatches) -> None:
         self._matches = matches
+        self.shards = matches.shards
 
     def __missing__(self, facet: Facet) -> bool:
         if len(self) >= _FacetMatches.MAX_KEPT:

@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 
 from vizd.eventlog.window import Gap, Position, Window
+from vizd.eventlog.window_builder import WindowBuilder
 from vizd.incidents.incident import Incident, Summary
 from vizd.insight.finding import Finding
 from vizd.messages import websocket as messages
@@ -31,6 +32,7 @@ __all__ = [
     "Frame",
     "FrameCache",
     "SelectedEvents",
+    "fits_in_batch",
     "make_batch",
     "make_gap_message",
     "make_message",
@@ -42,8 +44,9 @@ __all__ = [
 
 MAX_EVENTS = 10_000
 """A batch ends with the window that brings it to this many events (``docs/reference/websocket.md``, "Batches")."""
-MAX_BYTES = 1 << 20
-"""It also ends with the window that brings its events to this size, as JSON."""
+MAX_BYTES = WindowBuilder.MAX_WINDOW_BYTES
+"""The limit of the events of a batch, as JSON. It keeps the message within 1 MiB, which many clients require. No event
+is longer as MessagePack."""
 
 _FRAGMENT_OVERHEAD_BYTES = 33 + 8
 """The memory of a ``bytes`` object without its content, and of the pointer to it."""
@@ -55,12 +58,14 @@ class Frame:
 
     :ivar events: how many events it has. Statistics count a message with events as a batch.
     :ivar websocket_bytes: the message with its WebSocket framing, made by the connection that sends it first.
+    :ivar deflated_bytes: the same for the connections with compression.
     """
 
     payload: bytes
     is_binary: bool
     events: int = 0
     websocket_bytes: bytes | None = field(default=None, repr=False)
+    deflated_bytes: bytes | None = field(default=None, repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,6 +127,12 @@ def select_from_windows(windows: Iterable[Window], event_filter: Filter) -> list
         if part is not None:
             parts.append(part)
     return parts
+
+
+def fits_in_batch(batch_bytes: int, window_bytes: int) -> bool:
+    """Return whether a batch has room for the events of another window. Both sizes are those of the events as JSON."""
+    # An empty batch takes any window, because older versions have stored larger ones.
+    return batch_bytes == 0 or batch_bytes + window_bytes <= MAX_BYTES
 
 
 def sum_counts(all_counts: Iterable[Sequence[int]]) -> list[int]:
@@ -259,13 +270,25 @@ class FrameCache:
         *,
         is_before_state: bool = False,
     ) -> EncodedPage:
-        """Make one batch of a page of the log, and cache it.
+        """Make one batch of a page of the log, and cache it. It ends before a window that does not fit.
 
         :param start: the position before the page.
         :param end: the position after the page.
         """
         key = event_filter, encoder.name, start.seq, is_before_state
-        parts = select_from_windows(windows, event_filter)
+        parts = []
+        size_bytes = 0
+        after_last_part = start
+        for window in windows:
+            part = select_events(window, event_filter)
+            if part is None:
+                continue
+            if not fits_in_batch(size_bytes, part.size_bytes):
+                end = after_last_part
+                break
+            parts.append(part)
+            size_bytes += part.size_bytes
+            after_last_part = window.position
         if not parts:
             return self._pages.store(key, EncodedPage(None, end), size_bytes=0)
         events = [event for part in parts for event in encoder.events(part.fragments)]

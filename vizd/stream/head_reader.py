@@ -15,7 +15,7 @@ from zope.interface import implementer
 from vizd.eventlog.interfaces import ILog, as_stalling
 from vizd.eventlog.window import Position, Window
 from vizd.stream.filter import Filter
-from vizd.stream.frames import MAX_BYTES, MAX_EVENTS, Frame, FrameCache, SelectedEvents
+from vizd.stream.frames import MAX_EVENTS, Frame, FrameCache, SelectedEvents, fits_in_batch
 from vizd.stream.interfaces import IEncoder, IReader, TooFarBehind
 
 __all__ = ["MAX_INTERVAL_MS", "NEAR_WINDOWS", "POSITION_INTERVAL_MS", "HeadReader"]
@@ -179,7 +179,10 @@ class HeadReader:
 
     def _make_batch(self) -> Frame | None:
         """Advance over the new windows, and return them as one batch; ``None``: they have no event for the client."""
-        parts = self._select_parts(self._read_stored_window)
+        first = self._log.window_after(self.position)
+        if first is None:
+            return None
+        parts, self.position = self._select_parts(first, self._log.window_after)
         if not parts:
             return None
         return self._frames.live_batch(
@@ -188,35 +191,36 @@ class HeadReader:
 
     def _make_provisional_batch(self) -> Frame | None:
         """Do as ``_make_batch``, with the windows that wait to be stored. The position does not change."""
-        parts = self._select_parts(self._read_waiting_window)
+        waiting_after = self._stalling.waiting_window_after
+        first = waiting_after(self._last_sent_seq)
+        if first is None:
+            return None
+        parts, end = self._select_parts(first, lambda position: waiting_after(position.seq))
+        self._provisional_seq = end.seq
         if not parts:
             return None
         return self._frames.provisional_batch(parts, self.filter, self._encoder, self._last_sent_seq)
 
-    def _read_stored_window(self) -> Window | None:
-        window = self._log.window_after(self.position)
-        if window is not None:
-            self.position = window.position
-        return window
+    def _select_parts(
+        self, first: Window, window_after: Callable[[Position], Window | None]
+    ) -> tuple[list[SelectedEvents], Position]:
+        """Read windows from ``first`` on, until a batch is full or there are no more.
 
-    def _read_waiting_window(self) -> Window | None:
-        window = self._stalling.waiting_window_after(self._last_sent_seq)
-        if window is not None:
-            self._provisional_seq = window.seq
-        return window
-
-    def _select_parts(self, read_window: Callable[[], Window | None]) -> list[SelectedEvents]:
-        """Read windows until a batch is full or there are no more, and return their events that pass the filter."""
+        :return: their events that pass the filter, and the position after them.
+        """
         parts: list[SelectedEvents] = []
         event_count = 0
         size_bytes = 0
-        while event_count < MAX_EVENTS and size_bytes < MAX_BYTES:
-            window = read_window()
-            if window is None:
-                break
+        end = first.position
+        window: Window | None = first
+        while window is not None and event_count < MAX_EVENTS:
             part = self._frames.selected_events(window, self.filter)
             if part is not None:
+                if not fits_in_batch(size_bytes, part.size_bytes):
+                    break
                 parts.append(part)
                 event_count += part.events
                 size_bytes += part.size_bytes
-        return parts
+            end = window.position
+            window = window_after(end)
+        return parts, end

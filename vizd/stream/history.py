@@ -3,8 +3,8 @@
 ``HistoryCursor`` does no I/O. Its owner reads the page that ``next_request`` describes, and passes it to ``add_page``.
 Live streams that are behind the head request their pages in the same way.
 
-Histories over HTTP do not use the cursor. They share its ``PAGE_LIMITS``, and compete with it for the ``ReadSlots``.
-Their range may have no end, so they find their last position with ``end_of_range``.
+Histories over HTTP do not use the cursor. They share its ``PAGE_LIMITS``. Their range may have no end, so they
+find their last position with ``end_of_range``.
 """
 
 from collections import deque
@@ -21,7 +21,7 @@ from vizd.stream.gaps import gap_fields, trimmed_gap
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.snapshot import ScanStep, Snapshot, StateRequest, ViewRequest
 
-__all__ = ["PAGE_LIMITS", "HistoryCursor", "PageRequest", "ReadRequest", "ReadSlots", "end_of_range"]
+__all__ = ["PAGE_LIMITS", "HistoryCursor", "PageRequest", "ReadRequest", "end_of_range"]
 
 PAGE_LIMITS = PageLimits()
 """The limits of a page of a history: the defaults, with which a page takes about a millisecond."""
@@ -32,30 +32,6 @@ def end_of_range(log: ILog, to_ms: int | None) -> Position:
     if to_ms is None:
         return log.head
     return log.position_before_ms(to_ms)
-
-
-class ReadSlots:
-    """Limits how many histories are read at the same time, by WebSocket and HTTP together.
-
-    :cvar MAX: the number of slots. It keeps histories from delaying live streams.
-    :ivar taken: how many are in use.
-    """
-
-    MAX = 8
-
-    def __init__(self) -> None:
-        self.taken = 0
-
-    def take_slot(self) -> bool:
-        """Take a slot, and return whether one was free."""
-        if self.taken >= self.MAX:
-            return False
-        self.taken += 1
-        return True
-
-    def release_slot(self) -> None:
-        """Release a slot that ``take_slot`` has granted."""
-        self.taken -= 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +67,6 @@ class HistoryCursor:
     def __init__(
         self,
         log: ILog,
-        slots: ReadSlots,
         frames: FrameCache,
         event_filter: Filter,
         encoder: IEncoder,
@@ -101,14 +76,11 @@ class HistoryCursor:
         state_request: StateRequest = StateRequest.NONE,
     ) -> None:
         """
-        :param slots: the caller has taken one for this history. The cursor releases it.
         :param from_ms: the history has the windows that start at or after this time, and before ``to_ms``.
         :param speed: a multiple of real time, from the first window that is sent; ``None``: as fast as the client
             reads.
         :param state_request: how much of the state is sent first.
         """
-        self._slots = slots
-        self._holds_slot = True
         self._filter = event_filter
         self._encoder = encoder
         self._from_ms = from_ms
@@ -131,20 +103,13 @@ class HistoryCursor:
         return self._position.seq >= self._stop.seq
 
     def next_request(self) -> ReadRequest | None:
-        """Return what the cursor needs to continue; ``None``: nothing, or no slot is free.
-
-        A history with a speed takes a slot here for its next page, and releases it in ``add_page``.
-        """
+        """Return what the cursor needs to continue; ``None``: nothing."""
         if self.ended or self._gap or self._parts:
             return None
         if self._snapshot:
             return self._snapshot.next_request()
         if self._has_read_all:
             return None
-        if not self._holds_slot:
-            self._holds_slot = self._slots.take_slot()
-            if not self._holds_slot:
-                return None
         return PageRequest(self._position, stop=self._stop, wanted=self._filter.may_match, limits=PAGE_LIMITS)
 
     def skip_state(self) -> None:
@@ -158,9 +123,6 @@ class HistoryCursor:
         self._gap = page.gap
         self._parts += select_from_windows(page.windows, self._filter)
         self._position = page.position
-        # A history with a speed mostly waits, so it holds a slot only while it reads.
-        if self._speed is not None:
-            self._release_slot()
 
     def due_in_ms(self, now_ms: float) -> float | None:
         """Return in how many milliseconds ``pull`` has a message; ``None``: not before ``next_request`` is served.
@@ -213,7 +175,6 @@ class HistoryCursor:
         self.ended = True
         self._parts.clear()
         self._snapshot = None
-        self._release_slot()
         message = messages.HistoryEnd(
             from_ms=self._from_ms,
             to_ms=self._to_ms,
@@ -222,8 +183,3 @@ class HistoryCursor:
             cancelled=cancelled,
         )
         return make_message(message, self._encoder)
-
-    def _release_slot(self) -> None:
-        if self._holds_slot:
-            self._holds_slot = False
-            self._slots.release_slot()

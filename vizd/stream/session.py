@@ -1,4 +1,4 @@
-"""What one client receives, and when: a state machine without a socket.
+"""The subscription of one client: what it receives, and when. It is a state machine without a socket.
 
     receive(message) ─▶ ┌─────────┐ ─▶ pull() -> frame, or ``None``
                         │ Session │
@@ -25,7 +25,7 @@ from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache, make_message
 from vizd.stream.groups import ClientGroups, GroupClient, GroupMembership
-from vizd.stream.history import HistoryCursor, PageRequest, ReadRequest, ReadSlots
+from vizd.stream.history import HistoryCursor, PageRequest, ReadRequest
 from vizd.stream.interfaces import ICursor, IEncoder
 from vizd.stream.requests import (
     ClientMessage,
@@ -54,19 +54,20 @@ class Session:
         self,
         log: ILog,
         frames: FrameCache,
-        slots: ReadSlots,
         encoder: IEncoder,
         live: ICursor,
         updates: ClientUpdates | None = None,
+        history_refusal: Callable[[], str | None] = lambda: None,
     ) -> None:
         """
         :param live: the cursor of the live stream.
         :param updates: ``None``: the client has requested neither findings nor incidents.
+        :param history_refusal: returns why the daemon accepts no history now; ``None``: it accepts one.
         """
         self._updates = updates
         self._log = log
         self._frames = frames
-        self._slots = slots
+        self._history_refusal = history_refusal
         self._encoder = encoder
         self._live = live
         self._history: HistoryCursor | None = None
@@ -134,14 +135,14 @@ class Session:
             self._live.set_filter(event_filter, with_state=bool(message.state))
 
     def _start_history(self, message: HistoryMessage) -> None:
-        # A client has one history at a time. Cancelling it first frees its slot for the new one.
+        # A client has one history at a time.
         self.cancel_history()
-        if not self._slots.take_slot():
-            raise InvalidMessage("busy", f"history: {self._slots.MAX} histories are being read: try again in a moment")
+        refusal = self._history_refusal()
+        if refusal is not None:
+            raise InvalidMessage("busy", f"history: {refusal}")
         state_request = self._live.explicit_state_request if message.state else StateRequest.NONE
         self._history = HistoryCursor(
             log=self._log,
-            slots=self._slots,
             frames=self._frames,
             event_filter=self._live.filter,
             encoder=self._encoder,

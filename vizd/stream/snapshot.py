@@ -144,7 +144,7 @@ class Snapshot:
         scan = self._scan
         if scan is None or not self.is_due():
             return None
-        facets, fragments = scan.take_events(BATCH_EVENTS)
+        facets, fragments = scan.take_events(scan.count_for_batch(BATCH_EVENTS))
         self.ended = scan.is_exhausted
         # An empty state has no batch that could have its position.
         if not facets:

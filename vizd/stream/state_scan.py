@@ -4,14 +4,15 @@ A state can have hundreds of thousands of events. So they are kept as parallel l
 ``compress``, which run no Python code for each event. One list has the facets: the properties that filters test.
 """
 
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
-from itertools import compress, pairwise
+from itertools import accumulate, compress, pairwise
 
 from vizd.events.facet import Facet
 from vizd.state.newest.keys import KEYED_CLASSES
 from vizd.state.newest.view import Slice, View, slices_oldest_first
 from vizd.stream.filter import Filter
+from vizd.stream.frames import MAX_BYTES
 
 __all__ = ["OrderedStateScan", "StateScan"]
 
@@ -84,6 +85,12 @@ class StateScan:
         self.fragments += entries.fragments[:count]
         self.ends_ms += entries.ends_ms[:count]
         self._remaining_count -= count
+
+    def count_for_batch(self, max_events: int) -> int:
+        """Return how many of the next events fit in one batch, at most ``max_events``."""
+        total_sizes = list(accumulate(map(len, self.fragments[:max_events])))
+        # The first event always counts, so that no event of a file can stop the state.
+        return bisect_right(total_sizes, MAX_BYTES, lo=min(1, len(total_sizes)))
 
     def take_events(self, count: int) -> tuple[Sequence[Facet], Sequence[bytes]]:
         """Remove the next ``count`` events that were found, and return their facets and their JSON."""

@@ -5,7 +5,7 @@
 - ``SlicedEndpoint`` only has to yield the slices of a JSON object.
 """
 
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import Coroutine, Iterator
 from typing import Any, ClassVar
 
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
@@ -17,6 +17,7 @@ from vizd.web.admission import Refused
 from vizd.web.base_endpoint import Endpoint
 from vizd.web.parts import DaemonParts
 from vizd.web.query import FROM, Query
+from vizd.web.read_slots import ReadSlots
 from vizd.web.responses import PacedResponse, with_fields, write_slices
 from vizd.web.scheduling import Urgency
 
@@ -70,16 +71,14 @@ class PacedEndpoint(ApiEndpoint):
         request.notifyFinish().addErrback(lambda _: running.cancel())
         return running.addErrback(self._on_error, request)
 
-    def run_in_read_slot(self, request: Request, answer: Callable[[], _Answering]) -> None:
-        """Run ``answer`` like ``run_response``, and meanwhile hold one of the slots for reading the log.
+    def check_queue(self, slots: ReadSlots) -> None:
+        """Check that another request may wait for ``slots``.
 
-        :raises Refused: 503: all slots are taken.
+        :raises Refused: 503: too many are waiting.
         """
-        slots = self.parts.read_slots
-        if not slots.take_slot():
-            raise Refused(503, "busy", f"{slots.MAX} histories are being read: try again", BUSY_RETRY_S)
-        finished = self.run_response(request, answer())
-        finished.addBoth(lambda _: slots.release_slot())
+        refusal = slots.refusal()
+        if refusal is not None:
+            raise Refused(503, "busy", refusal, BUSY_RETRY_S)
 
     def _on_error(self, failure: Failure, request: Request) -> None:
         """Log the error and close the connection: after the status 200, the client cannot be told in another way."""

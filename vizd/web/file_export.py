@@ -16,11 +16,12 @@ from vizd.eventlog.interfaces import Trimmed
 from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.window import START, Gap, Page, PageLimits, Position, Window
 from vizd.incident_file.chunks import Writable
-from vizd.incident_file.stored import FOLD_PARTS, Index, LogHeader, Piece, StoredFolds, start_timeline
+from vizd.incident_file.stored import Index, LogHeader, Piece, StoredFolds, start_timeline
 from vizd.incident_file.writer import CHUNK_BYTES, IncidentWriter
 from vizd.state.newest.keyframe import encode_view
 from vizd.state.newest.view import View
 from vizd.state.timeline.fold import Timeline
+from vizd.storage.fold import STORAGE_PART
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.gaps import gap_fields, trimmed_gap
 from vizd.stream.history import end_of_range
@@ -41,6 +42,8 @@ _PAGE_LIMITS = PageLimits(windows=16, memory_bytes=48 * 1024)
 """How much of the log is converted in one slice. That takes about 3 ms."""
 _MAX_BLOCK_WINDOWS = 200
 """A block also ends after this many windows, because empty ones would never fill it."""
+_OVERLAP_MS = 10_000
+"""The history in a file goes this far beyond its last window. In a shared log, an earlier window can end later."""
 _MARK_BYTES = 100
 """The estimated size of a mark: a note in a window beside its events, such as that a node has connected."""
 
@@ -187,7 +190,7 @@ class _Export:
         # The log grows during each wait. So these three are taken before the first one, to fit each other.
         end = end_of_range(log, to_ms)
         last_state = self._parts.past_states.current_view() if end == log.head else None
-        folds_position, folds = self._current_folds(to_ms)
+        folds_position, folds = self._current_folds(end)
 
         await self._write_header(to_ms, url)
         await self._add_first_state()
@@ -207,18 +210,20 @@ class _Export:
         await self._add_keyframe(end, self._timeline.keyframe(whole=True))
         self._writer.end()
 
-    def _current_folds(self, to_ms: int | None) -> StoredFolds:
-        """Return the keyframes of the ``FOLD_PARTS``, and their position."""
+    def _current_folds(self, end: Position) -> StoredFolds:
+        """Return the keyframes of the folds for the windows up to ``end``, and their position."""
         parts = self._parts
         # The log is itself that of a file. Its folds may be rewound, and then cannot make keyframes.
         if parts.stored_folds is not None:
             return parts.stored_folds
+        time_range = (self._first_ms, (end.end_ms or 0) + _OVERLAP_MS)
         keyframes = {
             "coverage": parts.coverage.keyframe(),
-            "insight": parts.insight.keyframe(),
-            "incidents": parts.incidents.keyframe(self._first_ms, to_ms),
+            "insight": parts.insight.keyframe(time_range),
+            "incidents": parts.incidents.keyframe(time_range),
+            STORAGE_PART: parts.storage.keyframe(time_range),
         }
-        return parts.log.head, {part: keyframes[part] for part in FOLD_PARTS}
+        return parts.log.head, keyframes
 
     async def _write_header(self, to_ms: int | None, url: str) -> None:
         parts = self._parts
@@ -318,6 +323,6 @@ class _Export:
 
 def _position_before(window: Window) -> Position:
     """Return the position before a window that follows a gap."""
-    events_before = window.position.total_events - sum(window.counts)
+    events_before = window.position.total_events - sum(window.counts) - window.skipped
     # The end of the missing window is not known, so the start of this one stands for it.
     return Position(window.seq - 1, events_before, end_ms=window.start_ms)

@@ -4,7 +4,7 @@ A running daemon and an opened incident file each fill a ``DaemonParts``, so the
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from vizd.archive.service import Archive
@@ -18,18 +18,20 @@ from vizd.insight.fold import Insight
 from vizd.messages.incidents import Stale
 from vizd.messages.websocket import FileInfo
 from vizd.schema.messages import schema_of
-from vizd.schema.schema import MS, nullable, object_with
+from vizd.schema.schema import MS, TRUNCATED, nullable, object_with, timestamp
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.fold import Timeline
-from vizd.stream.history import ReadSlots
+from vizd.storage.fold import Storage
 from vizd.stream.present import Present
 from vizd.verdicts.status import Statuses
+from vizd.verdicts.status_history import StatusHistory
 from vizd.web.admission import Admission
 from vizd.web.past_states import PastStates
+from vizd.web.read_slots import ReadSlots
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.websocket.services import DaemonServices
 
-__all__ = ["OUTSIDE", "STALE", "DaemonParts"]
+__all__ = ["INCOMPLETE", "OUTSIDE", "STALE", "DaemonParts", "incomplete_fields"]
 
 STALE = {"stale": schema_of(Stale, "only while the daemon stores no new events")}
 """The schema of ``DaemonParts.stale_field``, for each answer that is made from the folds."""
@@ -40,6 +42,15 @@ OUTSIDE = {
     )
 }
 """The schema of ``DaemonParts.outside_field``, for each answer about a time range."""
+INCOMPLETE = TRUNCATED | {"complete_from_ms": timestamp("only with `truncated`: data before this time is missing")}
+"""The schema of ``incomplete_fields``."""
+
+
+def incomplete_fields(from_ms: int, complete_from_ms: int) -> dict[str, Any]:
+    """Return the fields of an answer from ``from_ms`` on that say that a limit has removed a part of it, or none."""
+    if from_ms >= complete_from_ms:
+        return {}
+    return {"truncated": True, "complete_from_ms": complete_from_ms}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,7 +59,8 @@ class DaemonParts:
 
     The fields from ``coverage`` to ``availability`` are folds: what the daemon has computed from the log.
 
-    :ivar read_slots: limits how many histories and exports are read at a time.
+    :ivar read_slots: limits how many histories are read at a time.
+    :ivar file_slots: limits how many incident files are sent at a time.
     :ivar position_text: returns a position as the text that clients use.
     :ivar wall_ms: returns the wall clock, in milliseconds since the Unix epoch.
     :ivar present: what the folds cannot know: whether their results are stale, and which silences hold now.
@@ -67,12 +79,15 @@ class DaemonParts:
     log: ILog
     read_scheduler: ReadScheduler
     read_slots: ReadSlots
+    file_slots: ReadSlots = field(default_factory=ReadSlots)
     past_states: PastStates
     position_text: Callable[[Position], str]
     wall_ms: Callable[[], int]
     coverage: Coverage
     timeline: Timeline
     statuses: Statuses
+    status_history: StatusHistory
+    storage: Storage
     insight: Insight
     incidents: Incidents
     availability: Availability

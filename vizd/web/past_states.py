@@ -2,25 +2,26 @@
 
 A ``Projection`` computes the state from windows, and a ``View`` is its result at one position. The view at the head is
 available immediately. For an earlier one, a new projection is restored from a keyframe (a saved state), and receives
-the windows after it, one page at a time. Only one state is computed at a time, because each needs much memory. The
+the windows after it, in small steps. Only one state is computed at a time, because each needs much memory. The
 last ones that were computed are kept for further requests.
 """
 
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from vizd.eventlog.interfaces import ILog, Trimmed
-from vizd.eventlog.window import PageLimits, Position
+from vizd.eventlog.window import PageLimits, Position, Window
 from vizd.state.newest.keyframe import restore_projection
 from vizd.state.newest.projection import Projection
+from vizd.state.newest.replay import replay_pages
 from vizd.state.newest.view import View
 from vizd.web.lock import IterativeLock
 from vizd.web.scheduling import ReadScheduler
 
 __all__ = ["PastStates"]
 
-PAGE_LIMITS = PageLimits(memory_bytes=64 * 1024)
-"""How much of the log is applied in one turn. That takes about 2 ms if all events have different keys."""
+MAX_REPLAYED_PAGES = 128
+"""So many pages are read before they are folded: 25 s at 10,000 events/s. They stay compressed, in about 12 MB."""
 MAX_KEPT_VIEWS = 2
 """One for a position that many clients need, such as the oldest, and one for a user who looks at the past."""
 
@@ -96,13 +97,24 @@ class PastStates:
             for _ in restore_projection(projection, keyframe.pieces()):
                 await self._read_scheduler.schedule_read()
         while projection.position.seq < position.seq:
-            await self._read_scheduler.schedule_read()
-            page = await self._log.read_page(projection.position, position, lambda _: True, PAGE_LIMITS)
-            if page.gap and page.gap.reason == "trimmed":
-                raise Trimmed(f"window {position.seq} has been trimmed")
-            # Any other gap is damage, so the state goes on without those windows. Such a page has no others.
-            if page.gap:
-                projection.skip_unreadable(page.position)
-            for window in page.windows:
-                projection.fold(window)
+            await self._advance(projection, position)
         return projection.view()
+
+    async def _advance(self, projection: Projection, stop: Position) -> None:
+        """Fold up to ``MAX_REPLAYED_PAGES`` pages before ``stop``. A page with a gap is the last one."""
+        pages: list[Sequence[Window]] = []
+        position = projection.position
+        gap = None
+        while position.seq < stop.seq and len(pages) < MAX_REPLAYED_PAGES and gap is None:
+            await self._read_scheduler.schedule_read()
+            page = await self._log.read_page(position, stop, lambda _: True, PageLimits())
+            pages.append(page.windows)
+            position = page.position
+            gap = page.gap
+        if gap and gap.reason == "trimmed":
+            raise Trimmed(f"window {stop.seq} has been trimmed")
+        for _ in replay_pages(projection, pages):
+            await self._read_scheduler.schedule_read()
+        # Any other gap is damage, so the state goes on without those windows. Such a page has no others.
+        if gap:
+            projection.skip_unreadable(position)

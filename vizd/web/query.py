@@ -23,6 +23,7 @@ __all__ = [
     "TO",
     "InvalidParameter",
     "Query",
+    "choice",
     "flag",
     "instant",
     "invalid_value",
@@ -102,6 +103,17 @@ def flag(name: str, description: str) -> Parameter[bool]:
         return text in ("true", "1")
 
     return Parameter(name, BOOLEAN | {"default": False}, description, parse)
+
+
+def choice(name: str, values: Sequence[str], description: str) -> Parameter[str | None]:
+    """Declare one of some words; ``None`` if it is not given."""
+
+    def parse(text: str | None) -> str | None:
+        if text is not None and text not in values:
+            raise invalid_value(name, text, " or ".join(values))
+        return text
+
+    return Parameter(name, string_enum(values), description, parse)
 
 
 def _ids(name: str, description: str) -> Parameter[list[int]]:

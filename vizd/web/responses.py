@@ -101,10 +101,14 @@ class PacedResponse:
     def stopProducing(self) -> None:
         """Do nothing: ``notifyFinish`` reports the end of the connection."""
 
-    async def wait_until_ready(self) -> None:
-        """Wait until the socket accepts data and the scheduler allows the next part."""
+    async def wait_for_socket(self) -> None:
+        """Wait until the socket accepts data."""
         if self._resumed is not None:
             await self._resumed
+
+    async def wait_until_ready(self) -> None:
+        """Wait until the socket accepts data and the scheduler allows the next part."""
+        await self.wait_for_socket()
         await self._read_scheduler.schedule_read(self._urgency)
 
     def write(self, data: bytes) -> None:

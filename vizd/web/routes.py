@@ -23,6 +23,7 @@ from vizd.web.endpoints import (
     monitoring,
     shards,
     state,
+    storage,
     timeline,
 )
 from vizd.web.endpoints.static_files import page_files
@@ -96,6 +97,9 @@ ENDPOINTS: tuple[type[ApiEndpoint], ...] = (
     shards.ShardsEndpoint,
     timeline.TimelineEndpoint,
     timeline.CoverageEndpoint,
+    storage.StorageEndpoint,
+    storage.FsyncsEndpoint,
+    storage.HeatEndpoint,
     incidents.InsightEndpoint,
     incidents.IncidentsEndpoint,
     incidents.IncidentEndpoint,

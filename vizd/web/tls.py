@@ -12,7 +12,7 @@ from twisted.python.failure import Failure
 from twisted.web.server import Site
 from zope.interface import implementer
 
-from vizd.access.certificates import read_certificates, read_key
+from vizd.access.certificates import read_certificates, read_key, use_chain
 from vizd.web.scheduling import IterationLimit
 
 __all__ = ["TlsConnectionCreator", "tls_site"]
@@ -53,18 +53,7 @@ class TlsConnectionCreator:
         context.set_mode(SSL.MODE_RELEASE_BUFFERS)
         context.set_session_cache_mode(SSL.SESS_CACHE_OFF)
         context.set_cipher_list(_TLS_1_2_CIPHERS)
-        own_certificate, *ca_certificates = read_certificates(cert)
-        try:
-            context.use_certificate(own_certificate)
-            for ca_certificate in ca_certificates:
-                context.add_extra_chain_cert(ca_certificate)
-            # ``read_key`` can return more kinds of keys than pyOpenSSL declares. pyOpenSSL checks the kind itself.
-            context.use_privatekey(read_key(key))  # type: ignore[arg-type]
-        except SSL.Error as error:
-            raise ValueError(
-                f"OpenSSL refuses the certificate or its key ({error}); use a certificate with its own key:"
-                " RSA of at least 2048 bits, or ECDSA on P-256 or P-384"
-            ) from None
+        use_chain(context, read_certificates(cert), read_key(key))
         self._context = context
 
     def serverConnectionForTLS(self, protocol: TLSMemoryBIOProtocol) -> SSL.Connection:

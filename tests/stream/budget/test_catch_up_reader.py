@@ -5,6 +5,7 @@ from typing import Any
 
 from tests.support.stream.budget_case import StreamCase, heats, swims
 from vizd.eventlog.window import Page, Position
+from vizd.stream import frames as frames_module
 from vizd.stream.budget import catch_up_reader
 from vizd.stream.budget.catch_up_reader import CatchUpReader
 from vizd.stream.budget.unsent_state import UnsentState
@@ -78,8 +79,8 @@ class CatchUpReaderTests(StreamCase):
         self.assertEqual((position, frame, self.passing.unreported_since), (self.log.head, None, None))
 
     def test_a_message_ends_at_the_window_that_fills_it_and_the_page_keeps_the_rest(self) -> None:
-        for name, bound in (("MAX_EVENTS", 4), ("MAX_BYTES", 200)):
-            self.patch(catch_up_reader, name, bound)
+        for module, name, bound in ((catch_up_reader, "MAX_EVENTS", 4), (frames_module, "MAX_BYTES", 200)):
+            self.patch(module, name, bound)
             begin = self.log.head
             for turn in range(3):
                 self.window(*swims(3, 3 * turn))
@@ -90,7 +91,7 @@ class CatchUpReaderTests(StreamCase):
                 frames += [content_of(frame)[0]] if frame else []
             right = [[1, 2, 3, 4, 5, 6], [7, 8, 9]] if name == "MAX_EVENTS" else [[1, 2, 3], [4, 5, 6], [7, 8, 9]]
             self.assertEqual((position, frames), (self.log.head, right))
-            self.patch(catch_up_reader, name, 10**6)
+            self.patch(module, name, 10**6)
 
     def test_a_page_that_was_dropped_can_be_set_again_and_is_counted_once(self) -> None:
         self.window(*heats(range(5)))

@@ -116,9 +116,9 @@ class BatchTests(StreamCase):
     def test_a_message_ends_at_the_window_that_fills_it(self) -> None:
         client = self.client(20)
         for turn in range(3):
-            self.window(*swims(9_000, 9_000 * turn))
+            self.window(*swims(5_500, 5_500 * turn))
         sizes = [each["sent"] for each in batches(client.hear_all())]
-        self.assertEqual(sizes, [18_000, 9_000])
+        self.assertEqual(sizes, [11_000, 5_500])
 
 
 class FairnessTests(StreamCase):

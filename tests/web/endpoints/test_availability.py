@@ -83,6 +83,24 @@ class AvailabilityTests(ArchiveCase):
         self.assertEqual(len(self.served.json(f"{PATH}?from=0&to={2**64 - 1}")["days"]), 401)
         self.assertEqual(self.served.json(f"{PATH}?from={2**64 - 1}")["days"], [])
 
+    def test_a_zone_has_its_calendar_days_and_an_unknown_one_those_of_midnight(self) -> None:
+        midnight_ms = 1_761_343_200_000  # 25 October 2025 in Berlin, the last whole day of summer time.
+        path = f"{PATH}?from={midnight_ms}&midnight={midnight_ms}"
+        for zone, used, hours in (("Europe/Berlin", "Europe/Berlin", 25), ("Europe", None, 24), ("../x", None, 24)):
+            answer = self.served.json(f"{path}&zone={zone}")
+            lengths = [(day["to_ms"] - day["from_ms"]) / 3_600_000 for day in answer["days"][:3]]
+            self.assertEqual((answer.get("zone"), lengths), (used, [24, hours, 24]))
+
+    def test_the_whole_last_month_is_kept(self) -> None:
+        self.take_writes(20)
+        path = f"{PATH}?from=0&to={self.cluster.now_ms}"
+        self.pass_time(20)
+        before = self.served.json(path)["total"]
+        self.skip_time(62 * DAY_MS)
+        self.assertEqual(self.served.json(path)["total"], before)
+        self.skip_time(2 * DAY_MS)
+        self.assertEqual(self.served.json(path)["total"]["judged_ms"], 0)
+
     def test_wrong_parameters_are_refused(self) -> None:
         for query in ("format=xml", "midnight=-1", "from=2&to=1"):
             self.assertEqual(self.served.get(f"{PATH}?{query}").status, 400, query)

@@ -21,7 +21,12 @@ class ClusterTests(SynchronousTestCase):
         self.folded, self.clock = FoldedCluster(), Clock()
         self.root = Root(Admission())
         endpoint = ClusterEndpoint(
-            some_parts(Admission(), statuses=self.folded.cluster.statuses, read_scheduler=ReadScheduler(self.clock))
+            some_parts(
+                Admission(),
+                statuses=self.folded.cluster.statuses,
+                status_history=self.folded.cluster.history,
+                read_scheduler=ReadScheduler(self.clock),
+            )
         )
         self.root.add_endpoint("/api/cluster", endpoint)
 

@@ -106,6 +106,10 @@ class HttpTests(SynchronousTestCase):
                 if parameter["in"] == "path":
                     self.check(path, wanted=404)
                     continue
+                is_free_text = parameter["name"] in ("archived_text", "zone")
+                if is_free_text:
+                    self.check(f"{path}?{parameter['name']}=x", wanted=200)
+                    continue
                 refused = self.check(f"{path}?{parameter['name']}=x", wanted=400)
                 self.assertIn(parameter["name"], refused["error"]["message"])
             if "403" in operations["get"]["responses"]:

@@ -14,9 +14,10 @@ from tests.support.events.decoded import draft, fsyncs, window_event
 from tests.support.web.memory_http import Answer, Browser, step
 from tests.support.web.parts import some_parts
 from vizd.eventlog.window import PageLimits
-from vizd.stream.history import ReadSlots
+from vizd.web import read_slots
 from vizd.web.admission import Admission
 from vizd.web.endpoints.history import HistoryEndpoint
+from vizd.web.read_slots import ReadSlots
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Root, with_gzip
 
@@ -66,6 +67,14 @@ class HistoryEndpointTests(SynchronousTestCase):
 
     def starts(self, query: str = "") -> list[int]:
         return [batch["window_start"] for batch in self.get(query).json["batches"]]
+
+    def test_a_shard_with_few_of_the_events_is_read_in_larger_pages(self) -> None:
+        events = [window_event("Wal.Fsync", owner=1)] * 999 + [window_event("Wal.Fsync", owner=2)]
+        for number in range(8):
+            self.log.append(draft(1_000 + 100 * number, events, 100))
+        self.assertEqual((self.get("shards=1").json["total_events"], self.log.reads), (8 * 999, 4))
+        self.log.reads = 0
+        self.assertEqual((self.get("shards=2").json["total_events"], self.log.reads), (8, 2))
 
     def test_all_formats_have_the_same_content(self) -> None:
         self.fill()
@@ -218,17 +227,18 @@ class HistoryEndpointTests(SynchronousTestCase):
         self.turn()
         self.assertTrue(browser.heard().is_whole)
 
-    def test_more_than_eight_requests_are_answered_with_503_and_retry_after(self) -> None:
+    def test_requests_wait_their_turn_and_too_many_are_answered_with_503(self) -> None:
+        self.patch(read_slots, "MAX_WAITING", 4)
         self.fill()
         self.log.wait = Deferred()
-        eight = [self.ask() for _ in range(8)]
+        accepted = [self.ask() for _ in range(12)]
         answer = self.get()
         self.assertEqual((answer.status, answer.json["error"]["code"]), (503, "busy"))
         self.assertGreaterEqual(int(answer.headers["retry-after"]), 1)
         self.log.wait.callback(None)
         self.log.wait = None
         self.turn()
-        self.assertEqual({browser.heard().json["total_events"] for browser in eight}, {14})
+        self.assertEqual({browser.heard().json["total_events"] for browser in accepted}, {14})
         self.assertEqual((self.slots.taken, self.get().status), (0, 200))
 
     def test_a_client_that_disconnects_at_any_time_releases_its_slot(self) -> None:
@@ -246,7 +256,7 @@ class HistoryEndpointTests(SynchronousTestCase):
         for lead_there in steps:
             browser = self.ask()
             lead_there(browser)
-            self.assertEqual(self.slots.taken, 1)
+            self.assertEqual(self.slots.taken, 0 if lead_there is full else 1)
             browser.transport.gone()
             self.turn()
             self.assertEqual(self.slots.taken, 0)

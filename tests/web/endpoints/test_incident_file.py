@@ -16,6 +16,7 @@ from tests.support.web.memory_http import Answer, Browser
 from tests.support.web.served_log import serve_log
 from vizd.access.forwarded import parse_network
 from vizd.incident_file.reader import IncidentReader
+from vizd.web import read_slots
 from vizd.web.admission import Admission
 from vizd.web.endpoints.incident_file import MARGIN_MS, ExportEndpoint
 from vizd.web.site import Root
@@ -60,7 +61,7 @@ class IncidentFileTests(SynchronousTestCase):
 
     def serve(self, cluster: LoggedCluster) -> None:
         served = serve_log(cluster.log, cluster.folds, wall_ms=7, cluster_name='"prod/eu"')
-        self.cluster, self.clock, self.slots, self.root = cluster, served.clock, served.parts.read_slots, served.root
+        self.cluster, self.clock, self.slots, self.root = cluster, served.clock, served.parts.file_slots, served.root
 
     def setUp(self) -> None:
         """Node 2 dies after five minutes, and returns ten seconds later."""
@@ -166,15 +167,14 @@ class IncidentFileTests(SynchronousTestCase):
         answer = browser.heard(to_head=True)
         self.assertEqual((answer.status, answer.headers["content-type"]), (200, "application/octet-stream"))
 
-    def test_it_needs_a_slot_for_histories_and_releases_it(self) -> None:
-        while self.slots.take_slot():
-            pass
+    def test_requests_wait_their_turn_and_too_many_are_answered_with_503(self) -> None:
+        self.patch(read_slots, "MAX_WAITING", 1)
+        accepted = [self.ask(self.path) for _ in range(9)]
         answer = self.get(self.path)
         self.assertEqual((answer.status, answer.json["error"]["code"]), (503, "busy"))
         self.assertNotIn("content-disposition", answer.headers)
-        self.slots.release_slot()
-        for _ in range(3):
-            self.assertEqual(self.get(self.path).status, 200)
+        self.clock.advance(0)
+        self.assertEqual(([each.heard().status for each in accepted], self.slots.taken), ([200] * 9, 0))
 
     def test_nothing_is_created_while_the_socket_is_full(self) -> None:
         for _ in range(40):

@@ -21,7 +21,7 @@ CHECKS = (
 SETTINGS = """
 # A schema cannot express that `from` must not be after `to`, and which times and incidents the log still has.
 [[operations]]
-include-path-regex = "^/api/(history|cluster|timeline|coverage|incidents|availability)$"
+include-path-regex = "^/api/(history|cluster|timeline|coverage|incidents|availability|storage(/.+)?)$"
 checks.positive_data_acceptance.expected-statuses = ["200", "400", "503"]
 
 [[operations]]

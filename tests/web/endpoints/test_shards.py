@@ -26,7 +26,7 @@ class ShardsTests(SynchronousTestCase):
         self.log = FoldedLog(all_folds=True)
         self.clock, self.root, self.now_ms = Clock(), Root(Admission()), 1_000_000
         parts = some_parts(
-            Admission(), log=self.log, statuses=self.log.folds.cluster.statuses,
+            Admission(), log=self.log, status_history=self.log.folds.cluster.history,
             read_scheduler=ReadScheduler(self.clock), wall_ms=lambda: self.now_ms,
         )  # fmt: skip
         self.root.add_endpoint("/api/shards", shards.ShardsEndpoint(parts))
@@ -88,7 +88,7 @@ class ShardsTests(SynchronousTestCase):
         self.get("at=999999", 410)
 
     def test_a_request_for_the_past_is_refused_while_too_many_wait(self) -> None:
-        self.patch(shards, "MAX_PENDING", 1)
+        self.patch(shards, "MAX_WAITING", 1)
         self.add([elected(1, 5)])
         query = f"at={self.now_ms - 1}"
         self.log.wait = Deferred()

@@ -27,7 +27,8 @@ from vizd.events.catalogue import KINDS
 from vizd.state.newest.projection import Projection
 from vizd.stream.position import parse_position, position_to_text
 from vizd.web.admission import Admission
-from vizd.web.endpoints.state import MAX_PENDING_STATES, StateEndpoint
+from vizd.web.endpoints import state as state_module
+from vizd.web.endpoints.state import StateEndpoint
 from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Root, with_gzip
@@ -59,7 +60,13 @@ class Case(SynchronousTestCase):
 
         endpoint = StateEndpoint(
             some_parts(
-                admission, log=log, past_states=self.instants, statuses=statuses, read_scheduler=turns, wall_ms=now_ms
+                admission,
+                log=log,
+                past_states=self.instants,
+                statuses=statuses,
+                status_history=log.folds.cluster.history,
+                read_scheduler=turns,
+                wall_ms=now_ms,
             )
         )
         self.root.add_endpoint("/api/state", with_gzip(endpoint))
@@ -149,13 +156,13 @@ class CurrentStateTests(Case):
     def test_the_current_state_does_not_wait_for_past_states(self) -> None:
         self.fill()
         self.log.wait = Deferred()
-        past = [self.ask(f"at={self.log.windows[at].end_ms}") for at in range(MAX_PENDING_STATES)]
+        past = [self.ask(f"at={self.log.windows[at].end_ms}") for at in range(8)]
         self.clock.advance(0)
         self.assert_is(self.state(), 60)
         self.log.wait.callback(None)
         self.log.wait = None
         self.clock.advance(0)
-        self.assertEqual([self.seq_of(each.heard().json) for each in past], list(range(1, MAX_PENDING_STATES + 1)))
+        self.assertEqual([self.seq_of(each.heard().json) for each in past], list(range(1, 9)))
 
 
 class PastStateTests(Case):
@@ -335,7 +342,8 @@ class AnswerTests(Case):
             self.assertIn("Accept-Encoding", plain.headers["vary"])
             self.assertEqual(gzip.decompress(packed.body), plain.body)
 
-    def test_more_than_eight_requests_are_answered_with_503_and_retry_after(self) -> None:
+    def test_too_many_waiting_requests_are_answered_with_503_and_retry_after(self) -> None:
+        self.patch(state_module, "MAX_WAITING", 8)
         self.fill()
         self.log.wait = Deferred()
         eight = [self.ask(f"at={self.log.windows[10].end_ms}") for _ in range(8)]

@@ -17,6 +17,7 @@ from vizd.stream.budget import catch_up
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
+from vizd.web import read_slots
 from vizd.web.admission import Refused
 from vizd.web.websocket import dashboard
 
@@ -428,6 +429,38 @@ class HistoryTests(SynchronousTestCase):
         self.assertEqual((len(heard), heard[-1]["type"], heard[-1]["batches"]), (601, "history_end", 600))
         self.assertGreaterEqual(log.reads, 3)
         self.assertEqual(server.slots.taken, 0)
+
+    def ask_history(self, server: FakeSocketServer, **fields: float) -> FakeSocketClient:
+        peer = FakeSocketClient(server)
+        peer.tell(type="history", from_ms=0, to_ms=10**12, **fields)
+        return peer
+
+    def test_200_histories_at_once_are_all_answered_eight_at_a_time(self) -> None:
+        log = SlowLog()
+        server = self.fill(log, 3)
+        peers = [self.ask_history(server) for _ in range(200)]
+        self.assertEqual(server.slots.taken, 8)
+        server.clock.advance(0)
+        self.assertEqual([peer.heard()[-1]["batches"] for peer in peers], [3] * 200)
+
+    def test_a_history_is_busy_while_the_queue_is_full(self) -> None:
+        self.patch(read_slots, "MAX_WAITING", 2)
+        server = self.fill(memory_log(), 3)
+        *_, waiting, refused = [self.ask_history(server) for _ in range(11)]
+        self.assertEqual(refused.heard()[-1]["code"], "busy")
+        waiting.tell(type="history_cancel")
+        accepted = self.ask_history(server)
+        server.clock.advance(0)
+        self.assertEqual((accepted.heard()[-1]["batches"], server.slots.taken), (3, 0))
+
+    def test_paced_histories_and_clients_that_do_not_read_hold_no_slot(self) -> None:
+        server = self.fill(memory_log(), 150)
+        for _ in range(9):
+            self.ask_history(server, speed=0.001)
+            self.ask_history(server).dashboard.on_socket_full()
+        peer = self.ask_history(server)
+        server.clock.advance(0)
+        self.assertEqual((peer.heard()[-1]["batches"], server.slots.taken), (150, 0))
 
     def test_live_batches_are_sent_during_a_history(self) -> None:
         server = self.fill(memory_log())

@@ -109,9 +109,6 @@ class StreamTests(PortCase):
         self.assertEqual(chosen, "norikv.viz.v1")
         self.assertIsNone(await self.talk(lambda ws: ws.subprotocol))
 
-    async def test_compression_is_declined(self) -> None:
-        self.assertEqual(await self.talk(lambda ws: ws.protocol.extensions, compression="deflate"), [])
-
     async def test_a_large_batch_arrives_whole(self) -> None:
         def talk(ws: ClientConnection) -> None:
             hear(ws)

@@ -12,7 +12,7 @@ from vizd.events.catalogue import TYPES
 from vizd.stream.budget.batch_frames import make_live_batch
 from vizd.stream.budget.source import CatchUpStep
 from vizd.stream.budget.unsent_state import UnsentState
-from vizd.stream.frames import MAX_BYTES, MAX_EVENTS, Frame, sum_counts
+from vizd.stream.frames import MAX_EVENTS, Frame, fits_in_batch, sum_counts
 from vizd.stream.interfaces import IEncoder
 
 __all__ = ["CatchUpReader"]
@@ -59,14 +59,17 @@ class CatchUpReader:
         transitions: list[bytes] = []
         size_bytes = 0
         all_counts = [self._counts]
-        while self.steps and len(transitions) < MAX_EVENTS and size_bytes < MAX_BYTES:
+        while self.steps and len(transitions) < MAX_EVENTS:
+            step_bytes = sum(map(len, self.steps[0].transitions))
+            if not fits_in_batch(size_bytes, step_bytes):
+                break
             step = self.steps.popleft()
             position = step.position
             if self._counts_from_ms is None:
                 self._counts_from_ms = step.start_ms
             all_counts.append(step.counts)
             transitions += step.transitions
-            size_bytes += sum(map(len, step.transitions))
+            size_bytes += step_bytes
         self._counts = sum_counts(all_counts)
 
         event_count = sum(self._counts)

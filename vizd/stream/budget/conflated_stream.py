@@ -20,7 +20,7 @@ from vizd.stream.budget.conflated_batch import ConflatedBatch, JoinPoint
 from vizd.stream.budget.source import ConflationSource
 from vizd.stream.budget.stream_budget import StreamBudget
 from vizd.stream.filter import Filter
-from vizd.stream.frames import MAX_BYTES, MAX_EVENTS
+from vizd.stream.frames import MAX_EVENTS, fits_in_batch
 from vizd.stream.interfaces import IEncoder
 
 __all__ = ["CHECK_INTERVAL_MS", "ConflatedStream", "ConflatedStreams"]
@@ -168,8 +168,12 @@ class ConflatedStream:
         self._backlog = Backlog(self._source.log.head)
 
     def _add_window(self, backlog: Backlog, window: Window, now_ms: float) -> None:
-        backlog.move_to(window.position)
         digest = self._source.get_digest(window, self._filter)
+        if digest is not None and digest.transitions:
+            added_bytes = sum(map(len, digest.transitions))
+            if not fits_in_batch(backlog.transition_bytes, added_bytes):
+                self._make_batch(backlog, now_ms)
+        backlog.move_to(window.position)
         if not backlog.is_provisional:
             self._source.store_live_step(window, self._filter, digest)
         if digest is None:
@@ -177,8 +181,7 @@ class ConflatedStream:
         if backlog.start_ms is None:
             backlog.start_ms = window.start_ms
         backlog.conflation.add_digest(digest, self._max_waiting_keys())
-        is_message_full = len(backlog.conflation.transitions) >= MAX_EVENTS or backlog.transition_bytes >= MAX_BYTES
-        if is_message_full:
+        if len(backlog.conflation.transitions) >= MAX_EVENTS:
             self._make_batch(backlog, now_ms)
 
     # Batches.

@@ -73,18 +73,19 @@ class InitialState:
         """Return the next message; ``None``: it needs its ``next_request``, or has ended."""
         if not self.is_due():
             return None
-        transition_count = self._count_next_transitions()
-        if transition_count == BATCH_EVENTS and self._has_more_than_a_batch:
-            facets, fragments = self._scan.take_events(BATCH_EVENTS)
+        batch_count = self._scan.count_for_batch(BATCH_EVENTS)
+        transition_count = self._count_transitions(batch_count)
+        if transition_count == batch_count and len(self._scan) > batch_count:
+            facets, fragments = self._scan.take_events(batch_count)
             frame = self._make_batch(facets, fragments, extras={})
         else:
             frame = self._pull_last_message(transition_count, now_ms)
         self._budget.spend_on_state(len(frame.payload), now_ms)
         return frame
 
-    def _count_next_transitions(self) -> int:
+    def _count_transitions(self, batch_count: int) -> int:
         """Return how many events of the next batch are transitions. The scan finds these before any value."""
-        facets = self._scan.facets[:BATCH_EVENTS]
+        facets = self._scan.facets[:batch_count]
         return len([facet for facet in facets if facet.kind.event_class is EventClass.TRANSITION])
 
     def _pull_last_message(self, transition_count: int, now_ms: float) -> Frame:
@@ -113,7 +114,8 @@ class InitialState:
     def _count_fitting_values(self, transition_count: int, now_ms: float) -> int:
         """Return how many values the budget allows in the last batch, beside its transitions."""
         transitions = self._scan.fragments[:transition_count]
-        values = self._scan.fragments[transition_count:BATCH_EVENTS]
+        batch_count = self._scan.count_for_batch(BATCH_EVENTS)
+        values = self._scan.fragments[transition_count:batch_count]
 
         longest_extras = {"position": self._unsent.position_text(self._position), "truncated": True}
         empty_batch = self._make_batch(facets=[], fragments=[], extras=longest_extras)

@@ -130,10 +130,10 @@ class RemainingState:
     def _next_run(self) -> tuple[bool, Sequence[bytes]]:
         """Return whether the next run needs a snapshot batch, and its values, encoded.
 
-        A run is a sequence of values that all need a snapshot batch, or all an ordinary one.
+        A run is a sequence of values that all need a snapshot batch, or all an ordinary one, and fit in it.
         """
         is_snapshot, run = next(groupby(self._scan.ends_ms, self._needs_snapshot))
-        run_length = len(list(run))
+        run_length = self._scan.count_for_batch(max_events=len(list(run)))
         return is_snapshot, self._encoder.events(self._scan.fragments[:run_length])
 
     def _needs_snapshot(self, window_end_ms: int) -> bool:

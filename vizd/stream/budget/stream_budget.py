@@ -109,7 +109,7 @@ class StreamBudget:
         transition_bytes = sum(map(len, transitions)) + comma_bytes
         room_bytes = self._bytes.available_bytes(now_ms) - self._empty_batch_bytes - transition_bytes
         return conflation.take_events(
-            available_bytes=min(room_bytes, MAX_BYTES),
+            available_bytes=min(room_bytes, MAX_BYTES - transition_bytes),
             max_event_bytes=self._min_batch_bytes - self._empty_batch_bytes,
             max_events=MAX_EVENTS - len(transitions),
             encode=lambda event: encoder.events([event])[0],

@@ -1,10 +1,13 @@
 """``GET /api/availability``: for how long all shards took writes, as JSON or CSV."""
 
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from datetime import tzinfo
+from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from twisted.web.server import Request
 
-from vizd.availability.days import Totals, split_into_days
+from vizd.availability.days import Totals, split_into_days, zone_with_midnight
 from vizd.incidents.text.report import iso_time
 from vizd.messages.availability import Times
 from vizd.schema.messages import schema_of, summary_of
@@ -22,6 +25,8 @@ _DEFAULT_DAYS = 30
 """The range of a request without ``from``, if the daemon has an archive. Without one, it is the whole log."""
 _MAX_DAYS = 400
 """The longest range, which is more than a year. There is a limit because each day is an item of the answer."""
+_MAX_ZONE_LENGTH = 64
+"""Twice the longest name of a time zone."""
 _FORMATS = ("json", "csv")
 _CSV_HEADER = ("from", "to", "with_writes_s", "no_writes_s", "at_risk_s", "not_known_s", "judged_s", "share")
 
@@ -35,6 +40,12 @@ def _parse_format(text: str | None) -> str:
 
 
 _MIDNIGHT = instant("midnight", "the start of any day; by default, days are those of UTC")
+_ZONE = Parameter(
+    "zone",
+    STRING,
+    "a time zone such as Europe/Berlin, for its calendar days; if it is unknown, `midnight` counts",
+    lambda text: text,
+)
 _FORMAT = Parameter("format", string_enum(_FORMATS), "`csv`: a line for each day", _parse_format)
 
 
@@ -46,9 +57,9 @@ class AvailabilityEndpoint(ApiEndpoint):
         path="/api/availability",
         name="availability",
         summary="For how long all shards took writes, in total and on each day",
-        parameters=(FROM, TO, _MIDNIGHT, _FORMAT),
+        parameters=(FROM, TO, _MIDNIGHT, _ZONE, _FORMAT),
         schemas={
-            "Availability": object_with({"total": ref("Times"), "days": array(ref("Times"))}, STALE),
+            "Availability": object_with({"total": ref("Times"), "days": array(ref("Times"))}, STALE | {"zone": STRING}),
             "Times": schema_of(Times, summary_of(Times)),
         },
         content={"application/json": {"schema": ref("Availability")}, "text/csv": {"schema": STRING}},
@@ -57,13 +68,15 @@ class AvailabilityEndpoint(ApiEndpoint):
     def get(self, request: Request) -> bytes:
         query = self.query(request)
         from_ms, to_ms = self._range_ms(query)
-        midnight_ms = query[_MIDNIGHT] or 0
+        zone = _zone_of(query)
         is_csv = query[_FORMAT] == "csv"
         totals = self._totals(from_ms, to_ms)
-        days = [totals.times(start_ms, end_ms) for start_ms, end_ms in split_into_days(from_ms, to_ms, midnight_ms)]
+        days = [totals.times(start_ms, end_ms) for start_ms, end_ms in split_into_days(from_ms, to_ms, zone)]
         if is_csv:
             return send_body(request, b"text/csv; charset=utf-8", _csv(days))
-        answer = {"total": totals.times(from_ms, to_ms), "days": days}
+        answer: dict[str, object] = {"total": totals.times(from_ms, to_ms), "days": days}
+        if isinstance(zone, ZoneInfo):
+            answer["zone"] = zone.key
         return send_json(request, 200, self.parts.stale_field() | answer)
 
     def _range_ms(self, query: Query) -> tuple[int, int]:
@@ -103,6 +116,17 @@ class AvailabilityEndpoint(ApiEndpoint):
             periods = [*parts.archive.availability.periods, *periods]
             incidents += [incident for incident, _ in parts.archive.catalog.between(from_ms, to_ms)]
         return Totals(periods, incidents, parts.log.head.end_ms or 0)
+
+
+def _zone_of(query: Query) -> tzinfo:
+    """Return the time zone of the days."""
+    midnight_ms = query[_MIDNIGHT] or 0
+    name = query[_ZONE]
+    if name and len(name) <= _MAX_ZONE_LENGTH:
+        # A browser can know a zone that this machine lacks. The answer then has no ``zone``.
+        with suppress(ZoneInfoNotFoundError, ValueError, OSError, TypeError):
+            return ZoneInfo(name)
+    return zone_with_midnight(midnight_ms)
 
 
 def _csv(days: Iterable[Times]) -> bytes:

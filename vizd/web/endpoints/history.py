@@ -7,13 +7,12 @@ grow with the range. The reactor does other work between two pages, so live wind
 """
 
 from collections.abc import Iterator
-from functools import partial
 from typing import Any
 
 from twisted.web.server import NOT_DONE_YET, Request
 
 from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.window import Page
+from vizd.eventlog.window import Page, PageLimits
 from vizd.messages import websocket as messages
 from vizd.schema.messages import schema_of
 from vizd.schema.openapi import Operation
@@ -32,6 +31,10 @@ __all__ = ["HistoryEndpoint"]
 
 _LIMIT = number("limit", "whole windows with at most this many events, but at least one window", minimum=1)
 _TOTAL_EVENTS = with_description(COUNT, "the number of events in the answer")
+_SPARSE_SHARE = 0.01
+"""A shard is *sparse* if it has less than this share of the events. Its events are searched for, which is quick."""
+_SPARSE_PAGE_LIMITS = PageLimits(memory_bytes=4 * PAGE_LIMITS.memory_bytes)
+"""The pages of a sparse shard are larger. With usual ones, the turns and writes would add a quarter to the work."""
 
 
 class HistoryEndpoint(PacedEndpoint):
@@ -88,15 +91,17 @@ class HistoryEndpoint(PacedEndpoint):
             further_totals=self.parts.outside_field(from_ms, to_ms),
         )
         if self.start_response(request, answer_format.content_type, vary=b"Accept, Accept-Encoding"):
-            self.run_in_read_slot(request, partial(self._write_answer, request, answer))
+            self.check_queue(self.parts.read_slots)
+            self.run_response(request, self._write_answer(request, answer))
         return NOT_DONE_YET
 
     async def _write_answer(self, request: Request, answer: "_Answer") -> None:
         paced = PacedResponse(request, self.parts.read_scheduler)
         paced.write(answer.format_start())
         while not answer.is_complete:
-            await paced.wait_until_ready()
-            page = await answer.read_page()
+            await paced.wait_for_socket()
+            async with self.parts.read_slots.hold(self.parts.read_scheduler):
+                page = await answer.read_page()
             paced.write(b"".join(answer.format_page(page)))
         await paced.wait_until_ready()
         paced.finish(answer.format_end())
@@ -130,6 +135,7 @@ class _Answer:
         # Without ``from``, the client requests whatever the log has, so nothing is missing.
         self._first_gap = None if from_ms is None else trimmed_gap(log, from_ms, to_ms)
         self._event_count = 0
+        self._page_limits = PAGE_LIMITS
         # The start of the first window that the limit has left out.
         self._next_from: int | None = None
 
@@ -140,7 +146,7 @@ class _Answer:
 
     async def read_page(self) -> Page:
         """Read the next page."""
-        page = await self._log.read_page(self._position, self._end, self._filter.may_match, PAGE_LIMITS)
+        page = await self._log.read_page(self._position, self._end, self._filter.may_match, self._page_limits)
         self._position = page.position
         return page
 
@@ -155,6 +161,7 @@ class _Answer:
         """Yield the gap and the batches of ``page``, in pieces. At the limit, the answer becomes complete."""
         if page.gap:
             yield self._format.format_gap(page.gap)
+        count_before = self._event_count
         for window in page.windows:
             batch = select_events(window, self._filter)
             if batch is None:
@@ -167,6 +174,13 @@ class _Answer:
                 return
             self._event_count = new_count
             yield from self._format.format_batch(batch)
+        self._choose_page_limits(page, passed_events=self._event_count - count_before)
+
+    def _choose_page_limits(self, last_page: Page, passed_events: int) -> None:
+        if len(self._filter.shards) == 1:
+            read_events = sum(sum(window.counts) for window in last_page.windows)
+            is_sparse = passed_events < _SPARSE_SHARE * read_events
+            self._page_limits = _SPARSE_PAGE_LIMITS if is_sparse else PAGE_LIMITS
 
     def format_end(self) -> bytes:
         """Return the end of the answer."""

@@ -67,8 +67,14 @@ class _DownloadEndpoint(PacedEndpoint):
         """Answer with a file to download, whose content is written by ``write``."""
         request.setHeader(b"Content-Disposition", b'attachment; filename="%s.vizd"' % name.encode())
         if self.start_response(request, b"application/octet-stream"):
-            self.run_in_read_slot(request, write)
+            self.check_queue(self.parts.file_slots)
+            self.run_response(request, self._write_in_slot(write))
         return NOT_DONE_YET
+
+    async def _write_in_slot(self, write: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        # Unlike a history, a file keeps its slot to the end, because it has states and keyframes in memory.
+        async with self.parts.file_slots.hold(self.parts.read_scheduler):
+            await write()
 
     async def _write_file(self, request: Request, from_ms: int | None, to_ms: int | None, if_empty: str) -> None:
         """Write a time span of the log.

@@ -4,7 +4,7 @@
 ``/api/copies`` have what explains an incident: which nodes reach each other, and where the replicas are.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import chain
 from typing import Any
@@ -12,17 +12,17 @@ from urllib.parse import unquote_to_bytes
 
 from twisted.web.server import Request
 
-from vizd.archive.catalog import PARTS, Entry
+from vizd.archive.catalog import PARTS, Catalog, Entry
 from vizd.eventlog.interfaces import ILog
 from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.text.report import iso_time, report
+from vizd.insight.finding import SEVERITIES
 from vizd.messages import incidents as declared
 from vizd.messages.fields import Format
 from vizd.schema.messages import FORMATS, schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import (
     STRING,
-    TRUNCATED,
     array,
     integer,
     map_of,
@@ -38,8 +38,8 @@ from vizd.web.admission import Refused
 from vizd.web.api_endpoint import ApiEndpoint, SlicedEndpoint
 from vizd.web.base_endpoint import send_body, send_json
 from vizd.web.endpoints.archive import page_path
-from vizd.web.parts import OUTSIDE, STALE, DaemonParts
-from vizd.web.query import AT, FROM, Query, flag, instant
+from vizd.web.parts import INCOMPLETE, OUTSIDE, STALE, DaemonParts, incomplete_fields
+from vizd.web.query import AT, FROM, Query, choice, flag, instant, number
 from vizd.web.responses import json_items, last_fields
 
 __all__ = [
@@ -60,6 +60,12 @@ _SHARDS_PER_SLICE = 500
 _INCLUSIVE_TO = instant("to")
 """Not ``TO``, whose description excludes the end of the range: an incident that starts at this time is listed."""
 _OPEN = flag("open", "true: only open incidents")
+_MAX_ARCHIVED = number("max_archived", "at most so many incidents of the archive, the newest; `archive` counts all")
+_SEVERITY = choice("archived_severity", SEVERITIES, "of the archive, only incidents with this severity")
+_NODE = number("archived_node", "of the archive, only incidents of this node")
+_TEXT = Parameter(
+    "archived_text", STRING, "of the archive, only incidents whose sentences have each word", lambda text: text or ""
+)
 ID = Parameter("id", FORMATS[Format.INCIDENT_ID], "the `id` of an incident", str)
 
 
@@ -99,6 +105,39 @@ def _archived_fields(incident: Incident, entry: Entry) -> dict[str, Any]:
     return incident.fields(partial(position_to_text, entry.epoch))
 
 
+def _search_archive(
+    catalog: Catalog, is_wanted: Callable[[Incident], bool], limit: int | None
+) -> tuple[Iterator[dict[str, Any]], dict[str, Any]]:
+    """Return the fields of the wanted archived incidents, and those that the answer has about them."""
+    everything = catalog.between(None, None)
+    matching = [(incident, entry) for incident, entry in everything if is_wanted(incident)]
+    other_fields = {}
+    if limit is not None:
+        other_fields["archive"] = {"total": len(everything), "matching": len(matching)}
+    return (_archived_fields(incident, entry) for incident, entry in matching[:limit]), other_fields
+
+
+def _archive_filter(query: Query) -> Callable[[Incident], bool]:
+    from_ms, to_ms = query.range_ms()
+    severity = query[_SEVERITY]
+    node = query[_NODE]
+    words = set(query[_TEXT].lower().split())
+    return lambda incident: incident.overlaps(from_ms, to_ms) and _matches(incident, severity, node, words)
+
+
+def _matches(incident: Incident, severity: str | None, node: int | None, words: set[str]) -> bool:
+    """Return whether an incident matches a filter. The page applies the same one to the incidents of the log."""
+    if severity and incident.severity != severity:
+        return False
+    if node is not None and node not in incident.nodes:
+        return False
+    if not words:
+        return True
+    sentences = [incident.title, incident.rest, *(step.text for step in incident.steps)]
+    text = " ".join(sentences).lower()
+    return all(word in text for word in words)
+
+
 class IncidentsEndpoint(SlicedEndpoint):
     """Sends the summary and the incidents, as they are now or as they were known at an earlier time."""
 
@@ -107,10 +146,11 @@ class IncidentsEndpoint(SlicedEndpoint):
         path="/api/incidents",
         name="incidents",
         summary="What has happened in the cluster: findings that belong together, and a summary",
-        parameters=(FROM, _INCLUSIVE_TO, AT, _OPEN),
+        parameters=(FROM, _INCLUSIVE_TO, AT, _OPEN, _MAX_ARCHIVED, _SEVERITY, _NODE, _TEXT),
         schemas={
             "Incidents": object_with(
-                {"summary": ref("ClusterSummary"), "incidents": array(ref("Incident"))}, STALE | OUTSIDE
+                {"summary": ref("ClusterSummary"), "incidents": array(ref("Incident"))},
+                STALE | OUTSIDE | INCOMPLETE | {"archive": object_with({"total": integer(), "matching": integer()})},
             ),
             "Incident": schema_of(declared.IncidentUpdate, "findings that belong together"),
             "ClusterSummary": schema_of(declared.Summary, "the cluster in one or two sentences"),
@@ -122,26 +162,29 @@ class IncidentsEndpoint(SlicedEndpoint):
         from_ms, to_ms = query.range_ms()
         only_open = query[_OPEN]
         at_ms = _past_ms(parts.log, query[AT])
+        is_wanted = _archive_filter(query)
+        max_archived = query[_MAX_ARCHIVED]
         summary: Summary
+        other_fields: dict[str, Any] = {}
         if at_ms is None:
             incidents = self._known_now(from_ms, to_ms, only_open=only_open)
+            # The archive has only ended incidents. It is searched only with ``from``.
+            if parts.archive is not None and not only_open and from_ms is not None:
+                archived, other_fields = _search_archive(parts.archive.catalog, is_wanted, max_archived)
+                incidents = chain(incidents, archived)
             # Only the summary of the present says whether the daemon is stale, and which silences hold.
             summary = parts.present.summary(parts.incidents.summary())
         else:
             incidents = self._known_at(at_ms, from_ms, to_ms, only_open=only_open)
             summary = parts.incidents.summary(at_ms)
-        return self._answer_slices(summary, incidents)
+        other_fields |= incomplete_fields(at_ms or from_ms or 0, parts.incidents.complete_from_ms)
+        return self._answer_slices(summary, incidents, other_fields)
 
     def _known_now(self, from_ms: int | None, to_ms: int | None, *, only_open: bool) -> Iterator[dict[str, Any]]:
-        """Return the fields of each incident in a range: those of the log, then those that only the archive has."""
+        """Return the fields of each incident of the log in a range."""
         parts = self.parts
         incidents = parts.incidents.between(from_ms, to_ms, only_open=only_open)
-        items = (incident.fields(parts.position_text) for incident in incidents)
-        # The archive has only ended incidents. It is searched only with ``from``.
-        if parts.archive is None or only_open or from_ms is None:
-            return items
-        archived = parts.archive.catalog.between(from_ms, to_ms)
-        return chain(items, (_archived_fields(incident, entry) for incident, entry in archived))
+        return (incident.fields(parts.position_text) for incident in incidents)
 
     def _known_at(
         self, at_ms: int, from_ms: int | None, to_ms: int | None, *, only_open: bool
@@ -152,10 +195,12 @@ class IncidentsEndpoint(SlicedEndpoint):
             incidents = [incident for incident in incidents if incident.open]
         return (incident.fields(self.parts.position_text) for incident in incidents)
 
-    def _answer_slices(self, summary: Summary, incidents: Iterator[dict[str, Any]]) -> Iterator[bytes]:
+    def _answer_slices(
+        self, summary: Summary, incidents: Iterator[dict[str, Any]], other_fields: dict[str, Any]
+    ) -> Iterator[bytes]:
         yield b'{"summary":' + JSON.message(summary.fields()) + b',"incidents":['
         yield from json_items(incidents)
-        yield b"]}"
+        yield b"]" + (last_fields(other_fields) if other_fields else b"}")
 
 
 class IncidentEndpoint(ApiEndpoint):
@@ -239,7 +284,10 @@ class ReachabilityEndpoint(SlicedEndpoint):
     def slices(self, query: Query) -> Iterator[bytes]:
         at_ms = _past_ms(self.parts.log, query[AT])
         reachability = self.parts.incidents.reachability(at_ms)
-        return iter([JSON.message(reachability.fields())])
+        fields = reachability.fields()
+        if at_ms is not None:
+            fields |= incomplete_fields(at_ms, self.parts.incidents.complete_from_ms)
+        return iter([JSON.message(fields)])
 
 
 class CopiesEndpoint(SlicedEndpoint):
@@ -279,7 +327,7 @@ class InsightEndpoint(SlicedEndpoint):
                         map_of(map_of(integer())), "the values in use, by enabled rule and by name"
                     ),
                 },
-                STALE | TRUNCATED,
+                STALE | INCOMPLETE,
             ),
         },
     )
@@ -290,6 +338,7 @@ class InsightEndpoint(SlicedEndpoint):
         findings = insight.findings()
         thresholds = {rule.name: dict(rule.threshold_values) for rule in insight.rules}
         other_fields: dict[str, Any] = {"no_data": insight.no_data, "thresholds": thresholds}
+        other_fields |= incomplete_fields(0, insight.complete_from_ms)
         if insight.truncated:
             other_fields["truncated"] = True
         items = (finding.fields(self.parts.position_text) for finding in findings)

@@ -14,6 +14,9 @@ from vizd.web.request_headers import parse_weights
 __all__ = ["HealthEndpoint", "MetricsEndpoint", "ReadyEndpoint", "StatsEndpoint"]
 
 _REASONS = {"reasons": with_description(array(STRING), "what is wrong; missing if nothing is")}
+_WARNINGS = {
+    "warnings": with_description(array(STRING), "the `reasons` that prevent no alarm; missing if there are none")
+}
 
 
 class _StatusEndpoint(ApiEndpoint):
@@ -31,7 +34,9 @@ class HealthEndpoint(_StatusEndpoint):
         name="health",
         summary="Whether the daemon works",
         schemas={
-            "Health": object_with({"status": string_enum(("ok", "degraded", "unhealthy")), "version": STRING}, _REASONS)
+            "Health": object_with(
+                {"status": string_enum(("ok", "degraded", "unhealthy")), "version": STRING}, _REASONS | _WARNINGS
+            )
         },
         access=Access.UNCHECKED,
         fails_when="The tick is more than 5 s late.",

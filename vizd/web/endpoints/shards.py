@@ -20,8 +20,9 @@ from vizd.verdicts.status import ShardStatus
 from vizd.web.admission import Refused
 from vizd.web.api_endpoint import BUSY_RETRY_S, PacedEndpoint
 from vizd.web.lock import IterativeLock
-from vizd.web.parts import STALE, DaemonParts
+from vizd.web.parts import INCOMPLETE, STALE, DaemonParts, incomplete_fields
 from vizd.web.query import AT, SHARDS
+from vizd.web.read_slots import MAX_WAITING
 from vizd.web.responses import PacedResponse, json_items, with_fields, write_slices
 from vizd.web.scheduling import ReadScheduler, Urgency
 
@@ -33,8 +34,6 @@ MAX_EVENTS = 200_000
 """How many events one answer reads, in about 0.3 s of CPU time. If the span has more, it starts later."""
 SHARED_MS = 3_000
 """Requests for the present get the same measurements for this time, so the load does not grow with the viewers."""
-MAX_PENDING = 8
-"""How many requests for earlier times may wait, of all clients together. Further ones are answered with 503."""
 # How much is read from the log, and how much is written, before the reactor does other work.
 _PAGE_LIMITS = PageLimits(memory_bytes=128 * 1024)
 _ROWS_PER_SLICE = 50
@@ -63,7 +62,7 @@ def _schema() -> Schema:
         "elections_from_ms": timestamp("since when elections are counted"),
         "shards": array(object_with(shard)),
     }
-    return object_with(answer, STALE)
+    return object_with(answer, STALE | INCOMPLETE)
 
 
 class ShardsEndpoint(PacedEndpoint):
@@ -97,8 +96,8 @@ class ShardsEndpoint(PacedEndpoint):
 
         if at_ms < oldest_ms:
             raise Refused(410, "gone", f"at: the log no longer contains this time: the oldest is {oldest_ms}")
-        if not is_present and self._measurements.pending_count >= MAX_PENDING:
-            raise Refused(503, "busy", f"{MAX_PENDING} requests for past tables are waiting: try again", BUSY_RETRY_S)
+        if not is_present and self._measurements.pending_count >= MAX_WAITING:
+            raise Refused(503, "busy", f"{MAX_WAITING} requests for past tables are waiting: try again", BUSY_RETRY_S)
         if self.start_response(request):
             answering = self._write_answer(request, shards, oldest_ms=oldest_ms, at_ms=at_ms, is_present=is_present)
             self.run_response(request, answering)
@@ -112,14 +111,18 @@ class ShardsEndpoint(PacedEndpoint):
             storage = await self._measurements.of_present(from_ms, at_ms)
         else:
             storage = await self._measurements.of_past(from_ms, at_ms)
-        slices = with_fields(self.parts.stale_field(), self._slices(storage, oldest_ms, at_ms, shards))
+        fields = self.parts.stale_field() | incomplete_fields(at_ms, self.parts.status_history.complete_from_ms)
+        slices = with_fields(fields, self._slices(storage, oldest_ms, at_ms, shards))
         paced = PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER)
         await write_slices(paced, slices)
 
     def _slices(self, storage: ShardStorage, oldest_ms: int, at_ms: int, shards: Collection[int]) -> Iterator[bytes]:
-        table = ShardTable(self.parts.statuses, oldest_ms, at_ms)
+        table = ShardTable(self.parts.status_history, oldest_ms, at_ms)
         times_ms = storage.from_ms, storage.to_ms, table.elections_from_ms
         yield b'{"from_ms":%d,"to_ms":%d,"elections_from_ms":%d,"shards":[' % times_ms
+        for _ in table.count_elections():
+            # An empty slice ends the turn.
+            yield b""
         yield from json_items(table.rows(storage, shards), _ROWS_PER_SLICE)
         yield b"]}"
 

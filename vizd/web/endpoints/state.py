@@ -5,7 +5,9 @@
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
 from itertools import compress, islice
+from typing import Any
 
 from twisted.web.server import NOT_DONE_YET, Request
 
@@ -18,24 +20,36 @@ from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
 from vizd.verdicts.status import NodeStatus, ShardStatus, SubjectStatus, status_fields
+from vizd.verdicts.status_history import Omission
 from vizd.web.admission import Refused
 from vizd.web.api_endpoint import BUSY_RETRY_S, PacedEndpoint, SlicedEndpoint
-from vizd.web.parts import OUTSIDE, STALE
-from vizd.web.query import AT, FILTER, FROM, TO, Query, number
+from vizd.web.parts import INCOMPLETE, OUTSIDE, STALE, incomplete_fields
+from vizd.web.query import AT, FILTER, FROM, TO, Query, instant, number
+from vizd.web.read_slots import MAX_WAITING
 from vizd.web.responses import PacedResponse, json_items, last_fields, with_fields, write_slices
 from vizd.web.scheduling import Urgency
 
 __all__ = ["ClusterEndpoint", "StateEndpoint"]
 
-MAX_PENDING_STATES = 8
-"""How many requests for past states may wait, of all clients together. Further ones are answered with 503."""
 _VIEW_SLICES_PER_TURN = 8
 """How many results of ``View.slices`` make one slice of the answer. They take about 0.5 ms."""
 _STATUSES_PER_SLICE = 200
+_OMISSIONS_PER_SLICE = 20
 _END_OF_TIME_MS = 2**64
 """The end of a range without ``to``. It is later than any time that a request can name."""
 
 _AFTER = number("after", "the `change` of an earlier answer: return only later changes, and ignore the range")
+_AROUND = replace(instant("around"), description="with `from`: of many changes of shards, only those near this time")
+_OMITTED = object_with(
+    {
+        "index": with_description(COUNT, "the number of items of `statuses` before the omission"),
+        "from_ms": timestamp("the time of the first omitted change"),
+        "to_ms": timestamp("the time of the last one"),
+        "write_counts": with_description(
+            array(array(COUNT)), "each a time, and the number of shards without writes, at risk, and not known"
+        ),
+    }
+)
 
 
 class ClusterEndpoint(SlicedEndpoint):
@@ -46,7 +60,7 @@ class ClusterEndpoint(SlicedEndpoint):
         path="/api/cluster",
         name="cluster",
         summary="The status of each node and the leader of each shard, now or over time",
-        parameters=(FROM, TO, _AFTER),
+        parameters=(FROM, TO, _AFTER, _AROUND),
         schemas={
             "Cluster": object_with(
                 {
@@ -56,7 +70,7 @@ class ClusterEndpoint(SlicedEndpoint):
                         "in order: a later item replaces earlier items of the same node or shard",
                     ),
                 },
-                STALE | OUTSIDE,
+                STALE | OUTSIDE | INCOMPLETE | {"omitted": with_description(array(_OMITTED), "only with `around`")},
             ),
             "NodeStatus": schema_of(NodeStatus),
             "ShardStatus": schema_of(ShardStatus),
@@ -65,28 +79,46 @@ class ClusterEndpoint(SlicedEndpoint):
 
     def slices(self, query: Query) -> Iterator[bytes]:
         from_ms, to_ms = query.range_ms()
-        statuses = self._select_statuses(from_ms, to_ms, query[_AFTER])
-        return self._answer_slices(self.parts.statuses.change_count, statuses)
-
-    def _select_statuses(self, from_ms: int | None, to_ms: int | None, after: int | None) -> Sequence[SubjectStatus]:
-        """Return the changes after a number, the statuses of one time, or those at ``from_ms`` and their changes."""
-        statuses = self.parts.statuses
+        after = query[_AFTER]
+        around_ms = query[_AROUND]
+        history = self.parts.status_history
+        content: Iterable[Sequence[SubjectStatus] | Omission]
+        fields: dict[str, Any] = {}
         if after is not None:
-            return statuses.changed_since(after)
-        if from_ms is None:
-            if to_ms is None:
-                return statuses.newest()
-            return statuses.at(to_ms)
-        if to_ms is None:
-            to_ms = _END_OF_TIME_MS
-        at_start, changes = statuses.between(from_ms, to_ms)
-        return at_start + changes
+            changes = history.changed_since(after)
+            if changes is None:
+                changes = self.parts.statuses.newest()
+                fields = {"truncated": True}
+            content = [changes]
+        elif from_ms is not None:
+            content = history.between(from_ms, _END_OF_TIME_MS if to_ms is None else to_ms, around_ms)
+            fields = incomplete_fields(from_ms, history.complete_from_ms)
+        elif to_ms is not None:
+            content = [history.at(to_ms)]
+            fields = incomplete_fields(to_ms, history.complete_from_ms)
+        else:
+            content = [self.parts.statuses.newest()]
+        return with_fields(fields, _cluster_slices(history.change_count, content))
 
-    @staticmethod
-    def _answer_slices(change: int, statuses: Sequence[SubjectStatus]) -> Iterator[bytes]:
-        yield b'{"change":%d,"statuses":[' % change
-        yield from _status_items(statuses)
-        yield b"]}"
+
+def _cluster_slices(change: int, content: Iterable[Sequence[SubjectStatus] | Omission]) -> Iterator[bytes]:
+    yield b'{"change":%d,"statuses":[' % change
+    count = 0
+    omitted: list[dict[str, Any]] = []
+    for part in content:
+        if isinstance(part, Omission):
+            omitted.append({"index": count} | part._asdict())
+            # Unpacking took time. An empty slice ends the turn.
+            yield b""
+        elif part:
+            if count:
+                yield b","
+            yield from _status_items(part)
+            count += len(part)
+    if omitted:
+        yield b'],"omitted":['
+        yield from json_items(omitted, _OMISSIONS_PER_SLICE)
+    yield b"]}"
 
 
 def _status_items(statuses: Iterable[SubjectStatus]) -> Iterator[bytes]:
@@ -111,7 +143,9 @@ class StateEndpoint(PacedEndpoint):
                     "nodes": with_description(array(ref("NodeStatus")), "the status of each node"),
                     "shards": with_description(array(ref("ShardStatus")), "the status of each shard"),
                     "unknown": with_description(array(U32), "nodes that had no open stream at that time"),
-                    "truncated": with_description(BOOLEAN, "true: there were more keys than the daemon keeps"),
+                    "truncated": with_description(
+                        BOOLEAN, "true: there were more keys or statuses than the daemon keeps"
+                    ),
                 },
                 STALE,
                 description="the newest event of each key",
@@ -133,8 +167,8 @@ class StateEndpoint(PacedEndpoint):
             at_ms = requested_ms
             position = self._position_at(at_ms)
 
-        if position != log.head and self.parts.past_states.pending_count >= MAX_PENDING_STATES:
-            text = f"{MAX_PENDING_STATES} requests for past states are waiting: try again"
+        if position != log.head and self.parts.past_states.pending_count >= MAX_WAITING:
+            text = f"{MAX_WAITING} requests for past states are waiting: try again"
             raise Refused(503, "busy", text, BUSY_RETRY_S)
         if self.start_response(request):
             self.run_response(request, self._write_answer(request, at_ms, position, event_filter))
@@ -171,19 +205,28 @@ class StateEndpoint(PacedEndpoint):
             # The log has deleted the position meanwhile.
             self.finish_with_refusal(request, self._expired_error())
             return
+        history = self.parts.status_history
+        as_of_ms = view.as_of_ms or 0
+        is_truncated = view.truncated or as_of_ms < history.complete_from_ms
         if view.position.seq == self.parts.log.head.seq:
             statuses = self.parts.statuses.newest()
         else:
-            statuses = self.parts.statuses.at(view.as_of_ms or 0)
+            statuses = history.at(as_of_ms)
         position_text = position_to_text(self.parts.log.epoch, view.position)
-        slices = _state_slices(view, at_ms, position_text, event_filter, statuses)
+        slices = _state_slices(view, at_ms, position_text, event_filter, statuses, is_truncated=is_truncated)
         slices = with_fields(self.parts.stale_field(), slices)
         paced = PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER)
         await write_slices(paced, slices)
 
 
 def _state_slices(
-    view: View, at_ms: int, position_text: str, event_filter: Filter, statuses: Sequence[SubjectStatus]
+    view: View,
+    at_ms: int,
+    position_text: str,
+    event_filter: Filter,
+    statuses: Sequence[SubjectStatus],
+    *,
+    is_truncated: bool,
 ) -> Iterator[bytes]:
     yield b'{"at":%d,"position":"%s","events":[' % (at_ms, position_text.encode())
     yield from _event_items(view, event_filter)
@@ -192,7 +235,7 @@ def _state_slices(
     yield b'],"shards":['
     yield from _status_items(_shard_statuses(statuses, event_filter.shards))
     unknown = sorted(number for number, node in view.nodes.items() if not node.connected)
-    yield b"]" + last_fields({"unknown": unknown, "truncated": view.truncated})
+    yield b"]" + last_fields({"unknown": unknown, "truncated": is_truncated})
 
 
 def _event_items(view: View, event_filter: Filter) -> Iterator[bytes]:

@@ -112,7 +112,7 @@ class Dashboard:
         self._session = Session(
             log=services.log,
             frames=services.frames,
-            slots=services.read_slots,
+            history_refusal=services.read_slots.refusal,
             encoder=options.encoder,
             live=options.create_cursor(services),
             updates=services.updates.for_client(
@@ -124,6 +124,7 @@ class Dashboard:
             log=services.log,
             past_states=services.past_states,
             read_scheduler=services.read_scheduler,
+            read_slots=services.read_slots,
             on_read=self._continue_alone,
             on_failed=self._on_read_failed,
         )

@@ -20,16 +20,21 @@ __all__ = ["frame_writer"]
 _REQUIRED_ATTRIBUTES = ("socket", "dataBuffer", "_tempDataBuffer")
 
 
-def frame_writer(transport: Any, add_framing: Callable[[Frame], bytes]) -> Callable[[Frame], None]:
+def frame_writer(
+    transport: Any, add_framing: Callable[[Frame], bytes], *, deflates: bool = False
+) -> Callable[[Frame], None]:
     """Return a function that sends a frame after all that was written to ``transport`` before.
 
     :param add_framing: returns the bytes of a frame with its WebSocket header, and keeps them in
         ``Frame.websocket_bytes`` for the next client.
+    :param deflates: the connection has compression, and ``add_framing`` uses ``Frame.deflated_bytes`` instead.
     """
     # Not ``isinstance``: a subclass may write in another way.
     is_plain_tcp = type(transport) is Server and not transport.TLS
     if is_plain_tcp and all(hasattr(transport, name) for name in _REQUIRED_ATTRIBUTES):
-        return _DirectWriter(transport, add_framing).write
+        return _DirectWriter(transport, add_framing, deflates).write
+    if deflates:
+        return lambda frame: transport.write(frame.deflated_bytes or add_framing(frame))
     return lambda frame: transport.write(frame.websocket_bytes or add_framing(frame))
 
 
@@ -41,9 +46,10 @@ class _DirectWriter:
     and looks at the buffers only after such a call.
     """
 
-    __slots__ = ("_add_framing", "_may_have_buffered", "_socket", "_transport")
+    __slots__ = ("_add_framing", "_deflates", "_may_have_buffered", "_socket", "_transport")
 
-    def __init__(self, transport: Any, add_framing: Callable[[Frame], bytes]) -> None:
+    def __init__(self, transport: Any, add_framing: Callable[[Frame], bytes], deflates: bool) -> None:
+        self._deflates = deflates
         self._transport = transport
         self._socket = transport.socket
         self._add_framing = add_framing
@@ -55,7 +61,8 @@ class _DirectWriter:
         Server.startWriting(self._transport)
 
     def write(self, frame: Frame) -> None:
-        data = frame.websocket_bytes or self._add_framing(frame)
+        prepared = frame.deflated_bytes if self._deflates else frame.websocket_bytes
+        data = prepared or self._add_framing(frame)
         if self._may_have_buffered:
             # The frame must not overtake data that waits in the transport.
             if self._transport.dataBuffer or self._transport._tempDataBuffer:

@@ -6,10 +6,12 @@ dashboard sends through a ``_ProtocolSocket``.
 
 import socket
 from collections import Counter
+from functools import partial
 from typing import Any, cast
 
 from autobahn.twisted.resource import WebSocketResource
 from autobahn.twisted.websocket import WebSocketServerFactory, WebSocketServerProtocol
+from autobahn.websocket.compress import PerMessageDeflateOffer, PerMessageDeflateOfferAccept
 from autobahn.websocket.protocol import PreparedMessage
 from autobahn.websocket.types import ConnectionRequest
 from twisted.internet.interfaces import IPushProducer
@@ -22,7 +24,10 @@ from vizd.access.forwarded import Client
 from vizd.access.rate_limits import RateLimits
 from vizd.stream.frames import Frame
 from vizd.web.http_channel import HttpConnection
+from vizd.web.request_headers import headers
+from vizd.web.scheduling import ReadScheduler
 from vizd.web.tcp_progress import acknowledged_bytes, socket_of
+from vizd.web.websocket.compression import deflate, select_offer
 from vizd.web.websocket.dashboard import Dashboard
 from vizd.web.websocket.direct_write import frame_writer
 from vizd.web.websocket.options import ConnectionOptions
@@ -34,7 +39,7 @@ _logger = Logger("vizd.websocket")
 
 SUBPROTOCOL = "norikv.viz.v1"
 MAX_CLIENT_MESSAGE_BYTES = 64 * 1024
-"""A longer message closes the connection with 1009."""
+"""A longer message closes the connection with 1009. Autobahn stops inflating a compressed one at this size."""
 MAX_UNSENT_BYTES = 128 * 1024
 """How much may wait in the kernel for one client. This data does not count as lag, although for a slow client a large
 buffer holds minutes of its stream."""
@@ -51,7 +56,10 @@ MAX_FRAGMENTS = 512
 # Close codes.
 ABNORMAL_CLOSURE = 1006
 POLICY_VIOLATION = 1008
+MESSAGE_TOO_BIG = 1009
 
+_RSV1 = 0x40
+"""This bit in the first byte of a frame marks a compressed message."""
 _FIRST_CONTROL_OPCODE = 8
 """Close, ping and pong are control frames. They can come between the fragments of a message (RFC 6455, 5.5)."""
 
@@ -60,7 +68,7 @@ _FIRST_CONTROL_OPCODE = 8
 class _ProtocolSocket:
     """Implements ``dashboard.Socket`` for an Autobahn protocol, and is the producer of its transport."""
 
-    def __init__(self, protocol: "_Protocol") -> None:
+    def __init__(self, protocol: "_Protocol", scheduler: ReadScheduler) -> None:
         self._protocol = protocol
         # The transport has more methods than ``ITransport`` declares.
         self._transport = cast(Any, protocol.transport)
@@ -70,8 +78,10 @@ class _ProtocolSocket:
         self._transport.unregisterProducer()
         self._transport.registerProducer(self, True)
         _limit_unsent_bytes(self._transport)
+        deflates = bool(protocol.websocket_extensions_in_use)
+        add_framing = partial(_add_deflated_framing, scheduler) if deflates else _add_framing
         # An attribute and not a method, which saves a call for each frame.
-        self.send = frame_writer(self._transport, _add_framing)
+        self.send = frame_writer(self._transport, add_framing, deflates=deflates)
 
     def ping(self) -> None:
         self._protocol.sendPing()
@@ -126,10 +136,31 @@ class _ProtocolSocket:
 
 def _add_framing(frame: Frame) -> bytes:
     """Return a frame with its WebSocket header, and keep these bytes in it for the other clients."""
-    message = PreparedMessage(frame.payload, frame.is_binary, applyMask=False, doNotCompress=True)
-    data: bytes = message.payloadHybi
-    frame.websocket_bytes = data
+    frame.websocket_bytes = _with_header(frame.payload, frame.is_binary)
+    return frame.websocket_bytes
+
+
+def _add_deflated_framing(scheduler: ReadScheduler, frame: Frame) -> bytes:
+    """Do as ``_add_framing``, for the clients with compression."""
+    # An overloaded daemon needs the time for the nodes.
+    deflated = None if scheduler.is_overloaded() else deflate(frame.payload)
+    if deflated is None:
+        frame.deflated_bytes = frame.websocket_bytes or _add_framing(frame)
+    else:
+        # Autobahn would compress a prepared message again for each client.
+        data = _with_header(deflated, frame.is_binary)
+        frame.deflated_bytes = bytes([data[0] | _RSV1]) + data[1:]
+    return frame.deflated_bytes
+
+
+def _with_header(payload: bytes, is_binary: bool) -> bytes:
+    data: bytes = PreparedMessage(payload, is_binary, applyMask=False, doNotCompress=True).payloadHybi
     return data
+
+
+def _accept_offer(offers: list[PerMessageDeflateOffer]) -> PerMessageDeflateOfferAccept:
+    """Accept the one offer that ``Upgrader.upgrade`` has left in the request."""
+    return PerMessageDeflateOfferAccept(offers[0], request_no_context_takeover=True)
 
 
 def _limit_unsent_bytes(transport: Any) -> None:
@@ -165,6 +196,7 @@ class _Protocol(WebSocketServerProtocol):
         self._client = client
         self._frame_rate_limit = RateLimits(FRAMES_PER_S, MAX_FRAME_BURST, services.monotonic)
         self._fragment_count = 0
+        self._fragment_bytes = 0
 
     def onConnect(self, request: ConnectionRequest) -> str | None:
         """Accept the connection, because ``EventsEndpoint`` has already checked the request."""
@@ -175,7 +207,8 @@ class _Protocol(WebSocketServerProtocol):
         if self._client.is_proxied:
             peer = f"{self._client.address} through {peer}"
         try:
-            self.dashboard = Dashboard(self._services, _ProtocolSocket(self), peer, self._options)
+            client_socket = _ProtocolSocket(self, self._services.read_scheduler)
+            self.dashboard = Dashboard(self._services, client_socket, peer, self._options)
             self.dashboard.start()
         except Exception:
             # Autobahn would hide the error.
@@ -191,10 +224,11 @@ class _Protocol(WebSocketServerProtocol):
         return not self.is_ignoring_data and super().processData()
 
     def onFrameBegin(self) -> None:
-        """Count the frame, and close the connection if there are too many."""
+        """Count the frame, and close the connection if there are too many, or their message is too long."""
         is_fragment = self.current_frame.opcode < _FIRST_CONTROL_OPCODE
         if is_fragment:
             self._fragment_count += 1
+            self._fragment_bytes += self.current_frame.length
         # The limit belongs to this connection alone, so it needs no address.
         if not self._frame_rate_limit.try_acquire(""):
             self._close_and_ignore_data(f"over {FRAMES_PER_S:g} frames a second")
@@ -202,10 +236,14 @@ class _Protocol(WebSocketServerProtocol):
             self._close_and_ignore_data(f"over {MAX_FRAGMENTS} frames in a message")
         else:
             super().onFrameBegin()
+            # Autobahn adds up the inflated sizes, and a fragment can inflate to nothing.
+            if self._fragment_bytes > MAX_CLIENT_MESSAGE_BYTES and not self.failedByMe:
+                self._fail_connection(MESSAGE_TOO_BIG, f"over {MAX_CLIENT_MESSAGE_BYTES} bytes in a message")
 
     def onMessageEnd(self) -> None:
-        """Reset the number of fragments."""
+        """Reset the number and the size of the fragments."""
         self._fragment_count = 0
+        self._fragment_bytes = 0
         super().onMessageEnd()
 
     def _close_and_ignore_data(self, reason: str) -> None:
@@ -280,6 +318,7 @@ class Upgrader:
         self._factory.setProtocolOptions(
             maxFramePayloadSize=MAX_CLIENT_MESSAGE_BYTES,
             maxMessagePayloadSize=MAX_CLIENT_MESSAGE_BYTES,
+            perMessageCompressionAccept=_accept_offer,
             failByDrop=False,  # A client that violates the protocol receives the reason.
             openHandshakeTimeout=HANDSHAKE_TIMEOUT_S,
             closeHandshakeTimeout=HANDSHAKE_TIMEOUT_S,
@@ -287,8 +326,12 @@ class Upgrader:
 
     def upgrade(self, request: Request, options: ConnectionOptions, client: Client) -> int:
         """Take over the connection of a valid request, and return ``NOT_DONE_YET``."""
-        # The daemon has no extensions, and Autobahn would need 0.3 s to parse a long list of them.
+        # Autobahn sees only the selected offer. It would refuse the connection for one that it does not understand,
+        # and need 0.3 s to parse a long list.
+        offer = select_offer(",".join(headers(request, "sec-websocket-extensions")))
         request.requestHeaders.removeHeader(b"Sec-WebSocket-Extensions")
+        if offer is not None and self._services.allows_compression:
+            request.requestHeaders.addRawHeader(b"Sec-WebSocket-Extensions", offer)
         protocol = _Protocol(self._services, options, self._refusals, client)
         cast(HttpConnection, request.channel).release_to_websocket()
         resource = WebSocketResource(_SingleConnectionFactory(self._factory, protocol))

@@ -19,6 +19,7 @@ from vizd.stream.history import HistoryCursor, PageRequest, ReadRequest
 from vizd.stream.session import Cursor, Session
 from vizd.stream.snapshot import ScanStep, ViewRequest
 from vizd.web.past_states import PastStates
+from vizd.web.read_slots import ReadSlots
 from vizd.web.scheduling import ReadScheduler, Urgency
 
 __all__ = ["ClientReads"]
@@ -33,6 +34,7 @@ class ClientReads:
         log: ILog,
         past_states: PastStates,
         read_scheduler: ReadScheduler,
+        read_slots: ReadSlots,
         on_read: Callable[[], None],
         on_failed: Callable[[Failure], None],
     ) -> None:
@@ -44,6 +46,7 @@ class ClientReads:
         self._log = log
         self._past_states = past_states
         self._read_scheduler = read_scheduler
+        self._read_slots = read_slots
         self._on_read = on_read
         self._on_failed = on_failed
         self._reads: dict[Cursor, Deferred[None]] = {}
@@ -71,19 +74,27 @@ class ClientReads:
     async def _read_for_cursor(self, cursor: Cursor) -> None:
         """Read what ``cursor`` needs when the scheduler allows it."""
         try:
-            await self._read_scheduler.schedule_read(_urgency_of(cursor))
-            # The request is gone if another client has read the same data meanwhile. ``on_read`` then sends that data,
-            # after which the cursor may have a new request for this turn.
-            if not cursor.next_request():
-                self._on_read()
-            request = cursor.next_request()
-            if request and not self._session.use_cached_page(request):
-                result = await self._load(request)
-                self._session.complete_request(request, result)
+            # A history holds a slot for one page, so it has none while it waits for its speed or its client.
+            if isinstance(cursor, HistoryCursor) and isinstance(cursor.next_request(), PageRequest):
+                async with self._read_slots.hold(self._read_scheduler):
+                    await self._serve_request(cursor)
+            else:
+                await self._read_scheduler.schedule_read(_urgency_of(cursor))
+                await self._serve_request(cursor)
         finally:
             # A cancelled read has been removed already.
             self._reads.pop(cursor, None)
         self._on_read()
+
+    async def _serve_request(self, cursor: Cursor) -> None:
+        # The request is gone if another client has read the same data meanwhile. ``on_read`` then sends that data,
+        # after which the cursor may have a new request for this turn.
+        if not cursor.next_request():
+            self._on_read()
+        request = cursor.next_request()
+        if request and not self._session.use_cached_page(request):
+            result = await self._load(request)
+            self._session.complete_request(request, result)
 
     async def _load(self, request: ReadRequest) -> Page | View | None:
         """Return the result for ``Session.complete_request``."""

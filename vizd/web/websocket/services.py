@@ -9,9 +9,9 @@ from vizd.eventlog.interfaces import ILog
 from vizd.messages.websocket import FileInfo
 from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.frames import FrameCache
-from vizd.stream.history import ReadSlots
 from vizd.stream.updates import ClusterUpdates
 from vizd.web.past_states import PastStates
+from vizd.web.read_slots import ReadSlots
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.websocket.clients import Clients
 
@@ -30,6 +30,7 @@ class DaemonServices:
     :ivar wall_ms: the wall clock, in milliseconds since the Unix epoch.
     :ivar coalesce_ms: the length of a window.
     :ivar file: describes the opened file; ``None`` in a running daemon.
+    :ivar allows_compression: a client that offers ``permessage-deflate`` gets it.
     """
 
     log: ILog
@@ -45,3 +46,4 @@ class DaemonServices:
     wall_ms: Callable[[], int]
     coalesce_ms: int
     file: FileInfo | None = None
+    allows_compression: bool = True
