@@ -1,15 +1,20 @@
 """The page of an incident file that ``vizctl open`` serves."""
 
 import json
+import random
 import signal
 from pathlib import Path
 from typing import Any
 
+from selenium.webdriver import Keys
+
 from tests.support.events.decoded import fsyncs
 from tests.support.folds.logged_cluster import LoggedCluster
+from tests.support.folds.served_cluster import ServedCluster
 from tests.support.page.case import PageTestCase
 from tests.support.processes.vizctl import RunningCommand
 from tests.support.web.served_log import serve_log, without_folds
+from vizd.verdicts.status_history import StatusHistory
 
 
 class FileTests(PageTestCase):
@@ -56,3 +61,25 @@ class FileTests(PageTestCase):
         self.assertEqual(self.command.end(signal.SIGTERM)[0], 0)
         page.wait_for("the end is noticed", lambda: "no longer served" in page.part("headline"))
         self.assertEqual(page.text("#clock"), "05:47:20")
+
+    def test_it_loads_the_shards_of_the_first_outage_of_a_long_restart_loop(self) -> None:
+        cluster = ServedCluster(1_024)
+        cluster.kill(2, 3)
+        cluster.wait(5)
+        cluster.start(2, 3)
+        while cluster.folds.cluster.history.change_count < 30_000:
+            cluster.fail(random.Random(0))
+        page = self.open_file(cluster.served().get("/api/export").body)
+        page.wait_for("the end is loaded", lambda: "loading" not in page.text("#shards-note"))
+        page.press(Keys.HOME, *[Keys.RIGHT] * 5)
+        page.wait_for("the outage is shown", lambda: "No writes1,024" in page.text("#shards-body"))
+
+    def test_it_says_that_the_daemon_has_dropped_verdicts(self) -> None:
+        self.patch(StatusHistory, "SEGMENT_CHANGES", 1)
+        self.patch(StatusHistory, "MAX_BYTES", 0)
+        cluster = ServedCluster(4)
+        cluster.fail(random.Random(0))
+        cluster.kill(2, 3)
+        cluster.wait(5)
+        page = self.open_file(cluster.served().get("/api/export").body)
+        page.wait_for("the limit is named", lambda: "verdicts or incidents before 05:46:4" in page.part("second"))

@@ -125,9 +125,9 @@ class VerdictTests(PageTestCase):
         self.assertTrue(page.leads("node 1", shard=7))
         # Shard 8 has one known replica, and all other members have failed.
         page.wait_for("it is at risk", lambda: page.find("[data-shard='8'][data-state=risk]"))
-        page.wait_for("it is counted", lambda: page.text("#stopped") == "1 no, 1 at risk")
-        self.assertRegex(page.text("#shards-note"), r"1 without writes\d?1 at risk")
-        self.assertIn("1 of 2 shards takes no writes, 1 is at risk", page.part("second"))
+        page.wait_for("it is counted", lambda: page.text("#stopped") == "1 stopped, 1 probably")
+        self.assertRegex(page.text("#shards-note"), r"1 without writes\d?1 probably without writes")
+        self.assertIn("1 of 2 shards takes no writes, 1 probably takes no writes", page.part("second"))
         self.assertRegex(page.text("[data-node='3'] .status"), "^dead")
         page.shown("[data-shard='7']").click()
         page.wait_for("the reason is shown", lambda: len(page.find(".of-replica")) == 3)
@@ -142,7 +142,7 @@ class VerdictTests(PageTestCase):
         reload_and_hold_answers(page, "api/cluster")
         self.tell(node, elected(3, 1))
         page.wait_for("the new summary", lambda: "all 3 shards" in page.part("headline"))
-        self.assertEqual((page.text("#stopped"), page.text("#shards-note")), ("3 yes", "all 3 take writes"))
+        self.assertEqual((page.text("#stopped"), page.text("#shards-note")), ("none", "all 3 take writes"))
 
     def test_the_limit_of_fsync_times_is_the_configured_one(self) -> None:
         config = Path(self.mktemp()).absolute()
@@ -184,6 +184,8 @@ class ClusterKindTests(PageTestCase):
             "the summary", lambda: "40 nodes" in page.part("headline") and "200 shards" in page.part("headline")
         )
         raster = page.shown("[data-part=nodes] [role=slider]")
+        page.shown("[data-part=heat] canvas")
+        page.shown("#shards-table").click()
         page.wait_for("the bars count all shards", lambda: sum(map(int, page.run(_BAR_COUNTS))) == 200)
         page.shown(".shard-table tbody tr")
         page.run("document.querySelector('.scroller').scrollTop = 1")

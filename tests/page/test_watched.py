@@ -20,10 +20,10 @@ class WatchedTests(PageTestCase):
         offered = [each.text for each in page.find("#measures button") if each.is_displayed()]
         self.assertEqual(offered, ["writes", "reads", "requests"])
         page.shown("[data-node] .name").click()
-        page.wait_for("the node is open", lambda: page.find("[data-part=node]:not([hidden]) a"))
+        page.wait_for("the node is open", lambda: page.find("[data-part=lanes] p:not([hidden]) a"))
         shown = page.shown("[data-part=node]").text
-        self.assertIn("Fsyncs, flushes and compactions are not available for watched nodes.", shown)
+        self.assertEqual(page.shown("#page").text.count("compactions are not available for watched nodes."), 1)
         self.assertRegex(shown, r"writes unanswered\s+0/s\s+reads succeeded")
         self.assertNotRegex(shown, "fsync p|stall|pressure")
-        page.visit(page.shown(".not-available a").get_attribute("href"))
+        page.visit(page.shown("[data-part=lanes] a").get_attribute("href"))
         self.assertIn("Publisher::start", page.text("main"))

@@ -33,12 +33,14 @@ export class PageState {
   selection = {};
   /** @type {Sizes} the sizes of the plots, from the first frame on */
   sizes;
-  /** @type {Omit<Model["nodes"][number], "leads" | "fault">[]} the nodes at the time that is pointed at; empty if there is none */
+  /** @type {Omit<Model["nodes"][number], "leads" | "side" | "fault">[]} the nodes at the time that is pointed at; empty if there is none */
   readouts;
   /** @type {number} the start of the buffer; undefined: it is empty, or not known yet */
   oldestAt;
   /** @type {string} the measure that the user has chosen for the plots */
   measure;
+  /** @type {string} the view of all shards that the user has chosen */
+  shardView;
   /** @type {Stats} the last answer of `/api/stats` */
   stats;
   /** The reasons why the daemon is not healthy. */
@@ -51,8 +53,6 @@ export class PageState {
   isWall = false;
   /** The last answer of `/api/incidents` about an earlier time, with this time as `at`, and the `reachability` then. */
   pastAnswer;
-  /** @type {WritePressure} the stalls of an earlier window */
-  pastWritePressure;
   /** The node and the step of an incident that the pointer is at. */
   pointedNode;
   pointedStep;
@@ -97,6 +97,15 @@ export class PageState {
     return this.selection.node === node || this.selection.secondNode === node;
   }
 
+  get openNodes() {
+    return [this.selection.node, this.selection.secondNode].filter((id) => id !== undefined);
+  }
+
+  /** Whether the lanes of a node or a shard are shown in place of all shards. */
+  get hasLanes() {
+    return this.selection.node !== undefined || this.selection.shard !== undefined;
+  }
+
   /** Whether something is open in the story's place. */
   get hasPanel() {
     const { node, shard, span, hasEvents, hasIncidents } = this.selection;
@@ -114,12 +123,6 @@ export class PageState {
   /** The label at the right end of an axis. */
   get endLabel() {
     return this.time.file ? formatClock(this.time.now) : "now";
-  }
-
-  /** Stalls and limits at the shown time, as far as they are known. */
-  get writePressure() {
-    if (this.time.isLive) return this.store.writePressure;
-    return this.pastWritePressure ?? this.store.writePressure;
   }
 
   /** Whether the daemon has not received any event yet. */
@@ -144,9 +147,27 @@ export class PageState {
     return this.time.isLive ? this.store.incidents.summary : this.#answerForShownTime?.summary;
   }
 
+  /** The time of the verdicts that are shown. It is that of the summary, so that the two agree. */
+  get judgedAt() {
+    return this.summary?.at_ms ?? this.time.at;
+  }
+
+  /** If the daemon has dropped verdicts or incidents because of a limit, since when it has all; else undefined. */
+  get completeFrom() {
+    const ofShownTime = this.time.isLive ? undefined : this.#answerForShownTime?.complete_from_ms;
+    const from = ofShownTime ?? this.store.clusterHistory.completeFrom;
+    return from > this.oldestAt ? from : undefined;
+  }
+
   /** Whether answers about the shown time have not arrived yet, so that what is drawn is incomplete. */
   get isLoading() {
-    return this.summary === undefined || (!this.time.isLive && !this.hasHistory);
+    return this.summary === undefined || this.lacksVerdicts;
+  }
+
+  /** Whether the page shows an earlier time, whose verdicts have not arrived yet. */
+  get lacksVerdicts() {
+    if (this.time.isLive) return false;
+    return !this.hasHistory || this.store.clusterHistory.isOmitted(this.judgedAt);
   }
 
   /** The incidents at the shown time, as they were then. */

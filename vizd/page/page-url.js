@@ -33,6 +33,7 @@ export class PageUrl {
       at: page.time.instant,
       seconds: page.time.seconds,
       measure: page.measure,
+      shardView: page.shardView,
       types: page.events.types,
       text: page.events.text,
       isUtc: zone.isUtc,
@@ -43,9 +44,10 @@ export class PageUrl {
   /** Show the view of the URL. A wall ignores its time and selection, so that it stays live. */
   restore() {
     const { page } = this;
-    const { at, seconds, measure, types, text, isUtc, isWall, ...selection } = readUrl(location.search);
+    const { at, seconds, measure, shardView, types, text, isUtc, isWall, ...selection } = readUrl(location.search);
     page.isWall = isWall ?? false;
     page.measure = measure;
+    page.shardView = shardView;
     this.hasWindowOrTime = seconds !== undefined || at !== undefined;
     if (seconds) page.time.setWindow(seconds);
     if (at !== undefined && !isWall) page.time.instant = at;

@@ -2,7 +2,8 @@
  * The page: it connects its parts, and changes the state when the user does something.
  *
  * `net/` fills the store of `data/` from the daemon. `scene.js` draws the parts from it: the header and the time line
- * in `frame/`, the plots in `nodes/`, the `shards/`, and beside them the `story/`, which tells what has happened.
+ * in `frame/`, the plots in `nodes/`, the `shards/` or their `storage/`, and beside them the `story/`, which tells what
+ * has happened.
  */
 import { endOf, lasts, neighbour } from "./data/incidents.js";
 import { sortedBy } from "./data/lists.js";
@@ -242,6 +243,12 @@ export class Page extends PageState {
     this.invalidate();
   }
 
+  /** Show all shards in one of `SHARD_VIEWS`. An open node or shard is closed, because its lanes have that room. */
+  setShardView(name) {
+    this.shardView = name;
+    this.#open(this.hasLanes ? {} : this.selection);
+  }
+
   setUtc(isUtc) {
     zone.isUtc = isUtc;
     this.url.updateSoon();
@@ -268,7 +275,6 @@ export class Page extends PageState {
   #timeChanged() {
     const { isLive } = this.time;
     this.connection?.setPaused(!isLive);
-    this.pastWritePressure = undefined;
     if (isLive) this.pastAnswer = undefined;
     const waitMs = isLive ? 0 : SETTLES_MS;
     clearTimeout(this.#fetchTimer);

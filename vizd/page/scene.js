@@ -1,6 +1,7 @@
 /**
  * Decides when the page is drawn, and draws its parts in order. A user action is drawn with the next frame, and new
- * data a few times a second. Between them, the passing time redraws only the plots of the nodes.
+ * data a few times a second. Between them, the passing time redraws only the plots. The lanes and the heat map follow
+ * one frame later, because they and the rest of the page together take longer than a frame.
  */
 import { modelAt, nodesAt } from "./data/model.js";
 import { Controls } from "./frame/controls.js";
@@ -28,11 +29,14 @@ export class Scene {
   /** The pending animation frame, and the timer that will request one. */
   #frame;
   #timer;
+  /** The pending animation frame of the lanes or the heat map, and the model that they will show. */
+  #pictureFrame;
+  #model;
   #drawnAt = -Infinity;
   /** Where the plots and the clock were at the last tick. */
   #pixel;
   #second;
-  /** Whether more has changed since the last frame than that the plots of the nodes have moved. */
+  /** Whether more has changed since the last frame than that the plots have moved. */
   #needsFullFrame = true;
   /** Most pages never show these views, so each is made when it is first drawn. */
   #wall;
@@ -110,8 +114,16 @@ export class Scene {
     }
     this.#drawnAt = now;
     const model = this.#updateModel();
+    this.#model = model;
     if (isFullFrame) this.#drawAll(model);
-    else if (!page.isWall && !page.isEmpty) this.nodes.draw(model);
+    if (page.isWall || page.isEmpty) return;
+    if (!isFullFrame) this.nodes.draw(model);
+    if (page.sizes.hasPicture) this.#pictureFrame ??= requestAnimationFrame(() => this.#drawPicture());
+  }
+
+  #drawPicture() {
+    this.#pictureFrame = undefined;
+    this.shards.drawPicture(this.#model);
   }
 
   /** Return the cluster at the shown time. Also update the labels of the nodes, and their values at the pointer. */
@@ -142,7 +154,7 @@ export class Scene {
     }
     // Reading a size after a change makes the browser compute the layout again. So sizes are read here, before the
     // changes, and by the story, which is drawn last.
-    page.sizes = measure(page.isPhone, model.nodes, model.shards.length);
+    page.sizes = measure(page.isPhone, model.nodes, model.shards.length, this.shards.pictureOf(model));
     this.header.draw();
     setHidden(byId("empty"), !page.isEmpty);
     document.documentElement.style.setProperty("--gutter", `${page.sizes.x}px`);

@@ -137,6 +137,7 @@ export class Time {
     if (this.#end === undefined || instant > this.#end || instant < this.#end - widthMs) {
       this.#end = Math.min(Math.max(this.now, instant), instant + widthMs * (1 - PAST_SHARE));
     }
-    return this.#end;
+    // A link can have set the window before the page knew that it shows a file, which ends earlier.
+    return Math.min(this.#end, Math.max(this.now, instant));
   }
 }

@@ -2,7 +2,6 @@
 type Page = import("./page.js").Page;
 type Store = import("./data/store.js").Store;
 type NodeLabels = import("./data/node-labels.js").NodeLabels;
-type WritePressure = import("./data/write-pressure.js").WritePressure;
 type Model = ReturnType<typeof import("./data/model.js").modelAt>;
 type LeaderChanges = ReturnType<typeof import("./data/leader-changes.js").leaderChangesOf>;
 type Sizes = ReturnType<typeof import("./ui/layout.js").measure>;
@@ -21,6 +20,29 @@ type RowLayout = {
   /** The line between the sides of a partition, if there is one. */
   partitionY?: number;
   bottom: number;
+};
+/** A row of the lanes or of the heat map. */
+type PictureRow = {
+  /** Finds the row again in new data. */
+  key?: string | number;
+  /** The name at its left, the value at its right, and their class. */
+  label?: string;
+  value?: string;
+  style?: string;
+  /** The node, for screen readers. */
+  group?: string;
+  height: number;
+  /** `Picture` sets it. */
+  y?: number;
+  /** What the cursor can be at, by time. Each has `from` and `to`, and a `track` if the row has `tracks`. */
+  items: any[];
+  tracks?: number;
+  /** The item that the name points at. */
+  named?: any;
+  describe?: (item: any) => string;
+  /** Only `paintGround` can paint beside the plot. */
+  paintGround?: (context: CanvasRenderingContext2D, area: Plot) => void;
+  paint?: (context: CanvasRenderingContext2D, area: Plot, pointedShard?: number) => void;
 };
 type TimelineLayout = ReturnType<typeof import("./frame/timeline.js").layoutOf>;
 /** What the user has opened in the story. */

@@ -6,6 +6,9 @@ import { USUAL_WINDOW_S, WINDOWS_S } from "./time.js";
 /** The daemon makes no longer id of an incident. */
 const MAX_ID_LENGTH = 128;
 
+/** The views of all shards, with their titles. */
+export const SHARD_VIEWS = { leaders: "Leaders", heat: "Heat map", table: "Table" };
+
 /** Parse the `search` of a location. Missing and invalid values are undefined. */
 export function readUrl(search) {
   const query = new URLSearchParams(search);
@@ -13,6 +16,7 @@ export function readUrl(search) {
     at: readNumber(query.get("at")),
     seconds: WINDOWS_S.find((seconds) => windowText(seconds) === query.get("window")),
     measure: Object.keys(MEASURES).find((field) => field === query.get("measure")),
+    shardView: Object.keys(SHARD_VIEWS).find((name) => name === query.get("view")),
     incident: readId(query.get("incident")),
     node: readNumber(query.get("node")),
     secondNode: readNumber(query.get("node2")),
@@ -59,6 +63,7 @@ export function writeUrl(view) {
   if (at !== undefined) set("at", Math.round(at));
   if (seconds !== USUAL_WINDOW_S) set("window", windowText(seconds));
   set("measure", measure);
+  set("view", view.shardView);
   set("incident", incident);
   set("node", node);
   set("node2", secondNode);

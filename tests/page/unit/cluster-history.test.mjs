@@ -45,7 +45,7 @@ test("changes contain the previous leader", () => {
   );
 });
 
-test("a forgotten shard is removed, and only the last forgotten nodes are kept", () => {
+test("a forgotten shard keeps its past, and only the last forgotten nodes are kept", () => {
   const clusterHistory = told(
     leaderless(7, 2, 100),
     { ...leaderless(7, 2, 200), state: "forgotten" },
@@ -53,7 +53,9 @@ test("a forgotten shard is removed, and only the last forgotten nodes are kept",
   );
   for (let number = 1; number <= 500; number++)
     clusterHistory.addStatus(node(number, "dead", 200, { state: "forgotten" }));
-  assert.deepEqual([clusterHistory.shards.size, clusterHistory.nodes.size, clusterHistory.names.size], [0, 101, 101]);
+  assert.deepEqual([clusterHistory.nodes.size, clusterHistory.names.size], [101, 101]);
+  assert.equal(clusterHistory.leadership(7, 199).value.leader, null);
+  assert.equal(clusterHistory.leadership(7, 200), undefined);
   assert.deepEqual(clusterHistory.stakeSpans.countByColumn("no", 300, 400, 1), [0]);
 });
 
@@ -94,7 +96,7 @@ test("a phase that is reported again does not reopen a move", () => {
   assert.equal(clusterHistory.moving(7, 70_000), undefined);
 });
 
-test("an endless election storm uses bounded memory", () => {
+test("an endless election storm loses no term, and makes the page replace the history", () => {
   const clusterHistory = new ClusterHistory();
   for (let term = 1; term < 30_000; term++)
     clusterHistory.addStatus({
@@ -102,7 +104,40 @@ test("an endless election storm uses bounded memory", () => {
       term,
       writes: term % 2 ? "no" : "yes",
     });
-  assert.ok(clusterHistory.changes.length <= 10_000 && clusterHistory.stakeSpans.all.length <= 10_002);
-  assert.ok(clusterHistory.shards.get(7).leaders.times.length <= 600);
+  assert.ok(clusterHistory.needsReplacing(30_000));
+  assert.equal(clusterHistory.leadership(7, 1).value.term, 1);
   assert.equal(clusterHistory.leadership(7, 30_000).value.term, 29_999);
+});
+
+test("a later term of the same leader does not change the earlier one", () => {
+  const clusterHistory = told({ ...led(7, 1, 100), term: 1 }, { ...led(7, 1, 100), term: 2, changed_ms: 200 });
+  assert.deepEqual(
+    [150, 250].map((at) => clusterHistory.leadership(7, at).value.term),
+    [1, 2],
+  );
+});
+
+test("an omitted time has the counts of the daemon, and no verdicts of the shards that changed in it", () => {
+  const clusterHistory = new ClusterHistory();
+  clusterHistory.addAnswer({
+    statuses: [led(1, 1, 0), led(2, 1, 0), led(3, 1, 0), node(1, "dead", 110), led(2, 1, 0), led(1, 2, 390, 1)],
+    omitted: [
+      { index: 3, from_ms: 100, to_ms: 150, write_counts: [[100, 2, 0, 0]] },
+      { index: 4, from_ms: 290, to_ms: 390, write_counts: [[290, 1, 0, 0]] },
+    ],
+  });
+  assert.deepEqual(clusterHistory.stakeSpans.countByColumn("no", 0, 500, 5), [0, 2, 2, 1, 0]);
+  assert.deepEqual(
+    [99, 200, 390].map((at) => clusterHistory.needsReplacing(at)),
+    [false, true, false],
+  );
+  assert.deepEqual(
+    [1, 2].map((shard) => clusterHistory.writes(shard, 200).value.writes),
+    ["unknown", "yes"],
+  );
+  assert.deepEqual(
+    [1, 2, 3].map((shard) => clusterHistory.leadership(shard, 400)?.value.why),
+    ["elected", "elected", undefined],
+  );
+  assert.deepEqual(clusterHistory.changes, []);
 });

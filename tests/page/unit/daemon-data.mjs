@@ -85,3 +85,6 @@ const shard = (number, state, reason, at, leader, last_leader, writes) => ({
 export const led = (number, leader, at, before = null) => shard(number, "led", "elected", at, leader, before, "yes");
 export const leaderless = (number, before, at) => shard(number, "none", "stepped-down", at, null, before, "no");
 export const away = (number, before, at) => shard(number, "unknown", "restarted", at, null, before, "unknown");
+
+/** A stall of `/api/storage`. */
+export const stallSpan = (node, from_ms, until_ms = from_ms) => ({ kind: "stall", node, from_ms, until_ms });

@@ -41,7 +41,7 @@ test("a day has the mark of its worst time, and is never good without evidence",
     { not_known_ms: 9, with_writes_ms: 9 },
   ];
   assert.deepEqual(days.map(markOf), ["no", "risk", "unknown", "partly", "yes"]);
-  assert.equal(dayText({ with_writes_ms: 5_000, at_risk_ms: 1 }), "With writes 5 s. At risk < 1 s.");
+  assert.equal(dayText({ with_writes_ms: 5_000, at_risk_ms: 1 }), "With writes 5 s. Probably no writes < 1 s.");
   assert.deepEqual([0.999999, 0.29, 1].map(formatShare), ["99.99 %", "29 %", "100 %"]);
 });
 
@@ -54,4 +54,13 @@ test("the cluster stores the sum of its nodes, without the step that is not over
   ];
   store.series.take({ from: 1_000, step_ms: 1_000, counts, nodes });
   assert.deepEqual(store.storedRates(3_500), { fsyncs: 20, writes: NaN });
+});
+
+test("in a partition, a shard has lost the replicas that are not on the side of its leader", () => {
+  const lacks = (nodes, ...replicas) =>
+    lacksSpare({ writes: "yes", replicas, leader: replicas[0] }, new Map(nodes.entries()));
+  const uneven = ["partitioned", "partitioned", "up", "up", "up"].map((verdict) => ({ verdict }));
+  assert.deepEqual([lacks(uneven, 0, 1, 2), lacks(uneven, 2, 3, 0), lacks(uneven, 2, 3, 4)], [true, true, false]);
+  const even = [..."AAABBB"].map((side) => ({ verdict: "partitioned", side }));
+  assert.deepEqual([lacks(even, 0, 1, 3), lacks(even, 0, 1, 2)], [true, false]);
 });

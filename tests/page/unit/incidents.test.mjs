@@ -178,11 +178,12 @@ test("the archive is requested again when the log has lost an incident", async (
   const incidents = new Incidents();
   const load = (...all) => incidents.load(Promise.resolve({ incidents: all }), () => false);
   await load(incident("a", 1));
-  incidents.archivedFrom = 0;
+  incidents.wantedArchived = { from: 0 };
+  incidents.setArchived({ from: 0 }, { incidents: [] });
   await load(incident("a", 1), incident("b", 2));
-  assert.equal(incidents.archivedFrom, 0);
+  assert.equal(incidents.needsArchived, false);
   await load(incident("b", 2));
-  assert.equal(incidents.archivedFrom, Infinity);
+  assert.equal(incidents.needsArchived, true);
 });
 
 test("new leaders, moves and nodes that connect again are sentences, and a first leader is no change", () => {

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { readEngines, writeAmplification } from "../../../vizd/page/data/engines.js";
+import { hitRatiosOf } from "../../../vizd/page/data/storage.js";
 import { fineTimeline } from "../../../vizd/page/data/fine-timeline.js";
 import { differences } from "../../../vizd/page/story/comparison.js";
-import { cache, compaction, lsm, pressure, timeline } from "./daemon-data.mjs";
+import { cache, pressure, timeline } from "./daemon-data.mjs";
 
 const BASE = 1_765_000_000_000;
 const at = (ts, event) => ({ ...event, ts });
@@ -46,26 +46,7 @@ test("the largest difference from the time before is first, and small ones are l
   );
 });
 
-test("the write amplification of an engine contains flushes and compactions", () => {
-  const finish = { kind: "Finish", in_bytes: 90, out_bytes: 300 };
-  const { engines, caches } = readEngines(
-    [
-      {
-        events: [
-          lsm(2, { kind: "FlushComplete", bytes: 100 }, 7),
-          compaction(2, 1, finish, 7),
-          lsm(1, { kind: "FlushComplete", bytes: 5 }, 7),
-          cache(2, "block", 0.5),
-          cache(2, "block", 0.75),
-        ],
-      },
-    ],
-    2,
-  );
-  assert.deepEqual(
-    engines.map((each) => [each.shard, writeAmplification(each), each.sizes.get(1)]),
-    [[7, 4, 90]],
-  );
-  assert.deepEqual(caches.get("block"), [0.5, 0.75]);
-  assert.ok(Number.isNaN(writeAmplification({ flushed: 0, written: 5 })));
+test("each cache has its own hit ratios", () => {
+  const events = [cache(2, "block", 0.5), cache(2, "row", 0.1), cache(2, "block", 0.75)];
+  assert.deepEqual(hitRatiosOf([{ events }]).get("block"), [0.5, 0.75]);
 });

@@ -7,7 +7,7 @@ import { WritePressure } from "../../../vizd/page/data/write-pressure.js";
 import { bandColours } from "../../../vizd/page/nodes/heat-image.js";
 import { rowState } from "../../../vizd/page/nodes/rows.js";
 import { theme } from "../../../vizd/page/ui/theme.js";
-import { stall, timeline } from "./daemon-data.mjs";
+import { stallSpan, timeline } from "./daemon-data.mjs";
 
 const BASE = 1_765_000_000_000;
 const STEP_MS = 10_000;
@@ -19,7 +19,7 @@ function coloursOf(field, values, writePressure = new WritePressure()) {
   const series = new Series();
   const counts = values.map(() => 1);
   series.take(timeline(BASE, STEP_MS, counts, { 1: { [field]: values } }));
-  const page = { store: { series, fsyncLimitMs: 100 }, writePressure };
+  const page = { store: { series, fsyncLimitMs: 100, writePressure } };
   return bandColours([{ id: 1, limit: 0.8 }], page, { field, shareOf: () => 1 });
 }
 
@@ -29,8 +29,7 @@ test("the raster shows fsyncs over the limit in amber", () => {
 
 test("the raster shows pressure over the limit in amber only around a stall of that node", () => {
   const writePressure = new WritePressure();
-  writePressure.fold(stall(2), BASE);
-  writePressure.fold(stall(1), BASE + 2.5 * STEP_MS);
+  writePressure.take({ spans: [stallSpan(2, BASE)], merged: [stallSpan(1, BASE + 2.5 * STEP_MS)] });
   const colours = coloursOf("pressure", [0.9, 0.9, 0.5, 0.9, 0.9], writePressure);
   assert.deepEqual(colours, ["hot", "amber", "hot", "amber", "hot"]);
 });
@@ -40,4 +39,13 @@ test("under the pointer, a row has the status of that time and its age at that t
   const page = { readouts: [nodeWith("dead", BASE)], time: { hover: BASE + 5_000 } };
   const { word, age } = rowState(page, nodeWith("up", BASE + 20_000), BASE + 240_000);
   assert.deepEqual([word, age], ["dead", "5 s"]);
+});
+
+test("a node is idle since its last fsync, but not if it has never had one", () => {
+  const series = new Series();
+  series.take(timeline(BASE, STEP_MS, [1, 1, 1, 1], { 1: { p99: [0, null, null, null] } }));
+  assert.deepEqual(
+    [1, 2].map((node) => series.idleMs(node, BASE + 3.5 * STEP_MS)),
+    [2 * STEP_MS, NaN],
+  );
 });

@@ -46,11 +46,11 @@ test("a bar and the beginning of a number filter the rows", () => {
   );
 });
 
-test("each shard counts in one bar, also if most nodes have none", () => {
+test("each shard counts in one bar, and many nodes share one", () => {
   const counts = (bars) => Object.fromEntries(bars.map(({ key, count }) => [key, count]));
   assert.deepEqual(counts(barsOf(MODEL, 6)), { no: 1, unknown: 2, 1: 1, 2: 2 });
   const many = modelOf([node(1), node(2), node(3), node(4, "dead")], SHARDS);
-  assert.deepEqual(counts(barsOf(many, 3)), { no: 1, unknown: 2, 2: 2, 4: 0, others: 1 });
+  assert.deepEqual(counts(barsOf(many, 3)), { no: 1, unknown: 2, others: 3 });
 });
 
 test("the plots show the chosen measure, else that of the incident, if it has data", () => {

@@ -15,12 +15,11 @@ const shard = (id, isAtRisk, reason) => ({ id, writes: "unknown", isAtRisk, reas
 const [UNSEEN, AT_RISK] = [shard(0, false, "leader-unseen"), shard(1, true, "not-open")];
 
 test("shards at risk are counted apart from those that are not known, and no count is 0", () => {
-  assert.equal(countsText(summary("critical", { at_risk: 12 })), "all 12 shards are at risk");
+  assert.equal(countsText(summary("critical", { at_risk: 12 })), "all 12 shards probably take no writes");
   const mixed = summary("critical", { with_writes: 6, at_risk: 5 });
-  assert.equal(countsText(mixed), "6 of 12 shards take writes, 5 are at risk, 1 is not known");
+  assert.equal(countsText(mixed), "6 of 12 shards take writes, 5 probably take no writes, 1 is not known");
   assert.deepEqual(shortWritesPieces(mixed).filter(Array.isArray), [
-    ["text", "6 yes"],
-    ["red", "5 at risk"],
+    ["red", "5 probably"],
     ["text", "1 not known"],
   ]);
   assert.equal(nodesText({ nodes: { up: 0, total: 3 } }), "no node is known to be up");
@@ -36,7 +35,7 @@ test("red is for users who are affected or probably are, whatever the severity",
 test("a shard at risk has its own style, key, sentence and bar, and is first in the table", () => {
   const model = { shards: [UNSEEN, AT_RISK], nodes: [] };
   assert.deepEqual([shardState(UNSEEN), shardState(AT_RISK)], ["unknown", "risk"]);
-  assert.deepEqual(writesKeys([AT_RISK]), [["risk", "at risk"]]);
+  assert.deepEqual(writesKeys([AT_RISK]), [["risk", "probably no writes"]]);
   assert.equal(writesText(AT_RISK), "It probably takes no writes. Why.");
   assert.deepEqual(barsOf(model, 6), [
     { key: "risk", count: 1 },

@@ -9,7 +9,6 @@ import { shardLabel, shardState } from "../../../vizd/page/shards/label.js";
 import {
   away,
   cache,
-  compaction,
   heat,
   leaderless,
   led,
@@ -17,6 +16,7 @@ import {
   node,
   pressure,
   stall,
+  stallSpan,
   timeline,
 } from "./daemon-data.mjs";
 
@@ -45,7 +45,7 @@ const batch = (at, ...events) => ({
 function model(of, at) {
   const nodeLabels = new NodeLabels();
   nodeLabels.update(of.clusterHistory.names);
-  return modelAt({ store: of, nodeLabels, writePressure: of.writePressure }, at);
+  return modelAt({ store: of, nodeLabels }, at);
 }
 
 test("an event is shown at its own time, unless its clock is wrong", () => {
@@ -143,40 +143,23 @@ test("high write pressure is a problem only while writes stall", () => {
   of.applyBatch(batch(BASE, pressure(3, 0.9, 0.7)));
   of.series.take(timeline(BASE - 2_000, 1_000, Array(3).fill(1), { 3: { pressure: Array(3).fill(0.9) } }));
   assert.equal(severityOf(model(of, BASE).byNode.get(3)), 0);
-  of.applyBatch(batch(BASE, stall(3)));
+  of.writePressure.take({ spans: [stallSpan(3, BASE)], merged: [] });
   assert.equal(severityOf(model(of, BASE).byNode.get(3)), 2);
 });
 
 test("a stall ends after five seconds without a stall event", () => {
   const of = store();
-  for (let by = 0; by <= 3_000; by += 500) of.applyBatch(batch(BASE + by, stall(2, 15)));
-  assert.deepEqual(of.writePressure.stall(2, BASE + 4_000)?.from, BASE);
-  assert.equal(of.writePressure.stall(2, BASE + 4_000).files, 15);
+  of.writePressure.take({ spans: [stallSpan(2, BASE, BASE + 3_000)], merged: [] });
+  assert.equal(of.writePressure.stall(2, BASE + 4_000).from_ms, BASE);
   assert.equal(of.writePressure.stall(2, BASE + 9_000), undefined);
 });
 
-test("a late answer does not remove the stalls that the stream has sent meanwhile", () => {
+test("the stalls are requested again only if the stream reports one", () => {
   const of = store();
-  const answer = [batch(BASE - 60_000, stall(1)), batch(BASE, stall(1), stall(2), stall(3))];
-  of.applyBatch(answer[1]);
-  of.applyBatch(batch(BASE + 1_000, stall(2, 20), stall(4)));
-  of.applyBatch(batch(BASE + 8_000, stall(3)));
-  of.replaceWritePressure(answer.map((each) => each.data));
-  const spans = (node) =>
-    of.writePressure.runs.filter((each) => each.node === node).map((each) => [each.from - BASE, each.to - BASE]);
-  assert.deepEqual([1, 2, 3, 4].map(spans), [
-    [
-      [-60_000, -60_000],
-      [0, 0],
-    ],
-    [[0, 1_000]],
-    [
-      [0, 0],
-      [8_000, 8_000],
-    ],
-    [[1_000, 1_000]],
-  ]);
-  assert.equal(of.writePressure.stall(2, BASE + 1_000).files, 20);
+  of.applyBatch(batch(BASE, pressure(3, 0.9, 0.7)));
+  assert.equal(of.writePressure.isOutdated, false);
+  of.applyBatch(batch(BASE, stall(3)));
+  assert.equal(of.writePressure.isOutdated, true);
 });
 
 test("the storage details are those of an open node", () => {
@@ -197,22 +180,6 @@ test("the storage details are those of an open node", () => {
   assert.equal(storage.caches.get("block"), 0.91);
 });
 
-test("a compaction is queued, then running since its start, and removed when it has finished", () => {
-  const of = store();
-  const storage = opened(of, 2);
-  const say = (by, kind) => of.applyBatch(batch(BASE + by, compaction(2, 1, kind)));
-  say(0, { kind: "Scheduled" });
-  assert.equal(storage.compactionsOf(1, BASE)[0].phase, "queued");
-  say(1_000, { kind: "Start" });
-  say(4_000, { kind: "Progress", pct: 62 });
-  assert.deepEqual(
-    storage.compactionsOf(1, BASE + 5_000).map(({ pct, since }) => [pct, since]),
-    [[62, BASE + 1_000]],
-  );
-  say(6_000, { kind: "Finish", in_bytes: 1, out_bytes: 1 });
-  assert.deepEqual(storage.compactionsOf(1, BASE + 7_000), []);
-});
-
 test("the rate is computed from the newest complete seconds", () => {
   const of = store();
   of.series.take(timeline(BASE, 1_000, [100, 200, 300, 400, 7]));
@@ -224,18 +191,7 @@ test("a heat beyond the limit adds no slot and no level, and known heats still c
   const storage = new Storage(2);
   for (let shard = 0; shard < 40_000; shard++) storage.fold(heat(2, 1, 0, 0.5, shard), BASE);
   for (const event of [heat(2, 1, 1, 1), heat(2, 5, 0, 1), heat(2, 1, 0, 0.9)]) storage.fold(event, BASE);
-  assert.deepEqual([storage.heatOf(1), storage.deepest], [[0.9], 1]);
-});
-
-test("a long stall stays while many short ones of another node are dropped", () => {
-  const { writePressure } = store();
-  const lastSecond = 6_300;
-  for (let second = 0; second <= lastSecond; second++) {
-    writePressure.fold(stall(1), BASE + second * 1_000);
-    if (second % 3 === 0) writePressure.fold(stall(2), BASE + second * 1_000);
-  }
-  assert.ok(writePressure.runs.length <= 2_000);
-  assert.equal(writePressure.stall(1, BASE + lastSecond * 1_000)?.from, BASE);
+  assert.deepEqual([storage.heatOf(1), storage.levels.size], [[0.9], 1]);
 });
 
 test("a move that both the stream and the history have is listed once", () => {

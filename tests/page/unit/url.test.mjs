@@ -18,6 +18,7 @@ test("a URL restores the same page", () => {
     text: "N3 s7",
     isUtc: true,
     measure: "latency",
+    shardView: "heat",
     isHourly: true,
     isWall: true,
     hasIncidents: true,

@@ -3,15 +3,26 @@
  *
  * The daemon decides all but the moves: `addStatus` takes the statuses of `/api/cluster`, in their order. `fold`
  * derives the moves from Shard events. This module reads no clock; `at` is the daemon's time in ms.
+ *
+ * An hour can have millions of statuses. The daemon then omits those of shards that are far from the shown time, and
+ * the page replaces the whole history when it needs them; see `needsReplacing`.
  */
 import { StakeSpans } from "./stake-spans.js";
 import { stakeOf } from "./stake.js";
 import { ValueHistory } from "./value-history.js";
 
-/** The limit for `changes`. Beyond it, the oldest tenth is dropped. */
-const MAX_CHANGES = 10_000;
+/** After this many additions to its first answer, and a few more for each shard, a history is replaced. */
+const MAX_ADDED = 20_000;
+const MAX_ADDED_PER_SHARD = 8;
+/** The reason in the leadership and the verdict of a shard, for a time whose statuses the daemon has omitted. */
+export const OMITTED = "omitted";
+const OMITTED_LEADERSHIP = { leader: undefined, term: null, why: OMITTED };
+const OMITTED_VERDICT = { writes: "unknown", isAtRisk: false, reason: OMITTED, detail: "Loading.", replicas: [] };
 /** The state of a node that is no longer a member, or of a shard that the log no longer has. */
 export const FORGOTTEN = "forgotten";
+/** These end the history of a shard. They are not drawn. */
+const FORGOTTEN_LEADERSHIP = { leader: undefined, term: null, why: FORGOTTEN };
+const FORGOTTEN_VERDICT = { reason: FORGOTTEN };
 /** Former members are kept for earlier times, up to this number. */
 const MAX_FORMER = 100;
 /** A phase that is this much older than the newest one was restated by a node that had no part in the later phases. */
@@ -31,12 +42,41 @@ export class ClusterHistory {
   stakeSpans = new StakeSpans();
   /** Increases with each change. */
   version = 0;
+  /** `{from, to}` of the times for which the statuses of shards were omitted. */
+  omissions = [];
+  /** Before this time, the daemon has dropped statuses; undefined: it has all. */
+  completeFrom;
+  /** Whether an answer has skipped changes, because they were too many. */
+  hasGap = false;
+  /** The `version` when the history had been fetched. */
+  fetchedVersion = 0;
   /** The cache of `shardIds`. */
   #ids;
   /** The nodes that are no longer members, the oldest first. */
   #former = new Set();
   /** By node, since when its stream is closed. */
   #closedAt = new Map();
+
+  /** Add the first answer of `/api/cluster`. */
+  addAnswer({ statuses, omitted = [], complete_from_ms: completeFrom = undefined }) {
+    this.completeFrom = completeFrom;
+    const omissions = joinOmissions(omitted, statuses);
+    statuses.forEach((status, index) => {
+      if (omissions.has(index)) this.#omit(omissions.get(index));
+      this.addStatus(status);
+    });
+  }
+
+  /** Whether the statuses of the shards at a time were omitted. */
+  isOmitted(at) {
+    return this.omissions.some(({ from, to }) => from <= at && at < to);
+  }
+
+  /** Whether a page that shows the time `at` has to fetch the history again. This also bounds the memory. */
+  needsReplacing(at) {
+    const isFull = this.version - this.fetchedVersion > MAX_ADDED + MAX_ADDED_PER_SHARD * this.shards.size;
+    return isFull || this.hasGap || this.isOmitted(at);
+  }
 
   /** Add the next status of a node or shard. */
   addStatus(status) {
@@ -76,7 +116,9 @@ export class ClusterHistory {
    * it is not known. `before` is the last leader, and `why` the daemon's reason for the change.
    */
   leadership(shard, at) {
-    return this.shards.get(shard)?.leaders.at(at);
+    const entry = this.shards.get(shard)?.leaders.at(at);
+    if (!entry || entry.value.why === FORGOTTEN) return undefined;
+    return { at: entry.at, value: entry.value.updates?.at(at)?.value ?? entry.value };
   }
 
   /** `{at, value: {writes, isAtRisk, detail, replicas, reason}}`: the verdict about a shard. */
@@ -84,7 +126,7 @@ export class ClusterHistory {
     return this.shards.get(shard)?.writes.at(at);
   }
 
-  /** The numbers of all shards, in order. */
+  /** The numbers of all shards in order, also of forgotten ones. */
   shardIds() {
     this.#ids ??= [...this.shards.keys()].sort((one, other) => one - other);
     return this.#ids;
@@ -96,9 +138,23 @@ export class ClusterHistory {
     return phase && phase.value < PHASES.length ? phase.value : undefined;
   }
 
-  #addChange(change) {
-    this.changes.push(change);
-    if (this.changes.length > MAX_CHANGES) this.changes.splice(0, MAX_CHANGES / 10);
+  #omit({ from, to, writeCounts, repeated }) {
+    this.omissions.push({ from, to });
+    this.stakeSpans.setCounts(writeCounts, from, to);
+    for (const [id, shard] of this.shards) {
+      if (shard.writes.last === FORGOTTEN_VERDICT) continue;
+      shard.leaders.push(from, OMITTED_LEADERSHIP);
+      shard.writes.push(from, OMITTED_VERDICT);
+      if (!repeated.has(id)) this.#forgetShard(id, to);
+    }
+  }
+
+  #forgetShard(id, at) {
+    const shard = this.#shard(id);
+    this.stakeSpans.set(id, undefined, at);
+    shard.leaders.push(at, FORGOTTEN_LEADERSHIP);
+    shard.writes.push(at, FORGOTTEN_VERDICT);
+    shard.moves.push(at, undefined);
   }
 
   #addNodeStatus({ node, name, label, state, verdict, stream, watched, changed_ms: at }) {
@@ -126,16 +182,14 @@ export class ClusterHistory {
       this.#closedAt.set(node, closedAt ?? at);
     } else if (stream === "talking" && closedAt !== undefined) {
       this.#closedAt.delete(node);
-      this.#addChange({ at, type: "Node", node, awayMs: at - closedAt });
+      this.changes.push({ at, type: "Node", node, awayMs: at - closedAt });
     }
   }
 
   #addShardStatus(status) {
     const shard = this.#shard(status.shard);
     if (status.state === FORGOTTEN) {
-      this.stakeSpans.set(status.shard, undefined, status.changed_ms);
-      this.shards.delete(status.shard);
-      this.#ids = undefined;
+      this.#forgetShard(status.shard, status.changed_ms);
       return;
     }
     this.#addLeader(shard, status);
@@ -155,14 +209,18 @@ export class ClusterHistory {
     const leadership = { leader, term, why: reason, before, candidates, since };
     // Only details have changed, such as the number of candidates. They need no entry of their own.
     if (newest && newest.leader === leader && newest.why === reason) {
-      Object.assign(newest, leadership);
+      const current = newest.updates?.last ?? newest;
+      if (Object.entries(leadership).every(([name, value]) => current[name] === value)) return;
+      newest.updates ??= new ValueHistory();
+      newest.updates.push(changedAt, leadership);
       return;
     }
     const at = leaders.push(changedAt, leadership);
-    if (newest === undefined || newest.leader === leader) return;
+    const isFirstKnown = [undefined, OMITTED_LEADERSHIP, FORGOTTEN_LEADERSHIP].includes(newest);
+    if (isFirstKnown || newest.leader === leader) return;
     // From no leader to an unknown one is no news.
     if (state === "unknown" && newest.leader === null) return;
-    this.#addChange({ at, type: "Raft", shard, leader, before, lost: newest.leader, why: reason });
+    this.changes.push({ at, type: "Raft", shard, leader, before, lost: newest.leader, why: reason });
   }
 
   #addPhase({ shard: id, kind }, moves, at) {
@@ -171,7 +229,7 @@ export class ClusterHistory {
     const wasSeenMoving = moves.last !== undefined;
     const movedAt = moves.push(at, phase);
     // A first event that is a cutover can be the state of a move of long ago.
-    if (wasSeenMoving || kind !== "Cutover") this.#addChange({ at: movedAt, type: "Shard", shard: id, kind });
+    if (wasSeenMoving || kind !== "Cutover") this.changes.push({ at: movedAt, type: "Shard", shard: id, kind });
   }
 
   /** The history of a shard; a new one if it has none. `movedTs` is the newest timestamp of its Shard events. */
@@ -187,6 +245,27 @@ export class ClusterHistory {
     }
     return this.shards.get(id);
   }
+}
+
+/**
+ * Join the items of `omitted` that have no status of a shard between them. Return `{from, to, writeCounts, repeated}`
+ * by their index in `statuses`. `repeated` has the shards that exist after the omission.
+ */
+function joinOmissions(omitted, statuses) {
+  const byIndex = new Map();
+  let joined;
+  omitted.forEach(({ index, from_ms: from, to_ms: to, write_counts: writeCounts }, number) => {
+    if (!joined || joined.repeated.size) {
+      joined = { from, writeCounts: [], repeated: new Set() };
+      byIndex.set(index, joined);
+    }
+    joined.to = to;
+    joined.writeCounts.push(...writeCounts);
+    for (const status of statuses.slice(index, omitted[number + 1]?.index)) {
+      if (status.shard !== undefined && status.changed_ms <= to) joined.repeated.add(status.shard);
+    }
+  });
+  return byIndex;
 }
 
 /** The leader in the status of a shard: null if there is none, undefined if it is not known. */

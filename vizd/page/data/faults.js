@@ -11,6 +11,12 @@ const WORDS = {
   "restart-loop": "restarts",
   "fsync-stopped": "no fsyncs",
   "fsync-slow": "slow fsyncs",
+  "disk-hanging": "disk hangs",
+  "disk-full": "disk full",
+  "disk-failing": "disk errors",
+  "disk-nearly-full": "low space",
+  "writes-overdue": "errors",
+  "write-errors": "errors",
   "writes-failing": "writes fail",
   "requests-failing": "errors",
   "stall-without-compaction": "stalls",
@@ -65,14 +71,24 @@ const NOTICED_MS = 7_000;
  */
 export const absentSince = (fault, awayAt) => (fault?.since >= awayAt - NOTICED_MS ? fault.since : awayAt);
 
-const LOST_VERDICTS = ["dead", "unreachable", "partitioned", "left"];
+const LOST_VERDICTS = ["dead", "unreachable", "left"];
+const LOST_WORDS = [WORDS["fsync-stopped"], WORDS["disk-hanging"]];
 
 /** Whether a node of the model is known to be of no use as a replica. */
-const isLost = (node) => LOST_VERDICTS.includes(node?.verdict) || node?.fault?.word === WORDS["fsync-stopped"];
+const isLost = (node) => LOST_VERDICTS.includes(node?.verdict) || LOST_WORDS.includes(node?.fault?.word);
+
+/** Whether a partition is between two nodes of the model. */
+function areSeparated(one, other) {
+  if (one?.side && other?.side) return one.side !== other.side;
+  // Until an incident names the sides, only the verdicts tell them: the nodes of the smaller side are `partitioned`.
+  return (one?.verdict === "partitioned") !== (other?.verdict === "partitioned");
+}
 
 /** Whether a shard takes writes, has lost a replica, and would lose its majority with one more. */
-export function lacksSpare({ writes, replicas }, byNode) {
-  const remaining = replicas.filter((node) => !isLost(byNode.get(node))).length;
+export function lacksSpare({ writes, replicas, leader }, byNode) {
+  // A shard can have its majority on the smaller side of a partition. So the side of its leader counts.
+  const isUsable = (node) => !isLost(node) && !areSeparated(node, byNode.get(leader));
+  const remaining = replicas.filter((id) => isUsable(byNode.get(id))).length;
   const majority = Math.floor(replicas.length / 2) + 1;
-  return writes === "yes" && remaining < replicas.length && remaining === majority;
+  return writes === "yes" && remaining < replicas.length && remaining <= majority;
 }

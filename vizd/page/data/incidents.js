@@ -37,9 +37,10 @@ export function worstOf(incidents, title) {
 /** Whether a summary says that the cluster is healthy: all nodes are up, and all open shards take writes. */
 export function isFine({ severity, nodes, shards }) {
   if (severity || !nodes.up || nodes.up !== nodes.total) return false;
+  const working = shards.with_writes + (shards.pausing ?? 0);
   // NoriKV opens a shard at its first use, so unopened ones are no problem. But at least one must take writes.
-  if (!shards.with_writes) return shards.total === 0;
-  return shards.with_writes + (shards.unopened ?? 0) === shards.total;
+  if (!working) return shards.total === 0;
+  return working + (shards.unopened ?? 0) === shards.total;
 }
 
 /** The warning that goes with the title of an incident wherever it is shown; else an empty string. */

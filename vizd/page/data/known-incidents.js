@@ -13,10 +13,14 @@ const MAX_INCIDENTS = 1_000;
 export class Incidents {
   byId = new Map();
   summary = undefined;
-  /** The incidents that only the archive has. */
+  /** Of the incidents that only the archive has, those that the page shows. */
   archived = [];
-  /** The time from which `archived` is complete; Infinity: it must be requested again. */
-  archivedFrom = Infinity;
+  /** How many more the archive has: in `total`, and `matching` the request. */
+  unfetched = { total: 0, matching: 0 };
+  /** The parameters that select the archived incidents to show. The part of the story that lists them sets these. */
+  wantedArchived = undefined;
+  /** The parameters of `archived`, as JSON; undefined: it must be requested again. */
+  archivedQuery = undefined;
   /** Whether the daemon has answered which incidents its log has. */
   isLoaded = false;
   /** For each request that waits for its answer: the incidents that were updated meanwhile, by id. */
@@ -35,7 +39,7 @@ export class Incidents {
     this.summary = undefined;
     this.#answeredAt = undefined;
     this.#deferred = undefined;
-    this.archivedFrom = Infinity;
+    this.archivedQuery = undefined;
   }
 
   /**
@@ -62,7 +66,7 @@ export class Incidents {
     this.byId = new Map(separate.map((incident) => [incident.id, versionToKeep(incident)]));
     for (const incident of updates.values()) this.update(incident);
     // An incident that has left the log may be in the archive now.
-    if ([...known.keys()].some((id) => !this.byId.has(id))) this.archivedFrom = Infinity;
+    if ([...known.keys()].some((id) => !this.byId.has(id))) this.archivedQuery = undefined;
     if (!isStreamCurrent) {
       this.summary = summary;
       this.#answeredAt = summary?.at_ms;
@@ -112,6 +116,19 @@ export class Incidents {
   /** All of them, the newest first. */
   newestFirst() {
     return sortedBy(this.byId.values(), (incident) => -incident.from_ms);
+  }
+
+  /** Whether `archived` is not what `wantedArchived` selects. */
+  get needsArchived() {
+    return JSON.stringify(this.wantedArchived) !== this.archivedQuery;
+  }
+
+  /** Take the answer of `/api/incidents` to these parameters. */
+  setArchived(parameters, { incidents, archive = { total: 0, matching: 0 } }) {
+    this.archived = incidents.filter((incident) => incident.archived);
+    const { length } = this.archived;
+    this.unfetched = { total: archive.total - length, matching: archive.matching - length };
+    this.archivedQuery = JSON.stringify(parameters);
   }
 
   /** Those of the log and of the archive, the newest first. */

@@ -6,6 +6,7 @@ import { absentSince, faultsOf } from "./faults.js";
 import { lasts } from "./incidents.js";
 import { Memo, countBy, sortedBy } from "./lists.js";
 import { RATE_FIELDS } from "./measures.js";
+import { sidesIn } from "./partition.js";
 
 /** How each verdict about a node is shown. The severities 1 and 2 are for nodes that are up; see `severityOf`. */
 const VERDICTS = {
@@ -29,7 +30,6 @@ export const lookOf = (verdict) => VERDICTS[verdict] ?? VERDICTS["not-reporting"
  * @typedef {object} Sources
  * @property {Store} store
  * @property {NodeLabels} nodeLabels
- * @property {WritePressure} writePressure the stalls around the time of the model
  * @property {number} [oldestAt] the start of the buffer. Before it, no node has a verdict.
  */
 
@@ -46,9 +46,11 @@ export function modelAt(sources, at, { incidents = [], judgedAt = at, isLive = f
   const movesAt = isLive ? Infinity : at;
   const { shards, leads } = shardsAt(clusterHistory, judgedAt, movesAt, problemsOf(incidents));
   const faults = faultsOf(incidents);
+  const sides = sidesIn(incidents);
   const known = nodesAt(sources, at, judgedAt).map((node) => ({
     ...node,
     leads: leads.get(node.id) ?? 0,
+    side: sides.get(node.id),
     fault: shownFault(node, faults.get(node.id), clusterHistory, judgedAt),
   }));
   const byNode = new Map(known.map((node) => [node.id, node]));
@@ -56,7 +58,7 @@ export function modelAt(sources, at, { incidents = [], judgedAt = at, isLive = f
   return { at, nodes: known.filter((node) => node.verdict !== FORGOTTEN), byNode, shards, name };
 }
 
-/** The verdicts and measurements of all nodes, also of former members. `modelAt` adds `leads` and `fault`. */
+/** The verdicts and measurements of all nodes, also of former members. `modelAt` adds `leads`, `side` and `fault`. */
 export function nodesAt(/** @type {Sources} */ sources, at, judgedAt = at) {
   const { store, nodeLabels, oldestAt = -Infinity } = sources;
   return nodeLabels.nodes.map((label) => {
@@ -112,15 +114,15 @@ function shardAt(clusterHistory, id, judgedAt, movesAt, problem) {
 }
 
 /** A node of the model. `status` is the result of `ClusterHistory.verdict`. A measure without a value is NaN. */
-function nodeAt(/** @type {Sources} */ { store, writePressure }, label, at, status) {
+function nodeAt(/** @type {Sources} */ { store }, label, at, status) {
   const { id } = label;
-  const { series, fsyncLimitMs } = store;
+  const { series, fsyncLimitMs, writePressure } = store;
   const look = lookOf(status?.value);
   const last = (field, backMs) => (look.sendsData ? series.lastValue(id, field, at, backMs) : NaN);
   const pressure = last("pressure", PRESSURE_HOLDS_MS);
   const p99 = last("p99");
   const stall = look.sendsData ? writePressure.stall(id, at) : undefined;
-  const limit = writePressure.limit(id);
+  const limit = writePressure.limits.get(id);
   return {
     ...label,
     verdict: status?.value,
@@ -133,6 +135,7 @@ function nodeAt(/** @type {Sources} */ { store, writePressure }, label, at, stat
     isPressed: stall !== undefined && pressure > limit,
     pressure,
     p99,
+    idleMs: Number.isNaN(p99) ? series.idleMs(id, at) : 0,
     latency: last("latency", LATENCY_HOLDS_MS),
     ...Object.fromEntries(RATE_FIELDS.map((field) => [field, last(field)])),
   };

@@ -5,10 +5,14 @@ export const SIDE_NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
 /** By node, the name of its side at the shown time; empty: there is no partition. */
 export function sidesOf(/** @type {Page} */ { incident, incidentsThen }) {
-  const then = incidentsThen.find(({ id }) => id === incident?.id);
+  return sidesIn(incidentsThen.filter(({ id }) => id === incident?.id));
+}
+
+/** The same for the first of `incidents` that is an ongoing partition. */
+export function sidesIn(incidents) {
+  const partition = incidents.find((incident) => incident.sides?.length && lasts(incident));
   const names = new Map();
-  if (!then || !lasts(then)) return names;
-  then.sides.forEach((nodes, index) => {
+  partition?.sides.forEach((nodes, index) => {
     for (const node of nodes) names.set(node, SIDE_NAMES[index] ?? "?");
   });
   return names;

@@ -47,6 +47,8 @@ export class Series {
   counts = emptyCounts();
   /** The fields that have had a value. */
   reported = new Set();
+  /** Whether the last answer has lacked data because of a limit of the daemon. */
+  isTruncated = false;
 
   /** Drop all data, and continue with steps of this length. */
   clear(stepMs) {
@@ -71,6 +73,7 @@ export class Series {
 
   /** Merge an answer. It replaces all data if its step length differs, or if it does not touch the stored range. */
   take(answer) {
+    this.isTruncated = Boolean(answer.truncated);
     // All arrays have the same length.
     const count = answer.counts.wal.length;
     if (answer.from === null || count === 0) return;
@@ -134,6 +137,16 @@ export class Series {
     for (let step = this.newest(at); step >= Math.max(until, this.first); step--) {
       const value = this.value(node, field, step);
       if (!Number.isNaN(value)) return value;
+    }
+    return NaN;
+  }
+
+  /** For how long a node has had no fsync at `at`, in whole steps; NaN if it has had none in the steps before. */
+  idleMs(node, at) {
+    const newest = this.newest(at);
+    for (let step = newest; step >= this.first; step--) {
+      // The newest step is not over.
+      if (this.value(node, "p99", step) >= 0) return Math.max(0, newest - step - 1) * this.stepMs;
     }
     return NaN;
   }

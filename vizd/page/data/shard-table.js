@@ -33,10 +33,10 @@ const KEYS = {
 };
 export const COLUMNS = Object.keys(KEYS);
 
-const BAR_NAMES = { no: "No writes", risk: "At risk", unknown: "Not known" };
+const BAR_NAMES = { no: "No writes", risk: "Probably no writes", unknown: "Not known", others: "With writes" };
 
 /** The name of a bar that is not that of one node. */
-export const barName = ({ key, nodes }) => BAR_NAMES[key] ?? `${nodes} more nodes`;
+export const barName = ({ key }) => BAR_NAMES[key];
 
 /** The styles for a bar of `count` shards. It has at least 3 pixels, so that one shard of many stays visible. */
 export function barStyles(count, total) {
@@ -96,8 +96,8 @@ function rowOf(shard, { elections, fsync, stalls, heat, stalled }) {
 }
 
 /**
- * `{key, count, node}` of each bar. Each shard counts in one of them. Of more than `most` nodes, those with a problem
- * and those that lead most have a bar, and `others` counts the shards of the rest.
+ * `{key, count, node}` of each bar. Each shard counts in one of them. Of more than `most` nodes, each would have an
+ * almost empty bar. So they share the bar `others`.
  */
 export function barsOf({ shards, nodes }, most) {
   const counts = countBy(shards, barOf);
@@ -106,10 +106,6 @@ export function barsOf({ shards, nodes }, most) {
   const nodeBars = nodes.map((node) => ({ key: node.id, count: counts.get(node.id) ?? 0, node }));
   if (nodeBars.length <= most) return [...stakeBars, ...nodeBars];
 
-  // By severity, then by count: no count is higher than the number of shards.
-  const heaviestFirst = sortedBy(nodeBars, ({ node, count }) => -(node.look.severity * shards.length + count));
-  const rest = heaviestFirst.slice(most - 1);
-  const kept = new Set(heaviestFirst.slice(0, most - 1));
-  const others = { key: "others", count: sum(rest.map((bar) => bar.count)), nodes: rest.length };
-  return [...stakeBars, ...nodeBars.filter((bar) => kept.has(bar)), others];
+  const count = sum(nodeBars.map((bar) => bar.count));
+  return count ? [...stakeBars, { key: "others", count }] : stakeBars;
 }

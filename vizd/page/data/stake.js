@@ -9,7 +9,7 @@
 export const stakeOf = ({ writes, isAtRisk }) => (isAtRisk ? "risk" : writes);
 
 /** The words for each stake but `yes`, the worst first. */
-export const STAKE_WORDS = { no: "no writes", risk: "at risk", unknown: "not known" };
+export const STAKE_WORDS = { no: "no writes", risk: "probably no writes", unknown: "not known" };
 
 export const isRed = (stake) => stake === "no" || stake === "risk";
 

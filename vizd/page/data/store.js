@@ -48,7 +48,8 @@ export class Store {
   }
 
   /** Apply an answer of `/api/cluster` with the statuses that have changed since `this.change`. */
-  applyStatuses({ change, statuses }) {
+  applyStatuses({ change, statuses, truncated = false }) {
+    if (truncated) this.clusterHistory.hasGap = true;
     for (const status of statuses) this.clusterHistory.addStatus(status);
     this.change = change;
   }
@@ -56,29 +57,16 @@ export class Store {
   /** Replace the history: statuses from `cluster`, moves from `state` and `batches`, then the events received since. */
   replaceHistory(cluster, state, batches) {
     const clusterHistory = new ClusterHistory();
-    for (const status of cluster.statuses) clusterHistory.addStatus(status);
+    clusterHistory.addAnswer(cluster);
+    clusterHistory.hasGap = Boolean(cluster.hasGap);
     for (const event of [...state].sort((one, other) => one.ts - other.ts)) clusterHistory.fold(event, event.ts);
     const answered = placedEvents(batches);
     const answeredKeys = new Set(answered.map(moveKey));
     const onlyStreamed = this.#streamedMoves.filter((move) => !answeredKeys.has(moveKey(move)));
     for (const { event, at } of [...answered, ...onlyStreamed]) clusterHistory.fold(event, at);
+    clusterHistory.fetchedVersion = clusterHistory.version;
     this.clusterHistory = clusterHistory;
     this.change = cluster.change;
-  }
-
-  /** A new `WritePressure` with the stalls in `batches` of storage events, and the current limits. */
-  writePressureOf(batches) {
-    const writePressure = new WritePressure();
-    for (const { event, at } of placedEvents(batches)) writePressure.fold(event, at);
-    for (const [node, limit] of this.writePressure.limits) writePressure.limits.set(node, limit);
-    return writePressure;
-  }
-
-  /** Replace the stalls by those in `batches`. Newer ones from the stream are kept. */
-  replaceWritePressure(batches) {
-    const writePressure = this.writePressureOf(batches);
-    writePressure.addNewerStalls(this.writePressure);
-    this.writePressure = writePressure;
   }
 
   /** Discard the data from the daemon's log, after the daemon has started a new log. */
@@ -117,10 +105,10 @@ export class Store {
   }
 
   #fold(event, at, isSnapshot) {
-    this.writePressure.fold(event, at);
+    this.writePressure.fold(event);
     for (const storage of this.storages.values()) {
       const isLive = storage.at === undefined;
-      if (isLive) storage.fold(event, at);
+      if (isLive) storage.fold(event);
     }
     if (event.event.type !== "Shard") return;
     this.#streamedMoves.push({ event, at });

@@ -1,7 +1,7 @@
 /** The history of one value, such as the leader of a shard: it answers what the value was at any time. Pure. */
 
-/** This bounds the memory of a value that changes all the time. With more entries, the oldest quarter is dropped. */
-const MAX_ENTRIES = 600;
+/** Up to this length, the arrays have no spare room. There are thousands of such short histories. */
+const SHORT = 16;
 /** Shared by all empty histories. It is never changed, because `push` makes new arrays. */
 const NONE = [];
 
@@ -16,14 +16,15 @@ export class ValueHistory {
 
   /** Record `value` from `at` on, or from the newest time if that is later. Return the time that was recorded. */
   push(at, value) {
-    // There are thousands of short histories. `concat` allocates no spare room, as the `push` of an array would.
-    this.times = this.times.concat(Math.max(at, this.times.at(-1) ?? -Infinity));
-    this.values = this.values.concat([value]);
-    if (this.times.length > MAX_ENTRIES) {
-      this.times.splice(0, MAX_ENTRIES / 4);
-      this.values.splice(0, MAX_ENTRIES / 4);
+    const recordedAt = Math.max(at, this.times.at(-1) ?? -Infinity);
+    if (this.times.length < SHORT) {
+      this.times = this.times.concat(recordedAt);
+      this.values = this.values.concat([value]);
+    } else {
+      this.times.push(recordedAt);
+      this.values.push(value);
     }
-    return this.times.at(-1);
+    return recordedAt;
   }
 
   /** The index of the entry that is valid at `at`; -1 before the first entry. */

@@ -77,7 +77,7 @@ function summaryHeadline(/** @type {Page} */ page, silences) {
 
   const second = [];
   if (severity) second.push(["b", severity]);
-  for (const warning of warningsOf(page)) second.push(["amber", warning]);
+  for (const warning of [...warningsOf(page), ...truncationsOf(page)]) second.push(["amber", warning]);
   second.push(...silences);
   if (outage) second.push(["text", withoutStop(outage)]);
   if (also) {
@@ -98,6 +98,15 @@ function warningsOf(/** @type {Page} */ { time, degraded, isBlocked }) {
   if (time.file.damage.length) warnings.push("this file is damaged or incomplete");
   if (!time.file.exact) warnings.push(INFERRED);
   return warnings;
+}
+
+/** What the daemon has dropped because of a limit. */
+function truncationsOf(/** @type {Page} */ { completeFrom, store }) {
+  const texts = [];
+  if (completeFrom)
+    texts.push(`too many changes: verdicts or incidents before ${formatClock(completeFrom)} are missing`);
+  if (store.series.isTruncated) texts.push("too many measurements: the plots lack some");
+  return texts;
 }
 
 /** @param incident the one that has the title of the summary, if there is one */

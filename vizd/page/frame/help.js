@@ -8,6 +8,7 @@ const KEYS = {
   space: "pause; play from the shown time",
   "← →": "one second back or forward",
   "⇧ ← ⇧ →": "previous, next step of the incident",
+  "↑ ↓ ← →": "in the lanes or the heat map: select; Enter opens the shard",
   "Home End": "the oldest time, the present",
   Esc: "close what is open, then back to the present",
   i: "all incidents",

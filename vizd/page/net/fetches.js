@@ -5,7 +5,6 @@
  * the cluster has had no problem for a while, and the stream would report one.
  */
 import { LIVE_PAGE, describeArchive } from "../frame/archive.js";
-import { DAY_MS } from "../text/numbers.js";
 import { ApiError, get } from "./api.js";
 import { HistoryFetch } from "./history-fetch.js";
 import { PastFetch } from "./past-fetch.js";
@@ -27,7 +26,7 @@ const INCIDENTS_EVERY_MS = 30_000;
 /** If a proxy blocks the stream, the request replaces it. */
 const BLOCKED_INCIDENTS_EVERY_MS = 2_000;
 /** This is only a check: archived incidents are requested when they are missing. */
-const ARCHIVED_EVERY_MS = 1_000;
+const ARCHIVED_EVERY_MS = 250;
 /** On a page of the archive, for the links to the other parts of its incident. */
 const ARCHIVE_NOTE_EVERY_MS = 30_000;
 /** The thresholds and the version change only with a restart, after which everything is requested again. */
@@ -46,9 +45,6 @@ const CALM_EVERY_MS = 10_000;
 /** The interval of the plots while it is calm, in windows from `LONG_WINDOW_S` on. There it is only a few pixels. */
 const CALM_PLOTS_EVERY_MS = 2_000;
 const LONG_WINDOW_S = 300;
-
-/** Older incidents of the archive are requested only for the list of all incidents. */
-const RECENT_MS = 7 * DAY_MS;
 
 export class Fetches {
   #schedule = new Schedule();
@@ -135,6 +131,7 @@ export class Fetches {
     const { page } = this;
     const { time } = page;
     const every = (name, everyMs, request) => this.#schedule.runIfDue(name, everyMs, request);
+    every("history", CHECK_EVERY_MS, () => this.history.replaceIfNeeded());
     every("storage", STORAGE_EVERY_MS, () => time.isLive && this.storages.fetch());
     const isPartitioned = time.isLive && page.incident?.sides.length;
     if (isPartitioned) every("reachability", REACHABILITY_EVERY_MS, () => this.#fetchReachability());
@@ -174,11 +171,9 @@ export class Fetches {
   async #fetchArchived() {
     const { page } = this;
     const { incidents } = page.store;
-    const from = page.selection.hasIncidents ? 0 : Math.floor(page.time.now - RECENT_MS);
-    if (incidents.archivedFrom <= from) return;
-    const answer = await get("api/incidents", { from });
-    incidents.archived = answer.incidents.filter((incident) => incident.archived);
-    incidents.archivedFrom = from;
+    if (!incidents.needsArchived) return;
+    const parameters = incidents.wantedArchived;
+    incidents.setArchived(parameters, await get("api/incidents", parameters));
     page.changed();
   }
 

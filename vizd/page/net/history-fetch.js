@@ -40,9 +40,16 @@ export class HistoryFetch {
     if (this.#mustFetchAgain) setTimeout(() => this.start(), FETCH_AGAIN_MS);
   }
 
+  /** Fetch the history again if it lacks the shown time, or has grown too large. */
+  async replaceIfNeeded() {
+    const { page } = this;
+    const isOnItsWay = this.#isFetching || this.#mustFetchAgain;
+    if (!isOnItsWay && page.store.clusterHistory.needsReplacing(page.judgedAt)) await this.start();
+  }
+
   async #fetch(from) {
     const { page } = this;
-    let cluster = await get("api/cluster", { from: Math.floor(from) });
+    let cluster = await get("api/cluster", { from: Math.floor(from), around: Math.floor(page.judgedAt) });
     if (!page.hasHistory) {
       cluster = await this.#caughtUp(cluster);
       // Show the statuses already: the moves take longer, and the plots do not need them.
@@ -60,13 +67,15 @@ export class HistoryFetch {
   /**
    * `cluster` with the changes that the page has received meanwhile. Without them it would go back to earlier statuses.
    */
-  async #caughtUp({ change, statuses }) {
+  async #caughtUp(cluster) {
+    let { change, statuses, hasGap } = cluster;
     for (let tries = 0; change < this.page.store.change && tries < CATCH_UP_TRIES; tries++) {
       const since = await get("api/cluster", { after: change });
       change = since.change;
+      hasGap ||= since.truncated;
       statuses = [...statuses, ...since.statuses];
     }
-    return { change, statuses };
+    return { ...cluster, change, statuses, hasGap };
   }
 }
 

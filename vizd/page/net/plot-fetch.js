@@ -18,8 +18,10 @@ const MANY_NODES = 24;
 const COARSE_STEP_MS = 2_000;
 /** During playback, this share of the window is fetched ahead. */
 const AHEAD_SHARE = 0.2;
-/** If the window has more storage events, its stalls are not fetched. */
-const MAX_STORAGE_EVENTS = 10_000;
+/** The daemon merges the stalls beyond this number. */
+const MAX_STALLS = 200;
+/** Each engine repeats its limit of write pressure, so this many events have that of each node. */
+const LIMIT_EVENTS = 2_000;
 
 const MAX_OVERVIEW_STEPS = 400;
 /** An overview that is this many steps behind is fetched anew. */
@@ -41,6 +43,7 @@ export class PlotFetch {
   #timelineRequest = new Latest();
   #fineRequest = new Latest();
   #stallsRequest = new Latest();
+  #limitsRequest = new Latest();
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -74,6 +77,7 @@ export class PlotFetch {
     const start = (series.end - REPEATED_STEPS) * stepMs;
     series.take(await get("api/timeline", { ...rangeParameters(start, time.now), step_ms: stepMs }));
     page.changed();
+    if (page.store.writePressure.isOutdated) await this.#fetchStalls(from, to);
   }
 
   async #fetchWindowIfMoved() {
@@ -115,7 +119,8 @@ export class PlotFetch {
     store.series.replace(answer);
     page.changed();
 
-    this.#fetchStalls(from, to);
+    this.#fetchStalls(start, end);
+    this.#fetchLimits(answer, start, end);
     const wantedStepMs = time.isLive ? stepMs : this.#stepMs(seconds, FINE_STEP_MS);
     // The computed steps must divide those of the answer, which `wantedStepMs` need not do.
     if (answer.step_ms > wantedStepMs) this.#refine(answer, start, end, FINE_STEP_MS[seconds]);
@@ -135,21 +140,24 @@ export class PlotFetch {
     page.changed();
   }
 
-  /** Fetch the stalls and the pressure limits of the window, unless there are too many events to look through. */
   async #fetchStalls(from, to) {
-    const { page } = this;
-    const { store } = page;
-    const { series } = store;
-    const steps = series.steps(Math.floor(from / series.stepMs), to);
-    // A step without data has NaN.
-    const counts = steps.map((step) => series.count(step, ["lsm"]) || 0);
-    if (sum(counts) > MAX_STORAGE_EVENTS) return;
-    const wasLive = page.time.isLive;
-    const answer = await this.#stallsRequest.ask("api/history", { types: "lsm", ...rangeParameters(from, to) });
+    const { writePressure } = this.page.store;
+    const query = { kinds: "stall", limit: MAX_STALLS, ...rangeParameters(from, to) };
+    writePressure.isOutdated = false;
+    const answer = await this.#stallsRequest.ask("api/storage", query);
     if (!answer) return;
-    if (wasLive) store.replaceWritePressure(answer.batches);
-    else page.pastWritePressure = store.writePressureOf(answer.batches);
-    page.changed();
+    writePressure.take(answer);
+    this.page.changed();
+  }
+
+  /** Fetch the missing limits of write pressure. The stream has them only while it is live. */
+  async #fetchLimits({ nodes }, from, to) {
+    const { writePressure } = this.page.store;
+    if (nodes.every(({ node, pressure }) => writePressure.limits.has(node) || !pressure.some(Boolean))) return;
+    const query = { types: "lsm", limit: LIMIT_EVENTS, ...rangeParameters(from, to) };
+    const answer = await this.#limitsRequest.ask("api/history", query);
+    for (const event of answer?.batches.flatMap((batch) => batch.events) ?? []) writePressure.fold(event);
+    this.page.changed();
   }
 
   /** Fetch the event counts of the whole buffer, or their newest steps. */

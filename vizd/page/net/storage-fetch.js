@@ -1,4 +1,4 @@
-/** Fetches the storage of the nodes that the user has opened: their compactions, heat and caches at the shown time. */
+/** Fetches the storage of the nodes that the user has opened: their heat and caches at the shown time. */
 import { Storage } from "../data/storage.js";
 import { Latest } from "./requests.js";
 
@@ -20,8 +20,7 @@ export class StorageFetch {
 
   /** Fetch the storage of the open nodes, and forget that of all others. */
   async fetch() {
-    const { node, secondNode } = this.page.selection;
-    const open = [node, secondNode].filter((id) => id !== undefined);
+    const open = this.page.openNodes;
     for (const id of this.#requests.keys()) {
       if (!open.includes(id)) this.#forget(id);
     }
@@ -57,7 +56,7 @@ export class StorageFetch {
     if (isLive) store.storages.set(node, storage);
 
     if (!this.#requests.has(node)) this.#requests.set(node, new Latest());
-    const query = { at: time.atParameter, nodes: node, types: "compaction,heat,cache" };
+    const query = { at: time.atParameter, nodes: node, types: "heat,cache" };
     clearTimeout(this.#retryTimers.get(node));
     const answer = await this.#requests.get(node).ask("api/state", query, (error) => {
       // The stored one is of another time.
@@ -66,7 +65,7 @@ export class StorageFetch {
       page.changed();
     });
     if (!answer) return;
-    for (const event of answer.events) storage.fold(event, event.ts);
+    for (const event of answer.events) storage.fold(event);
     storage.isComplete = true;
     store.storages.set(node, storage);
     page.changed();

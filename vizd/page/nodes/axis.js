@@ -1,9 +1,9 @@
 /**
- * The time axis below the plots of the nodes. The pointed or shown time and the present always have labels. Round times
+ * The time axis below a plot. The pointed or shown time and the present always have labels. Round times
  * have one where there is room. Lengths are CSS pixels.
  */
 import { formatClock } from "../text/clocks.js";
-import { byId, setLabels } from "../ui/dom.js";
+import { setLabels } from "../ui/dom.js";
 import { ticks } from "../ui/draw.js";
 
 /** A label, such as `12:07:11`, and one of its characters. */
@@ -12,16 +12,16 @@ const CHARACTER_WIDTH = 8;
 /** Round times this near to an end of the axis get no label. */
 const MARGIN = 24;
 
-export function drawAxis(/** @type {Page} */ page, /** @type {Plot} */ plot) {
+export function drawAxis(/** @type {Page} */ page, /** @type {Plot} */ plot, axis) {
   const { from, to, scale } = plot;
   const main = mainLabels(page, plot);
   const hasRoom = ({ x }) => {
     const isInside = x > plot.x + MARGIN && x < plot.x + plot.width - MARGIN;
     return isInside && main.every((label) => Math.abs(middleOf(label) - x) > LABEL_WIDTH);
   };
-  const tickCount = plot.isPhone ? 2 : 6;
+  const tickCount = plot.isPhone ? 3 : 6;
   const round = ticks(from, to, tickCount).map(({ at, text }) => ({ x: scale(at), text }));
-  setLabels(byId("nodes-axis"), [...round.filter(hasRoom), ...main]);
+  setLabels(axis, [...round.filter(hasRoom), ...main]);
 }
 
 function mainLabels(/** @type {Page} */ { time, endLabel }, /** @type {Plot} */ plot) {

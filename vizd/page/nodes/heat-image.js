@@ -21,8 +21,7 @@ export class HeatImage {
     const { series, fsyncLimitMs } = page.store;
     const ids = bands.map((nodes) => nodes.map((node) => node.id));
     const key = [series.version, theme.version, ...ids, fsyncLimitMs, measure.field, measure.ticks].join("/");
-    // The stalls that the stream adds to `writePressure` are painted with the next version of the series.
-    this.#imageMemo.get([key, page.writePressure], () => this.#paint(bands, page, measure));
+    this.#imageMemo.get([key, page.store.writePressure.stalls], () => this.#paint(bands, page, measure));
   }
 
   #paint(bands, page, measure) {

@@ -79,11 +79,12 @@ export class Nodes {
     const { rowsHeight, bottom } = layout;
     setStyles(byId("rows"), { height: rowsHeight, marginBottom: bottom - LANE_HEIGHT - rowsHeight });
     setHidden(this.raster.root, !layout.bands);
-    setHidden(this.watchedNote, !hasWatched);
+    // A picture below has this sentence itself.
+    setHidden(this.watchedNote, !hasWatched || page.sizes.hasPicture);
     this.#drawMeasureButtons(offered, field);
     this.#drawText();
     this.rows.draw(layout, model.at, sides, field);
-    drawAxis(page, plot);
+    drawAxis(page, plot, byId("nodes-axis"));
     this.marks.draw(plot, layout);
   }
 
@@ -187,12 +188,14 @@ export class Nodes {
 
   /** The counts beside the lane, and the note above the plots. */
   #drawText() {
-    const { summary, time, isStale } = this.page;
+    const { summary, time, isStale, store } = this.page;
     const counts = byId("stopped");
     if (isStale && time.isLive) setPieces(counts, "not known");
     else if (summary) setPieces(counts, ...shortWritesPieces(summary));
     else setPieces(counts);
     setText(byId("plots-note"), this.#noteText());
+    // The values of the nodes are those of one step. Other parts of the page measure longer times.
+    setText(byId("values-note"), `latest ${store.series.stepMs / 1_000} s`);
   }
 
   #noteText() {

@@ -1,8 +1,8 @@
 /** Chooses the few nodes that get a full row above the raster: those with a problem, and the one that is open. */
 import { severityOf, worstFirst } from "../data/model.js";
 
-/** More rows would leave too little room for the raster. */
-const MAX_ROWS = 4;
+/** More rows would leave too little room for the shards. */
+const MAX_ROWS = 2;
 /** A row stays for this long after its problem has ended, so that rows do not jump. */
 const STAYS_MS = 60_000;
 

@@ -23,7 +23,7 @@ import { theme } from "../ui/theme.js";
 import { HeatImage } from "./heat-image.js";
 
 /** The raster may have this share of the height of the plots and shards, within the two limits. */
-const HEIGHT_SHARE = 1 / 4;
+const HEIGHT_SHARE = 1 / 6;
 const MIN_HEIGHT = 48;
 const MAX_HEIGHT = 320;
 const MIN_BAND = 2;

@@ -6,12 +6,14 @@ import { clamp } from "../data/lists.js";
 import { MEASURES } from "../data/measures.js";
 import { lookOf } from "../data/model.js";
 import { DENSE_HATCH, LEAST_SPAN, NO_DATA_HATCH, clipped, dotted, faintly, fill, hatch, stroke } from "../ui/draw.js";
+import { isThin } from "../ui/layout.js";
 import { theme } from "../ui/theme.js";
 import { limitSpans } from "./limit-spans.js";
 
 /** The space above and below the curve. */
 const TOP = 12;
 const BOTTOM = 7;
+const THIN_MARGIN = 3;
 /** The space between the texts of the axis and the plot. */
 const AXIS_GAP = 6;
 /** The width of the curve, and of its parts that are over a limit. */
@@ -41,9 +43,10 @@ export function paintRow(context, plot, node, page, { field, shareOf, ticks }) {
   const spans = [];
   verdicts?.between(plot.from, plot.until, (from, to, verdict) => spans.push({ from, to, verdict }));
   const silent = spans.filter(({ verdict }) => SILENT_VERDICTS.includes(verdict));
-  const toY = (value) => plot.y + TOP + (plot.height - TOP - BOTTOM) * (1 - clamp(shareOf(value), 0, 1));
+  const [top, bottom] = isThin(plot.height) ? [THIN_MARGIN, THIN_MARGIN] : [TOP, BOTTOM];
+  const toY = (value) => plot.y + top + (plot.height - top - bottom) * (1 - clamp(shareOf(value), 0, 1));
   const isAvailable = !node.isWatched || !MEASURES[field].isOfStorage;
-  if (isAvailable) paintAxis(context, plot, ticks, toY);
+  if (isAvailable && !isThin(plot.height)) paintAxis(context, plot, ticks, toY);
   clipped(context, plot.x, plot.y, plot.width, plot.height, () => {
     paintCurves(context, plot, node, page, { field, toY, silent });
     paintClosedStream(context, plot, coverage.holes(node.id, plot.from, plot.until), silent);

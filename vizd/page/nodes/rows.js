@@ -18,6 +18,7 @@ import {
   showEach,
 } from "../ui/dom.js";
 import { fittedNames } from "../ui/fitted-names.js";
+import { isThin } from "../ui/layout.js";
 
 /** A row with less height, in pixels, has a smaller line spacing. */
 const LOW_ROW = 60;
@@ -43,6 +44,7 @@ export class Rows {
       setStyles(row, { height });
       setAttributes(row, {
         "data-low": height < LOW_ROW && !page.sizes.isPhone,
+        "data-thin": isThin(height),
         "aria-pressed": page.isOpen(node.id),
         "data-node": node.id,
       });
@@ -132,6 +134,9 @@ function problemAge(node, look, at) {
 function measuredPiece(node, field) {
   const { isOfStorage, format } = MEASURES[field];
   if (node.isWatched && isOfStorage) return "not available";
+  // Under the pointer, a node has no `fault` at all. It is then not known whether its disk has stopped.
+  const isIdle = "fault" in node && isWell(node) && node.idleMs > 0;
+  if (field === "p99" && isIdle) return `idle for ${formatShortDuration(node.idleMs)}`;
   const isOver = (field === "p99" && node.isSlow) || (field === "pressure" && node.isPressed);
   const style = isOver ? "amber" : "text";
   return [style, format(node[field])];

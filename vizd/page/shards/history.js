@@ -2,6 +2,7 @@
  * The view of the shards on large screens: a row for each, with a bar for each leader that it has had in the window.
  * This is the only view that tells nodes apart by colour. Lengths are CSS pixels.
  */
+import { FORGOTTEN, OMITTED } from "../data/cluster-history.js";
 import { clamp } from "../data/lists.js";
 import { STAKE_WORDS, isRed, stakeOf } from "../data/stake.js";
 import { formatDuration } from "../text/numbers.js";
@@ -97,7 +98,9 @@ function statusPieces(shard, { byNode, at }, hasChanged) {
 /** Mark the times in which a shard took no writes, was at risk, or was not known. `writes` are its verdicts. */
 export function paintWrites(context, writes, { from, until, scale, y, height }) {
   writes?.between(from, until, (start, end, verdict) => {
-    if (verdict.writes === "yes") return;
+    if (verdict.writes === "yes" || verdict.reason === FORGOTTEN) return;
+    // The shard has not changed in the omitted time.
+    if (verdict.reason === OMITTED && start === end) return;
     paintStake(context, stakeOf(verdict), scale(start), y, Math.max(LEAST_SPAN, scale(end) - scale(start)), height);
   });
 }

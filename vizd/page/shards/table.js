@@ -91,7 +91,7 @@ export class ShardTable {
     }
     const count = this.#rowCount();
     // The nodes of the model are new objects in each frame, so a text of their states is compared.
-    const nodeStates = model.nodes.map((node) => `${node.verdict}/${node.fault?.word}`).join();
+    const nodeStates = model.nodes.map((node) => `${node.verdict}/${node.side}/${node.fault?.word}`).join();
     const rowInputs = [count, nodeStates, this.measurements.byShard, selection.shard, pointedStep, store.fsyncLimitMs];
     this.#rowsMemo.get([...inputs, ...rowInputs], () => this.#drawRows(model, changes, count));
   }
@@ -224,7 +224,7 @@ function writesPieces(shard, { byNode }) {
   const { writes, isAtRisk, reason, problem } = shard;
   const why = `, ${reason.replaceAll("-", " ")}`;
   if (writes === "no") return [["red", "none"], why];
-  if (isAtRisk) return [["red", "at risk"], why];
+  if (isAtRisk) return [["red", "probably none"], why];
   if (writes !== "yes") return [["text", "not known"], why];
   if (problem) return [["amber", problem]];
   return lacksSpare(shard, byNode) ? ["yes, ", ["amber", "no spare replica"]] : ["yes"];

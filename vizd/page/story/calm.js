@@ -38,10 +38,13 @@ export class CalmStory {
 
   draw(/** @type {Model} */ model) {
     const { page } = this;
-    const all = page.store.incidents.withArchived();
+    const { incidents } = page.store;
+    incidents.wantedArchived = { from: 0, max_archived: MAX_INCIDENTS };
+    const all = incidents.withArchived();
+    const total = all.length + incidents.unfetched.total;
     const ended = all.filter((incident) => (endOf(incident) ?? Infinity) <= model.at);
-    setHidden(this.all, !all.length);
-    setText(this.all, `Show all ${formatCount(all.length)}`);
+    setHidden(this.all, !total);
+    setText(this.all, `Show all ${formatCount(total)}`);
     drawIncidentRows(this.incidentRows, ended.slice(0, MAX_INCIDENTS), page, { isFull: true });
     setText(this.none, this.#noneText(model.at, ended.length > 0));
     this.#drawStored(model.at);

@@ -3,7 +3,7 @@
  */
 import { Latest, Refresh } from "../net/requests.js";
 import { badTimes, dayText, markOf, shareText } from "../text/availability.js";
-import { formatDate, formatDay, midnightBefore, zone } from "../text/clocks.js";
+import { formatDate, formatDay, midnightBefore, zone, zoneId } from "../text/clocks.js";
 import { DAY_MS } from "../text/numbers.js";
 import {
   add,
@@ -75,7 +75,8 @@ export class Days {
   async #request() {
     const { page } = this;
     const midnight = midnightBefore(page.time.now);
-    const answer = await this.#latest.ask("api/availability", { from: midnight - (DAYS - 1) * DAY_MS, midnight });
+    const from = midnightBefore(page.time.now, DAYS - 1);
+    const answer = await this.#latest.ask("api/availability", { from, midnight, zone: zoneId() });
     if (!answer) return;
     this.#answer = answer;
     page.changed();

@@ -62,10 +62,19 @@ export class IncidentList {
     const { page } = this;
     const { day } = page.selection;
     this.#drawFilter();
-    const all = page.store.incidents.withArchived();
+    const { incidents } = page.store;
+    // The daemon includes the end of a range.
+    const range = day ? { from: day.from_ms, to: day.to_ms - 1 } : { from: 0 };
+    const { severity, node, text } = this.#filter;
+    const filter = { archived_severity: severity || undefined, archived_node: node, archived_text: text };
+    incidents.wantedArchived = { ...range, ...filter, max_archived: this.#most };
+    const all = incidents.withArchived();
     const found = filtered(all, { ...this.#filter, day });
-    let count = `${formatCount(all.length)} ${plural(all.length, "incident")} ${sourceText(page)}, ${zoneName(at)}`;
-    if (found.length < all.length) count = `${formatCount(found.length)} of ${count}`;
+    const total = all.length + incidents.unfetched.total;
+    const matching = found.length + incidents.unfetched.matching;
+    let count = `${formatCount(total)} ${plural(total, "incident")} ${sourceText(page)}, ${zoneName(at)}`;
+    if (page.stats?.archive && incidents.needsArchived) count = "Searching the archive.";
+    else if (matching < total) count = `${formatCount(matching)} of ${count}`;
     if (day) {
       setText(this.title, formatDay(middleOf(day), page.time.now));
       setText(this.count, `${dayText(day)} ${count}`);
@@ -74,7 +83,7 @@ export class IncidentList {
       setText(this.count, count);
     }
     drawIncidentRows(this.list, found.slice(0, this.#most), page, { isFull: true });
-    setHidden(this.more, found.length <= this.#most);
+    setHidden(this.more, matching <= this.#most);
   }
 
   #drawFilter() {

@@ -130,8 +130,8 @@ export class IncidentStory {
   #drawChanges({ changes: all, from_ms: from }, end) {
     const { page } = this;
     const hasEnded = end !== undefined;
-    // While it lasts, the view of the shards already shows how many each node leads.
-    const changes = all.filter((change) => hasEnded || change.measure !== "shards_led");
+    // While it lasts, the right side shows newer values of these two measures.
+    const changes = all.filter((change) => hasEnded || !["shards_led", "fsync_p99_ms"].includes(change.measure));
     const note = hasEnded ? "before → highest" : "before → last measured";
     setHidden(this.changes.root, !changes.length);
     setText(this.changes.note, note);

@@ -14,7 +14,6 @@ import {
   setText,
   showEach,
 } from "../ui/dom.js";
-import { notAvailable } from "../ui/manual.js";
 import { drawIncidentRows } from "./incident-list.js";
 import { NodeStorage } from "./node-storage.js";
 
@@ -51,8 +50,6 @@ class OneNode {
     });
     this.requests = part(this.root, "Requests over gRPC");
     this.disk = part(this.root, "Disk");
-    this.diskRows = add(this.disk.body, "div");
-    this.watchedNote = add(this.disk.body, "p", notAvailable("Fsyncs, flushes and compactions"));
     this.storage = new NodeStorage(page, this.root);
     this.incidents = part(this.root, "Incidents", "last 60 min");
     this.incidentList = add(this.incidents.body, "ul.incidents");
@@ -80,17 +77,14 @@ class OneNode {
     const { store, time, plotWidth } = this.page;
     const [from] = time.range(plotWidth);
     const valuesOf = (field) => store.series.values(node.id, field, from, at);
-    drawRows(this.diskRows, diskRows(node, valuesOf, store.fsyncLimitMs));
+    drawRows(this.disk.body, diskRows(node, valuesOf));
     drawRows(this.requests.body, requestRows(valuesOf));
     // The half second rounds the duration, which would otherwise be truncated.
     const span = `last ${formatDuration(at - from + 500)}`;
     setText(this.requests.note, span);
     setText(this.disk.note, span);
     setHidden(this.requests.root, !valuesOf("requests").length);
-    setHidden(this.disk.root, false);
-    setHidden(this.diskRows, node.isWatched);
-    setHidden(this.disk.note, node.isWatched);
-    setHidden(this.watchedNote, !node.isWatched);
+    setHidden(this.disk.root, node.isWatched);
   }
 }
 
@@ -104,13 +98,10 @@ function roleText(node, /** @type {Model} */ { shards, at }) {
   return text;
 }
 
-function diskRows(node, valuesOf, fsyncLimitMs) {
-  const p99 = median(valuesOf("p99"));
+function diskRows(node, valuesOf) {
   let pressure = formatPercent(node.pressure * 100);
   if (node.limit !== undefined) pressure += `, limit ${formatPercent(node.limit * 100)}`;
   return [
-    { name: "fsync p50", value: formatMs(median(valuesOf("p50"))) },
-    { name: "fsync p99", value: formatMs(p99), isBad: p99 > fsyncLimitMs },
     { name: "slowest fsync", value: formatMs(Math.max(...valuesOf("max"))) },
     { name: "write pressure", value: pressure, isBad: node.isPressed },
   ];

@@ -3,7 +3,6 @@ import { Storage } from "../data/storage.js";
 import { Latest, Refresh } from "../net/requests.js";
 import { formatCount, formatDuration, formatMs, formatPercent } from "../text/numbers.js";
 import { element, part, rebuild, setHidden, setText } from "../ui/dom.js";
-import { notAvailable } from "../ui/manual.js";
 
 const REFRESH_MS = 3_000;
 /** The number of hot slots that are named for a replica. */
@@ -37,30 +36,26 @@ export class Replicas {
     const note = spanMs && !hasWatched ? `last ${formatDuration(spanMs)}` : "";
     setHidden(this.part.root, !rows.length);
     setText(this.part.note, note);
-    rebuild(this.part.body, [rows, hasWatched], () => {
-      const children = rows.map(replicaRow);
-      if (hasWatched) children.push(element("p", notAvailable("Fsyncs, stalls and heat")));
-      return children;
-    });
+    rebuild(this.part.body, rows, () => rows.map(replicaRow));
   }
 
-  #describe(/** @type {Model} */ { at, byNode, name }, shard, node) {
+  #describe(/** @type {Model} */ { byNode, name }, shard, node) {
     const { look, isWatched } = byNode.get(node) ?? {};
     const title = node === shard.leader ? `${name(node)}, leader` : name(node);
     if (!look?.sendsData || isWatched) return { title, look, lines: [] };
     const { events, replicas } = this.#loaded;
     const storage = new Storage(node);
     for (const event of events) {
-      if (event.shard === shard.id) storage.fold(event, event.ts);
+      if (event.shard === shard.id) storage.fold(event);
     }
     const measured = replicas.find((replica) => replica.node === node) ?? {};
-    return { title, look, lines: storageLines(measured, storage, at, this.page.store.fsyncLimitMs) };
+    return { title, look, lines: storageLines(measured, storage, this.page.store.fsyncLimitMs) };
   }
 
   async #request(id) {
     const query = { at: this.page.time.atParameter, shards: id };
     const [state, measures] = await Promise.all([
-      this.#stateRequest.ask("api/state", { ...query, types: "compaction,heat" }),
+      this.#stateRequest.ask("api/state", { ...query, types: "heat" }),
       this.#measuresRequest.ask("api/shards", query),
     ]);
     // Both have ended, so a request that still waits is a newer one.
@@ -80,15 +75,12 @@ function replicasOf(shard) {
 }
 
 /** `{name, value, isBad}` of what can delay the writes of one replica. */
-function storageLines({ fsync_p99_ms: p99, stalls, pressure }, storage, at, fsyncLimitMs) {
+function storageLines({ fsync_p99_ms: p99, stalls, pressure }, storage, fsyncLimitMs) {
   const lines = [];
-  lines.push({ name: "fsync p99", value: formatMs(p99), isBad: p99 > fsyncLimitMs });
-  if (stalls) lines.push({ name: "stalls, in which writes wait", value: formatCount(stalls), isBad: true });
+  lines.push({ name: "fsync p99 of this shard", value: formatMs(p99), isBad: p99 > fsyncLimitMs });
+  // One stall in the lanes can have hundreds of reports.
+  if (stalls) lines.push({ name: "reports of write stalls", value: formatCount(stalls), isBad: true });
   if (typeof pressure === "number") lines.push({ name: "write pressure", value: formatPercent(pressure * 100) });
-  for (const { level, since, pct } of storage.runningCompactions(at)) {
-    const progress = pct === undefined ? "" : `${formatPercent(pct)}, `;
-    lines.push({ name: `compaction of level ${level}`, value: progress + formatDuration(at - since) });
-  }
   for (const { level, slot, heat } of storage.hottest(MAX_SLOTS)) {
     if (heat >= HOT) lines.push({ name: `hot keys: level ${level}, slot ${slot}`, value: formatPercent(heat * 100) });
   }

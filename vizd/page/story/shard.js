@@ -1,38 +1,15 @@
-/**
- * One shard in the story: its status, its replicas, a bar with its leaders over the whole buffer, and below that a line
- * for each of its newest elections, votes and moves.
- */
+/** One shard in the story: its status, its replicas, and a line for each of its newest elections, votes and moves. */
+import { FORGOTTEN, OMITTED } from "../data/cluster-history.js";
 import { EventList } from "../data/event-list.js";
 import { sortedBy } from "../data/lists.js";
 import { placedEvents } from "../data/store.js";
 import { Latest, Refresh } from "../net/requests.js";
-import { paintWrites } from "../shards/history.js";
 import { writesText } from "../shards/label.js";
-import { formatMinute, formatTenths } from "../text/clocks.js";
+import { formatTenths } from "../text/clocks.js";
 import { MINUTE_MS, formatDuration, formatExactDuration, plural } from "../text/numbers.js";
-import {
-  add,
-  createEventRow,
-  createSpan,
-  element,
-  panelHeading,
-  part,
-  setStyles,
-  setText,
-  setTexts,
-  showEach,
-} from "../ui/dom.js";
-import { LEAST_SPAN, NO_DATA_HATCH, fill, hatch, prepare, scaleOf } from "../ui/draw.js";
-import { theme } from "../ui/theme.js";
+import { add, createEventRow, element, panelHeading, part, setText, setTexts, showEach } from "../ui/dom.js";
 import { Replicas } from "./replicas.js";
 
-/** In pixels: the height and the least width of the bar of leaders, and the space around a name in it. */
-const BAR_HEIGHT = 20;
-const LEAST_BAR_WIDTH = 50;
-const NAME_LEFT = 6;
-const NAME_RIGHT = 4;
-/** A narrower span is drawn without the leader's name. */
-const NAMED_PX = 56;
 /** The list of events has the older lines. */
 const MAX_LINES = 14;
 /** The limit for one answer with events. */
@@ -58,8 +35,6 @@ export class ShardStory {
     this.heading = panelHeading(this.root, page);
     this.replicas = new Replicas(page, this.root);
     this.leaders = part(this.root, "Leaders");
-    this.bar = add(this.leaders.body, "div.bar", [element("canvas"), element("p.bar-names")]);
-    this.ends = add(this.leaders.body, "p.ends", [element("span"), element("span")]);
     this.lines = add(this.leaders.body, "ol.rows");
   }
 
@@ -74,38 +49,8 @@ export class ShardStory {
     setText(this.heading.title, `Shard ${id}`);
     if (shard) setText(this.heading.second, statusText(shard, model, page.store.clusterHistory));
     else setText(this.heading.second, "The log has nothing about this shard.");
-    this.#drawBar(model, id);
     this.#drawLines(model.at, id, model.name);
     this.replicas.draw(model, shard);
-  }
-
-  #drawBar(model, id) {
-    const { page } = this;
-    const [canvas, names] = this.bar.children;
-    const width = Math.max(LEAST_BAR_WIDTH, this.bar.clientWidth);
-    const [from, to] = page.bufferRange();
-    const scale = scaleOf(from, to, width);
-    const context = prepare(canvas, width, BAR_HEIGHT);
-    setText(this.leaders.note, `last ${Math.round((to - from) / MINUTE_MS)} min`);
-    hatch(context, 0, 0, width, BAR_HEIGHT, theme.line2, NO_DATA_HATCH);
-    const labels = [];
-    const history = page.store.clusterHistory.shards.get(id);
-    history?.leaders.between(from, page.knownUntil(), (start, end, { leader }) => {
-      if (typeof leader !== "number") return;
-      const x = scale(start);
-      const right = Math.max(scale(end), x + LEAST_SPAN);
-      fill(context, theme.fill, x, 0, right - x - 1, BAR_HEIGHT);
-      const node = model.byNode.get(leader);
-      if (node && right - x > NAMED_PX) labels.push({ x, text: node.label, room: right - x - NAME_LEFT - NAME_RIGHT });
-    });
-    paintWrites(context, history?.writes, { from, until: page.knownUntil(), scale, y: 0, height: BAR_HEIGHT });
-    // A line of two pixels marks the shown time.
-    if (!page.time.isLive) fill(context, theme.text, Math.round(scale(model.at)) - 1, 0, 2, BAR_HEIGHT);
-    showEach(names, labels, createSpan, (span, { x, text, room }) => {
-      setText(span, text);
-      setStyles(span, { left: x + NAME_LEFT, maxWidth: room });
-    });
-    setTexts(this.ends, formatMinute(from), formatMinute(to));
   }
 
   #drawLines(at, id, name) {
@@ -181,8 +126,12 @@ const REASONS = {
 /** Who led, why that ended, and for how long there was no leader. */
 function leaderChanges(clusterHistory, id, name) {
   const { times, values } = clusterHistory.shards.get(id)?.leaders ?? { times: [], values: [] };
-  return values.map(({ leader, why, before, term }, index) => {
+  return values.flatMap(({ leader, why, before, term }, index) => {
     const at = times[index];
+    if (why === FORGOTTEN) return { at, value: "", text: "no longer reported" };
+    if (why === OMITTED) return times[index + 1] === at ? [] : { at, value: "", text: "next changes not loaded" };
+    // After an omission, the daemon repeats the status. That is no change.
+    if (values[index - 1]?.why === OMITTED) return [];
     const value = term === null ? "" : `term ${term}`;
     const who = before === undefined ? "its leader" : name(before);
     const reason = why in REASONS ? `: ${who} ${REASONS[why]}` : "";

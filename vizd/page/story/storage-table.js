@@ -2,12 +2,12 @@
 import { mean } from "../data/lists.js";
 import { Storage } from "../data/storage.js";
 import { Latest, Refresh } from "../net/requests.js";
-import { formatPercent, plural } from "../text/numbers.js";
+import { formatPercent } from "../text/numbers.js";
 import { add, element, part, rebuild } from "../ui/dom.js";
 
 const REFRESH_MS = 10_000;
 /** The cells after the name of a node. */
-const COLUMNS = 3;
+const COLUMNS = 2;
 const STALLED = "writes wait";
 
 export class StorageTable {
@@ -23,33 +23,32 @@ export class StorageTable {
     this.table = add(body, "table.storage");
   }
 
-  draw({ nodes, at }) {
+  draw({ nodes }) {
     this.#refresh.runIfDue(() => this.#request(nodes), nodes.length, this.page.time);
-    const rows = nodes.map((node) => [node.title, ...storageTexts(node, this.#storages.get(node.id), at)]);
+    const rows = nodes.map((node) => [node.title, ...storageTexts(node, this.#storages.get(node.id))]);
     rebuild(this.table, rows, () => rows.map(tableRow));
   }
 
   async #request(nodes) {
     const { time } = this.page;
-    const answer = await this.#latest.ask("api/state", { at: time.atParameter, types: "compaction,cache" });
+    const answer = await this.#latest.ask("api/state", { at: time.atParameter, types: "cache" });
     if (!answer) return;
     this.#storages = new Map(nodes.map(({ id }) => [id, new Storage(id, time.instant)]));
     for (const storage of this.#storages.values()) {
-      for (const event of answer.events) storage.fold(event, event.ts);
+      for (const event of answer.events) storage.fold(event);
     }
     this.page.changed();
   }
 }
 
-/** Compactions, cache hits and stalls of a node; or one text that says why they are missing. */
-function storageTexts(node, storage, at) {
+/** Cache hits and stalls of a node; or one text that says why they are missing. */
+function storageTexts(node, storage) {
   if (node.isWatched) return ["not available: it is watched"];
   if (!storage || Number.isNaN(node.p99)) return ["no data"];
-  const running = storage.runningCompactions(at).length;
   const hitRatios = [...storage.caches.values()];
   const hits = hitRatios.length ? `${formatPercent(mean(hitRatios) * 100)} cache hits` : "";
   const stall = node.stall ? STALLED : "no stall";
-  return [`${running} ${plural(running, "compaction")}`, hits, stall];
+  return [hits, stall];
 }
 
 function tableRow([name, ...texts]) {

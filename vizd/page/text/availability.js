@@ -4,7 +4,7 @@ import { formatDuration } from "./numbers.js";
 /** A shorter time that is not known, such as a restart of the daemon, gets no mark. The text of its day has it. */
 const LEAST_UNKNOWN_MS = 60_000;
 /** The names of the fields with times that do not count as good. */
-const DURATIONS = { no_writes_ms: "No writes", at_risk_ms: "At risk", not_known_ms: "Not known" };
+const DURATIONS = { no_writes_ms: "No writes", at_risk_ms: "Probably no writes", not_known_ms: "Not known" };
 
 /** `99.98 %`, rounded down: only a time without any outage has 100 %. */
 export function formatShare(share) {

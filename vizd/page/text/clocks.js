@@ -28,10 +28,14 @@ export function formatDate(ms) {
   return new Date(ms - offsetMs).toISOString().slice(0, 10);
 }
 
-/** The start of the day of an instant, in the page's time zone. */
-export function midnightBefore(ms) {
-  return zone.isUtc ? new Date(ms).setUTCHours(0, 0, 0, 0) : new Date(ms).setHours(0, 0, 0, 0);
+/** The start of the day of an instant, or of a day so many `days` earlier, in the page's time zone. */
+export function midnightBefore(ms, days = 0) {
+  const hours = -24 * days;
+  return zone.isUtc ? new Date(ms).setUTCHours(hours, 0, 0, 0) : new Date(ms).setHours(hours, 0, 0, 0);
 }
+
+/** The page's time zone as the daemon knows it, such as `Europe/Berlin`. */
+export const zoneId = () => (zone.isUtc ? "UTC" : browserZone());
 
 /** It is slow to make, so it is made when it is first needed. */
 let dayFormat;

@@ -6,10 +6,10 @@ import { formatCount, plural } from "./numbers.js";
 const VERBS = {
   yes: ["takes writes", "take writes"],
   no: ["takes no writes", "take no writes"],
-  risk: ["is at risk", "are at risk"],
+  risk: ["probably takes no writes", "probably take no writes"],
   unknown: ["is not known", "are not known"],
 };
-const SHORT = { yes: "yes", no: "no", risk: "at risk", unknown: "not known" };
+const SHORT = { no: "stopped", risk: "probably", unknown: "not known" };
 
 /** `[stake, count]` for each stake that a shard has. */
 const stakesOf = (summary) => Object.entries(countStakes(summary)).filter(([, count]) => count > 0);
@@ -28,7 +28,7 @@ export function nodesText({ nodes: { up, total } }) {
   return `${shareText(up, total, "node")} ${verb} up`;
 }
 
-/** `6 of 12 shards take writes, 6 are at risk`. */
+/** `6 of 12 shards take writes, 6 probably take no writes`. */
 export function writesText(summary) {
   const clauses = stakesOf(summary).map(([stake, count], index) => {
     const subject = index === 0 ? shareText(count, summary.shards.total, "shard") : formatCount(count);
@@ -39,13 +39,14 @@ export function writesText(summary) {
   return clauses.join(", ");
 }
 
-/** `6 yes, 6 at risk`, as pieces for `setPieces`. */
+/** The stopped shards, `6 stopped, 2 probably` or `none`, as pieces for `setPieces`. */
 export function shortWritesPieces(summary) {
   const pieces = [];
   for (const [stake, count] of stakesOf(summary)) {
+    if (stake === "yes") continue;
     if (pieces.length) pieces.push(", ");
     const style = isRed(stake) ? "red" : "text";
     pieces.push([style, `${formatCount(count)} ${SHORT[stake]}`]);
   }
-  return pieces;
+  return pieces.length || !summary.shards.total ? pieces : [["text", "none"]];
 }

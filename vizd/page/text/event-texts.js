@@ -30,6 +30,11 @@ export const EVENT_TYPES = {
     "L0AdmissionComplete": [["L0 file in slot ", ["plain", "target_slot"]]],
     "GuardAdjustment": [["L", ["plain", "level"], " has ", ["plain", "new_guard_count"], " guards"]],
     "WritePressureUpdate": [["pressure ", ["ratio", "ratio"]]],
+    "DiskProbe": [["disk probe, ", ["bytes", "free_bytes"], " of ", ["bytes", "total_bytes"], " free"], [["ms", "ms"]]],
+    "DiskProbePending": [["disk probe waits for"], [["ms", "ms"]]],
+    "DiskProbeFailed": [["disk probe failed: ", ["plain", "error"]]],
+    "Operations": [["begun: reads ", ["plain", "reads_begun"], ", writes ", ["plain", "writes_begun"]]],
+    "WritesOverdue": [["writes not ended after 5 s"], [["plain", "count"]]],
   } },
   Raft: { label: "Raft", subjectShard: "shard", texts: {
     "VoteReq": [[["node", "from"], " asks for votes"], ["term ", ["plain", "term"]]],

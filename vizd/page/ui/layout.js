@@ -32,6 +32,11 @@ const LARGE_HEIGHT = 1_200;
 /** Few nodes use the free height for their plots, up to this. */
 const MAX_ROW_HEIGHT = 140;
 const MIN_ROW_HEIGHT = 44;
+/** Above a picture, the rows of the nodes share this height. Lanes need so much room that rows can have one line. */
+const ROWS_ABOVE_PICTURE = 132;
+const THIN_ROW_HEIGHT = 26;
+/** A row of one line has no axis, and no status below its name. */
+export const isThin = (rowHeight) => rowHeight < PHONE.row;
 const MIN_CELL_HEIGHT = 24;
 /** The bar of a node above the table of shards. */
 const BAR = 24;
@@ -46,8 +51,11 @@ function screenOf(isPhone, isLarge) {
   return innerWidth >= USUAL_WIDTH ? USUAL : SMALL;
 }
 
-/** Return the sizes for this frame. The plots start at `x` and are `width` wide; `total` includes names and values. */
-export function measure(isPhone, nodes, shardCount) {
+/**
+ * Return the sizes for this frame. The plots start at `x` and are `width` wide; `total` includes names and values.
+ * @param {"lanes" | "heat"} [picture] what is below the nodes, if it is a picture over time
+ */
+export function measure(isPhone, nodes, shardCount, picture) {
   const isLarge = innerWidth >= LARGE_WIDTH && innerHeight >= LARGE_HEIGHT;
   const screen = screenOf(isPhone, isLarge);
   const padding = screen === PHONE || screen === SMALL ? NARROW_PADDING : WIDE_PADDING;
@@ -66,10 +74,15 @@ export function measure(isPhone, nodes, shardCount) {
     /** Whether there is room for values at the right of the plots. */
     hasReadouts: total > screen.gutter + width,
     hasGrid: !isPhone && nodes.length <= MAX_ROWS && shardCount * SHARD_COLUMN <= width,
+    hasPicture: picture !== undefined,
     storyWidth: byId("story-body").clientWidth,
     shardsHeight: byId("shards").clientHeight,
   };
   if (isPhone || isLarge || !nodes.length) return sizes;
+  if (picture) {
+    const least = picture === "lanes" ? THIN_ROW_HEIGHT : MIN_ROW_HEIGHT;
+    return { ...sizes, row: clamp(Math.floor(ROWS_ABOVE_PICTURE / nodes.length), least, screen.row) };
+  }
   return { ...sizes, ...fittedHeights(sizes, nodes) };
 }
 

@@ -1,0 +1,72 @@
+/** Keeps the data of a picture current for the window of the plots. */
+import { clamp } from "../data/lists.js";
+import { rangeParameters } from "../net/api.js";
+import { Latest, Refresh } from "../net/requests.js";
+import { formatClock } from "../text/clocks.js";
+import { fsyncColumns } from "./fsyncs.js";
+
+/** While live, the data is requested this often in the time of a window, but at least every `MOST_EVERY_MS`. */
+const REQUESTS_PER_WINDOW = 120;
+const MOST_EVERY_MS = 15_000;
+
+export class WindowFetch {
+  /** The newest answer about the present subject. It stays while another window loads, so that nothing flickers. */
+  answer;
+  /** Whether the answer is about the present window. */
+  isCurrent = false;
+  #subject;
+  #key;
+  #latest = new Latest();
+  #refresh = new Refresh(0, this.#latest);
+
+  constructor(/** @type {Page} */ page, path, leastEveryMs) {
+    this.page = page;
+    this.path = path;
+    this.leastEveryMs = leastEveryMs;
+  }
+
+  /** What the picture lacks, as a sentence; empty if it lacks nothing. */
+  get note() {
+    const { answer } = this;
+    const { error } = this.#latest;
+    if (error) return `Not loaded: ${error.message}.`;
+    if (!this.isCurrent) return "Loading.";
+    return answer.truncated ? `Data before ${formatClock(answer.complete_from_ms)} is missing.` : "";
+  }
+
+  /** Request the window with these `parameters` if that is due. Playback within a window needs no request. */
+  update(parameters) {
+    const { time, plotWidth } = this.page;
+    if (!time.isKnown) return;
+    const [from, to] = time.range(plotWidth);
+    const isLive = time.isLive && !time.file;
+    const subject = JSON.stringify(parameters);
+    const key = [subject, time.seconds, isLive || to].join();
+    if (key !== this.#key) this.isCurrent = false;
+    if (subject !== this.#subject || (this.#latest.error && !this.isCurrent)) this.answer = undefined;
+    this.#subject = subject;
+    this.#key = key;
+    this.#refresh.everyMs = clamp((to - from) / REQUESTS_PER_WINDOW, this.leastEveryMs, MOST_EVERY_MS);
+    const request = async () => {
+      const answer = await this.ask({ ...parameters, ...rangeParameters(Math.max(0, from), to) });
+      if (answer) Object.assign(this, { answer, isCurrent: true });
+      this.page.changed();
+    };
+    this.#refresh.runIfDue(request, key, { isLive });
+  }
+
+  ask(query) {
+    return this.#latest.ask(this.path, query);
+  }
+}
+
+/** Adds `columns` to the answers about fsyncs. Those of a shard are read from the log, so only new steps are asked. */
+export class FsyncFetch extends WindowFetch {
+  async ask(query) {
+    const { from, steps, step_ms: stepMs, columns = [] } = this.isCurrent ? this.answer : {};
+    // The last step was not over.
+    const newSteps = steps ? { from: Math.max(query.from, from + (steps - 1) * stepMs), step_ms: stepMs } : {};
+    const answer = await super.ask({ ...query, ...newSteps });
+    return answer && { ...answer, columns: fsyncColumns(answer, columns, query.from) };
+  }
+}
