@@ -26,6 +26,10 @@ class ChangesTests(SynchronousTestCase):
         self.assertEqual(self.kinds_after(view_of(a="follower", b="suspect")), ["Alive", "Suspect"])
         self.assertEqual(self.kinds_after(view_of(b="failed")), ["Confirm", "Leave"])
 
+    def test_a_peer_that_fails_between_two_views_is_suspected_first(self) -> None:
+        self.kinds_after(view_of(a="follower"))
+        self.assertEqual(self.kinds_after(view_of(a="failed")), ["Suspect", "Confirm"])
+
     def test_an_unchanged_state_counts_once_while_the_node_refuses_connections(self) -> None:
         self.kinds_after(view_of(a="failed", b="follower"))
         found = [self.kinds_after(view_of(a="failed", b="follower"), *each) for each in ("ab", "ab", "", "a")]

@@ -5,7 +5,7 @@ from itertools import pairwise
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.sim.score import true_writes
-from tests.support.watch.recordings import NAMES, WatchedRecording, played
+from tests.support.watch.recordings import NAMES, PAIRS, WatchedRecording, played
 from vizd.state.timeline.readings import StorageReading
 from vizd.watch.node_number import node_number
 
@@ -43,11 +43,11 @@ def _sentences(name: str, second: int) -> str:
 
 
 class RecordingTests(SynchronousTestCase):
-    def test_there_are_twelve_recordings(self) -> None:
-        self.assertEqual(len(NAMES), 12)
+    def test_there_are_twenty_recordings(self) -> None:
+        self.assertEqual(len(NAMES), 20)
 
     def test_writes_never_fail_for_20_s_without_a_critical_summary(self) -> None:
-        for name in NAMES:
+        for name in sorted(set(NAMES) - set(PAIRS)):
             recording = played(name)
             for begin_ms, end_ms in _failing_spans(recording):
                 due_ms = max(begin_ms, _watched_since_ms(recording)) + 20_000
@@ -58,6 +58,8 @@ class RecordingTests(SynchronousTestCase):
     def test_a_stretch_in_which_nodes_run_and_writes_succeed_has_no_problem(self) -> None:
         for name, from_s, to_s in (
             ("1024-shards", 0, 51),
+            ("healthy-cas-at-followers", 0, 95),
+            ("healthy-idempotent-repeats", 0, 100),
             ("one-node", 0, 40),
             ("repaired-all-die", 0, 29),
             ("repaired-client-uses-one-node", 0, 8),
@@ -96,7 +98,7 @@ class RecordingTests(SynchronousTestCase):
     def test_the_summary_says_how_writes_fail(self) -> None:
         refused = 'are answered with "not leader", and no other node serves them.'
         for name, text in (
-            ("repaired-followers-restart", "Writes fail on node 2. At least 10 % of them get no answer."),
+            ("repaired-followers-restart", "Shards 2 and 3 probably take no writes."),
             ("single-disk-full", "Writes fail on node 0. At least 40 % of them end with an error."),
             ("single-cannot-open-shards", f"Writes fail on node 0. At least 70 % of them {refused}"),
             ("repaired-client-uses-one-node", f"Writes fail on node 0. At least 90 % of them {refused}"),
@@ -167,7 +169,7 @@ class RecordingTests(SynchronousTestCase):
 
     def test_only_the_ten_lowest_of_1024_shards_have_terms(self) -> None:
         recording = played("1024-shards")
-        statuses = recording.folds.cluster.statuses.at(recording.start_ms + 45_000)
+        statuses = recording.folds.cluster.history.at(recording.start_ms + 45_000)
         shards = [each for each in statuses if each.key[0] == "shard"]
         self.assertEqual((len(shards), {each.writes for each in shards}), (1_024, {"yes"}))
         self.assertEqual(sorted(each.shard for each in shards if each.term is not None), list(range(10)))

@@ -2,7 +2,8 @@
 
 The events of a node go to a *stand-in*: a stream to the daemon that has the node's name and number.
 
-- ``address`` parses the entries of ``--watch``. ``watcher`` resolves them to IP addresses.
+- ``address`` parses the entries of ``--watch``. ``watcher`` follows them to their IP addresses.
+- ``names`` resolves them, and uses ``last_addresses`` while DNS fails.
 - ``address_watcher`` watches one IP address, and decides which node is there.
 - ``watched_node`` follows that node through its silences and restarts. ``restarts`` recognizes a new process.
 - ``node_check`` recognizes a load balancer and, with ``clusters``, a node of another cluster.

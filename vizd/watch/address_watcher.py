@@ -9,6 +9,7 @@ another address. The ``Roster`` records which address has which node.
 """
 
 import asyncio
+import time
 from collections.abc import Iterable
 from dataclasses import replace
 
@@ -17,6 +18,7 @@ from vizd.watch.address import NodeAddress
 from vizd.watch.answers import View, WrongAnswer
 from vizd.watch.daemon_link import DaemonLink
 from vizd.watch.node_check import NodeCheck, check_cluster
+from vizd.watch.peer_listing import PeerListing
 from vizd.watch.port_loop import INTERVAL_S, PortLoop, WatchedElsewhere
 from vizd.watch.probe import NoAnswer, Probe, Refused
 from vizd.watch.restarts import Process
@@ -34,11 +36,13 @@ class Roster:
 
     :ivar watchers: one for each IP address that is asked.
     :ivar refusing: the names of the nodes that refuse connections.
+    :ivar listing: decides when the peers of the nodes are published.
     """
 
     def __init__(self) -> None:
         self.watchers: set[AddressWatcher] = set()
         self.refusing: set[str] = set()
+        self.listing = PeerListing()
         self._owners: dict[str, AddressWatcher] = {}
         """For the name of each accepted node, the watcher of its address."""
 
@@ -123,6 +127,8 @@ class AddressWatcher:
         self._roster = roster
         self._probe = Probe(self.address, host_name=entry.host)
         self.node_check = NodeCheck(self._probe)
+        self._was_asked = False
+        """Whether the first question to the gRPC port is complete, with all checks of its answer."""
         self._former_name: str | None = None
         """The name of the last node that was accepted, also if it has moved."""
         self._view_at_health: View | None = None
@@ -132,6 +138,11 @@ class AddressWatcher:
     def has_node(self) -> bool:
         """Whether a node has answered here, and no other address has taken it over since."""
         return self.node.process is not None
+
+    @property
+    def is_starting(self) -> bool:
+        """Whether a node at this address may be about to get its stream."""
+        return not self._was_asked or self.node.reporter.is_connecting
 
     async def run(self) -> None:
         """Watch until the task is cancelled."""
@@ -177,6 +188,30 @@ class AddressWatcher:
 
     async def _ask_grpc(self) -> bool:
         """Ask for the node's view, and publish what has changed. ``PortLoop`` explains the result and the errors."""
+        listing = self._roster.listing
+        try:
+            view = await self._ask_view()
+            if view is None:
+                return False
+            is_back = await self.node.accept_view(view, self.shown_address.grpc)
+        finally:
+            if not self._was_asked:
+                self._was_asked = True
+                listing.note_progress(time.monotonic())
+        are_starting = (watcher.is_starting for watcher in self._roster.watchers if watcher is not self)
+        listing.update(are_starting, time.monotonic())
+        self.node.reporter.publish_view(
+            view,
+            address=self.shown_address.grpc,
+            peer_addresses=self._roster.locate_absent_peers(view),
+            refusing=self._roster.refusing,
+            listing=listing,
+            is_back=is_back,
+        )
+        return True
+
+    async def _ask_view(self) -> View | None:
+        """Return the view of the accepted node; ``None`` after a silence that is no trouble."""
         try:
             view = await self._identify_node()
         except (WrongAnswer, WatchedElsewhere):
@@ -189,18 +224,10 @@ class AddressWatcher:
                 await self.node.record_refusal()
             # The silence of a known node is not reported as a trouble, because the daemon's verdict already shows it.
             if self.node.is_known_to_daemon:
-                return False
+                return None
             raise
         self._roster.refusing.discard(view.name)
-        is_back = await self.node.accept_view(view, self.shown_address.grpc)
-        self.node.reporter.publish_view(
-            view,
-            address=self.shown_address.grpc,
-            peer_addresses=self._roster.locate_absent_peers(view),
-            refusing=self._roster.refusing,
-            is_back=is_back,
-        )
-        return True
+        return view
 
     # Which node is at this address.
 

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from vizd.watch.answers import ALIVE, Health, View
 from vizd.watch.node_number import node_number
+from vizd.watch.peer_listing import PeerListing
 from vizd.wire import vizd_pb2
 from vizd.wire.vizd_pb2 import RaftEvt, SwimEvt, VizEvent, WatchEvt
 
@@ -69,21 +70,25 @@ class Changes:
         self._nodes_by_address[address] = node
         return [VizEvent(watch=WatchEvt(node=node, located=WatchEvt.Located(address=address)))]
 
-    def view_events(self, view: View, refusing: Container[str]) -> list[VizEvent]:
+    def view_events(self, view: View, refusing: Container[str], listing: PeerListing | None = None) -> list[VizEvent]:
         """Return the events about the peers and the shards that have changed since the last view.
 
         :param refusing: the names of the nodes whose ports refuse connections.
+        :param listing: decides when a new peer is listed; ``None``: at once.
         """
-        return [*self._peer_events(view, refusing), *self._shard_events(view)]
+        to_list = view.peers.keys() - self._peer_states.keys()
+        if listing is not None:
+            to_list = listing.take_due(view.peers, new_peers=to_list)
+        return [*self._peer_events(view, refusing, to_list), *self._shard_events(view)]
 
-    def _peer_events(self, view: View, refusing: Container[str]) -> Iterator[VizEvent]:
+    def _peer_events(self, view: View, refusing: Container[str], to_list: Container[str]) -> Iterator[VizEvent]:
         previous_states = self._peer_states
         self._peer_states = dict(view.peers)
         # A peer whose port has opened again can be reported another time.
         self._reported_refusing = {name for name in self._reported_refusing if name in refusing}
         for name, state in view.peers.items():
             node = node_number(name)
-            if name not in previous_states:
+            if name in to_list:
                 yield VizEvent(watch=WatchEvt(node=node, peer=WatchEvt.Peer(name=name)))
             # Swim keeps a restarted node as failed, and lists dead ones as alive. So a state counts only if it has
             # changed, or if it is a bad one and the peer's port also refuses connections.
@@ -91,6 +96,10 @@ class Changes:
             is_newly_refusing = state != ALIVE and name in refusing and name not in self._reported_refusing
             if is_newly_refusing:
                 self._reported_refusing.add(name)
+            # Swim suspects a peer before it fails, but two views can miss that. The daemon needs the suspicion to tell
+            # a new failure from the end of one that the return of the peer has overruled.
+            if state == "failed" and previous_states.get(name) == ALIVE:
+                yield VizEvent(swim=SwimEvt(node=node, kind=vizd_pb2.SWIM_KIND_SUSPECT))
             if state in _SWIM_KINDS and (has_changed or is_newly_refusing):
                 yield VizEvent(swim=SwimEvt(node=node, kind=_SWIM_KINDS[state]))
         # A peer that is no longer listed has left the cluster.

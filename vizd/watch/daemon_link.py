@@ -20,6 +20,10 @@ __all__ = ["DaemonLink"]
 _stream_log = logging.getLogger("vizd.watch.streams")
 _stream_log.setLevel(logging.ERROR)
 
+_MAX_DESCRIBING = 24
+"""The most calls of ``describe_node`` at a time. The daemon accepts 32 from one address, and health checks need some.
+Each call takes several turns of a busy event loop, so 100 nodes must not wait for each other."""
+
 
 class DaemonLink:
     """Opens streams to one daemon, and asks it about nodes.
@@ -46,7 +50,7 @@ class DaemonLink:
         self._token = token
         self._credentials = credentials
         self._tls_name = tls_name
-        self._describing = asyncio.Lock()
+        self._describing = asyncio.Semaphore(_MAX_DESCRIBING)
 
     async def open_stream(
         self, node: int, name: str, incarnation: int, wait_to_send: Callable[[], Awaitable[object]] = at_once
@@ -79,7 +83,6 @@ class DaemonLink:
 
         :raises DaemonError: the token file cannot be read, no daemon has answered, or it has refused the call.
         """
-        # One call at a time, because the daemon refuses too many at once.
         async with self._describing:
             return await request_node(
                 self.target,

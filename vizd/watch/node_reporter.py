@@ -21,6 +21,7 @@ from vizd.watch.answers import Health, RequestTotals, View
 from vizd.watch.changes import Changes
 from vizd.watch.daemon_link import DaemonLink
 from vizd.watch.node_number import node_number
+from vizd.watch.peer_listing import PeerListing
 from vizd.watch.probe import NoAnswer
 from vizd.watch.request_counter import RequestCounter
 from vizd.wire.vizd_pb2 import DescribeNodeResponse
@@ -29,6 +30,8 @@ __all__ = ["NodeReporter"]
 
 _DESCRIBE_INTERVAL_S = 30.0
 """How often the daemon is asked whether a node that publishes itself still does."""
+_RECONNECT_S = 7.0
+"""Publishers try to connect at least every 5 s. After 10 s, the daemon would count the node as silent."""
 _MAX_QUOTE_LENGTH = 150
 """A trouble quotes at most this many characters of the daemon's error, so that its text usually fits into an event."""
 
@@ -110,6 +113,7 @@ class NodeReporter:
         self._requests: RequestCounter | None = None
         """Counts the requests of the present process; ``None`` until the daemon has been asked about that process."""
         self._incarnations = _Incarnations()
+        self._started_s = time.monotonic()
         self._describe_at_s = 0.0
         """For a node that publishes itself: when the daemon is asked about it again, by ``time.monotonic``."""
 
@@ -117,6 +121,11 @@ class NodeReporter:
     def has_stand_in(self) -> bool:
         """Whether the node has a stand-in. It need not be connected yet."""
         return self._stand_in is not None
+
+    @property
+    def is_connecting(self) -> bool:
+        """Whether the node has a stand-in that the daemon has not accepted yet."""
+        return self._stand_in is not None and not self._stand_in.publisher.connected
 
     # The node and its processes.
 
@@ -143,6 +152,8 @@ class NodeReporter:
         if time.monotonic() < self._describe_at_s:
             return
         known = await self._describe_node(view.name)
+        if self._may_reconnect(known):
+            return
         incarnation = self._incarnations.choose(known, view)
         if self._requests is None:
             self._requests = RequestCounter(known.node)
@@ -153,6 +164,14 @@ class NodeReporter:
             known.node, view.name, incarnation, wait_to_send=self._wait_until_answering
         )
         self._stand_in = _StandIn(known.node, publisher, Changes(known.node))
+
+    def _may_reconnect(self, known: DescribeNodeResponse) -> bool:
+        """Return whether a node has published itself, and still has time to find a daemon that has just started.
+
+        Its own stream shows for certain whether it has restarted meanwhile. Its epoch only suggests that.
+        """
+        has_published = known.HasField("incarnation") and not is_stand_in(known.incarnation)
+        return has_published and not known.is_sending and time.monotonic() - self._started_s < _RECONNECT_S
 
     async def _describe_node(self, name: str) -> DescribeNodeResponse:
         try:
@@ -193,13 +212,21 @@ class NodeReporter:
     # Publishing.
 
     def publish_view(
-        self, view: View, *, address: str, peer_addresses: Mapping[str, str], refusing: Container[str], is_back: bool
+        self,
+        view: View,
+        *,
+        address: str,
+        peer_addresses: Mapping[str, str],
+        refusing: Container[str],
+        listing: PeerListing,
+        is_back: bool,
     ) -> None:
         """Publish what has changed in the node's view, if it has a stand-in.
 
         :param address: where the node is watched.
         :param peer_addresses: the watched addresses of the peers that have no stand-in of their own, by name.
         :param refusing: the names of the nodes whose ports refuse connections.
+        :param listing: decides when the peers are listed.
         :param is_back: whether to report the node as alive: on a new stand-in, or after a silence.
         """
         if self._stand_in is None:
@@ -208,10 +235,12 @@ class NodeReporter:
         events = []
         if is_back:
             events += changes.alive_events()
-        events += changes.view_events(view, refusing)
+        events += changes.view_events(view, refusing, listing)
         events += changes.location_events(self._stand_in.node, address)
-        for name, peer_address in peer_addresses.items():
-            events += changes.location_events(node_number(name), peer_address)
+        # The daemon ignores the address of a peer that is not listed yet.
+        if not listing.is_held:
+            for name, peer_address in peer_addresses.items():
+                events += changes.location_events(node_number(name), peer_address)
         self._stand_in.publisher.emit_all(events)
 
     def publish_health(self, health: Health) -> None:

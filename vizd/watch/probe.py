@@ -6,13 +6,11 @@ It calls nothing but ``WatchCluster``, ``/health`` and ``/metrics``: a request f
 
 import asyncio
 import errno
-import ipaddress
-import socket
-from contextlib import aclosing, suppress
+from contextlib import aclosing
 from dataclasses import replace
 from typing import NamedTuple
 
-import anyio._backends._asyncio  # noqa: F401 -- httpx would import it after twistd has dropped its privileges
+import anyio
 import grpc.aio
 import httpx
 
@@ -21,7 +19,7 @@ from vizd.events.watchers import REFUSED, UNANSWERED
 from vizd.watch.address import NodeAddress, is_ipv6
 from vizd.watch.answers import Health, RequestTotals, View, WrongAnswer, parse_health, parse_metrics, parse_view
 
-__all__ = ["NoAnswer", "Probe", "Refused", "resolve_host"]
+__all__ = ["NoAnswer", "Probe", "Refused", "load_http_modules"]
 
 WATCH_CLUSTER = "/norikv.v1.Meta/WatchCluster"
 TIMEOUT_S = 10.0
@@ -48,6 +46,12 @@ _CHANNEL_OPTIONS = (
 """Each question is one attempt on a connection of its own: without a proxy, and without gRPC's extras."""
 
 
+def load_http_modules() -> None:
+    """Load what httpx would import at its first request. No event loop may be running in this thread."""
+    # With a factory, the thread keeps its own event loop.
+    anyio.run(anyio.sleep, 0, backend_options={"loop_factory": asyncio.new_event_loop})
+
+
 class NoAnswer(Exception):
     """The node may be frozen, overloaded or unreachable. The text is a clause that follows the address.
 
@@ -69,18 +73,6 @@ class _Port(NamedTuple):
 
     number: int
     is_grpc: bool
-
-
-async def resolve_host(host: str) -> set[str]:
-    """Return the IP addresses of a name or an address; none if it does not resolve."""
-    # An IP address needs no resolver.
-    with suppress(ValueError):
-        return {str(ipaddress.ip_address(host))}
-    try:
-        records = await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
-    except (OSError, UnicodeError):
-        return set()
-    return {str(socket_address[0]) for *_, socket_address in records}
 
 
 class Probe:

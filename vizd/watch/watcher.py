@@ -11,7 +11,7 @@ import asyncio
 import logging
 import secrets
 import time
-from collections.abc import Awaitable, Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from concurrent.futures import Future
 
 import grpc
@@ -23,9 +23,10 @@ from vizd.events.watchers import FREE_BITS, UNANSWERED, WATCHER
 from vizd.watch.address import MAX_ADDRESSES, NodeAddress, is_ipv6
 from vizd.watch.address_watcher import CONNECTED_CHECK_S, AddressWatcher, Roster
 from vizd.watch.daemon_link import DaemonLink
+from vizd.watch.last_addresses import LastAddresses
+from vizd.watch.names import HostName, Resolver, resolve_host
 from vizd.watch.node_number import node_number
 from vizd.watch.port_loop import INTERVAL_S
-from vizd.watch.probe import resolve_host
 from vizd.watch.trouble import TroubleReporter
 
 __all__ = ["Watcher"]
@@ -33,17 +34,12 @@ __all__ = ["Watcher"]
 _RESOLVE_S = 5.0
 """While all its addresses answer, a name is resolved at this interval. The DNS of Kubernetes lets an answer be cached
 for as long."""
-_MAX_RESOLVING = 4
-"""The most names that are resolved at the same time. Each takes a thread of asyncio's pool, which has at least five."""
 _UNLISTED_S = 60.0
 """If a name no longer resolves to an address, that address is still asked until it has been silent for this time. A
 headless service of Kubernetes drops a pod that is not ready, and only the pod's port shows whether its node has ended.
 """
 
 _log = logging.getLogger("vizd.watch")
-
-Resolver = Callable[[str], Awaitable[Collection[str]]]
-"""Returns the IP addresses of a host; none if it does not resolve."""
 
 
 class Watcher:
@@ -57,18 +53,20 @@ class Watcher:
         credentials: grpc.ChannelCredentials | None = None,
         tls_name: str | None = None,
         resolve: Resolver = resolve_host,
+        last_addresses: LastAddresses | None = None,
     ) -> None:
         """
         :param addresses: the entries of ``--watch``.
         :param target: the daemon's gRPC port. ``token``, ``credentials`` and ``tls_name`` are for this port, as in
             ``Publisher``.
         :param resolve: finds the IP addresses of the entries.
+        :param last_addresses: keeps these for the next start; ``None``: they are not kept.
         """
         self._entries = addresses
         self._thread = PublisherThread("vizd-watch")
         self._link = DaemonLink(target, self._thread, token, credentials, tls_name)
         self._resolve = resolve
-        self._resolving = asyncio.Semaphore(_MAX_RESOLVING)
+        self._last_addresses = last_addresses
 
     def start(self) -> "Future[None]":
         """Start to watch. The daemon and the nodes can start later.
@@ -93,11 +91,11 @@ class Watcher:
         incarnation = WATCHER | secrets.randbits(FREE_BITS)
         stream = await self._link.open_stream(node_number(name), name, incarnation)
         addresses = _EntryAddresses(entry, stream, self._link, roster)
+        host = HostName(entry.host, self._resolve, self._last_addresses)
         try:
             while True:
                 # Resolve before the stream is open, so that all addresses are in the roster when the first one answers.
-                async with self._resolving:
-                    addresses.update(await self._resolve(entry.host))
+                addresses.update(await host.addresses())
                 await self._wait_for_stream(entry, stream)
                 # A node that does not answer may have moved to another address.
                 pause_s = _RESOLVE_S if addresses.are_all_answering else INTERVAL_S
@@ -131,6 +129,7 @@ class _EntryAddresses:
         self._link = link
         self._roster = roster
         self._trouble = TroubleReporter(stream)
+        self._has_had_node = False
         # Both are by IP address.
         self._watchers: dict[str, AddressWatcher] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
@@ -149,6 +148,7 @@ class _EntryAddresses:
         wanted = self._select_family(resolved)
         for ip, watcher in list(self._watchers.items()):
             watcher.is_listed = ip in wanted
+            self._has_had_node |= watcher.has_node
             has_lost_node = not watcher.has_node or time.monotonic() - watcher.node.answered_at_s >= _UNLISTED_S
             if not watcher.is_listed and has_lost_node:
                 self._end_watch(ip)
@@ -213,5 +213,7 @@ class _EntryAddresses:
         elif self._watchers:
             self._trouble.end()
         elif self._stream.connected:
-            reason = "has a name that does not resolve: check the name"
-            self._trouble.report_if_lasting(self._entry.grpc, reason, UNANSWERED, since_s=time.monotonic())
+            reason = "has a name that does not resolve: check the name and DNS"
+            # With a cause, the verdict about a known node replaces the finding. That is right only if it was asked.
+            cause = UNANSWERED if self._has_had_node else ""
+            self._trouble.report_if_lasting(self._entry.grpc, reason, cause, since_s=time.monotonic())

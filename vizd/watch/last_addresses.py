@@ -1,0 +1,82 @@
+"""Keeps the last IP addresses of the watched names, for a restart while DNS is down."""
+
+import asyncio
+import ipaddress
+import logging
+import os
+from collections.abc import Collection, Iterable, Sequence
+from pathlib import Path
+from typing import Protocol
+
+import msgspec
+
+__all__ = ["AddressFile", "LastAddresses", "checked_addresses"]
+
+_log = logging.getLogger("vizd.watch")
+
+
+class LastAddresses(Protocol):
+    """The addresses by host name. An error is only logged, because the watcher works without them."""
+
+    async def of(self, host: str) -> Sequence[str]:
+        """Return the last addresses of a host; none if it has never resolved."""
+
+    async def remember(self, host: str, addresses: Sequence[str]) -> None:
+        """Store the addresses of a host if they have changed."""
+
+
+class AddressFile:
+    """``LastAddresses`` in a file."""
+
+    def __init__(self, path: Path, hosts: Collection[str]) -> None:
+        """
+        :param path: is read now.
+        :param hosts: those that are watched. The others are dropped from the file.
+        """
+        self._path = path
+        self._by_host: dict[str, Sequence[str]] = {host: each for host, each in _read(path).items() if host in hosts}
+        self._writing = asyncio.Lock()
+
+    async def of(self, host: str) -> Sequence[str]:
+        return self._by_host.get(host, [])
+
+    async def remember(self, host: str, addresses: Sequence[str]) -> None:
+        if addresses == self._by_host.get(host):
+            return
+        self._by_host[host] = addresses
+        async with self._writing:
+            await asyncio.to_thread(_write, self._path, msgspec.json.encode(self._by_host))
+
+
+def checked_addresses(stored: Iterable[str]) -> list[str]:
+    """Return stored IP addresses in their usual form.
+
+    :raises ValueError: one of them is no IP address.
+    """
+    return [str(ipaddress.ip_address(ip)) for ip in stored]
+
+
+def _read(path: Path) -> dict[str, list[str]]:
+    try:
+        stored = msgspec.json.decode(path.read_bytes(), type=dict[str, list[str]])
+        return {host: checked_addresses(addresses) for host, addresses in stored.items()}
+    except FileNotFoundError:
+        return {}
+    except (OSError, ValueError, msgspec.DecodeError) as error:
+        _log.warning("%s can't be read, so this start needs DNS: %s", path, error)
+        return {}
+
+
+def _write(path: Path, content: bytes) -> None:
+    """Replace the file completely or not at all."""
+    new_path = path.with_suffix(".new")
+    try:
+        path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        new_path.touch(mode=0o600)
+        with new_path.open("wb") as file:
+            file.write(content)
+            file.flush()
+            os.fsync(file.fileno())
+        new_path.replace(path)
+    except OSError as error:
+        _log.warning("%s can't be written, so the next start needs DNS: %s", path, error.strerror)
