@@ -12,6 +12,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.log_lines import logged
 from tests.support.search import given
 from vizd.access.tokens import CHECK_EVERY_S, LOG_EVERY_S, MAX_FILE_BYTES, MAX_TOKENS, TokenFile
+from vizd.client.credentials import first_token
 
 
 class Case(SynchronousTestCase):
@@ -102,6 +103,28 @@ class ChangeTests(Case):
         self.assertTrue(tokens.accepts_header("Bearer old"), "the file has not been checked yet")
         self.assert_valid(tokens, "new", "newer", but_not=("old",))
 
+    def test_a_comment_revokes_a_token_and_even_the_last_one(self) -> None:
+        tokens = self.file(b"one\ntwo\n")
+        self.write(b"#one\ntwo # label\n")
+        self.assert_valid(tokens, "two", but_not=("one", "label"))
+        self.assertEqual(first_token(self.path), "two")
+        self.write(b"#one\n# two\n")
+        self.assert_valid(tokens, but_not=("one", "two"))
+        self.assertIn("only comments", tokens.problem())
+
+    def test_a_rejected_file_is_a_problem_until_it_is_corrected(self) -> None:
+        tokens = self.file()
+        self.write(b"with space")
+        self.clock.advance(CHECK_EVERY_S)
+        self.assertIn("previous tokens stay valid: line 1", tokens.problem())
+        self.write(b"right")
+        self.clock.advance(CHECK_EVERY_S)
+        self.assertIsNone(tokens.problem())
+
+    def test_a_short_token_causes_a_warning(self) -> None:
+        self.assertIsNone(self.file(b"# label\n" + b"x" * 22).length_warning())
+        self.assertIn("line 2 is a valid token", self.file(b"x" * 22 + b"\nlabel").length_warning())
+
     def test_a_change_in_place_of_the_same_length_is_detected(self) -> None:
         tokens = self.file(b"old")
         self.path.write_bytes(b"new")
@@ -161,9 +184,10 @@ class ChangeTests(Case):
             self.assert_valid(tokens, "secret-2", "secret-3", but_not=("secret-1",))
             self.write(b"secret-4\nsecret 5\n")
             self.assert_valid(tokens, "secret-2")
-        self.assertEqual([level for level, _ in lines], [LogLevel.info, LogLevel.warn])
+        self.assertEqual([level for level, _ in lines], [LogLevel.info, LogLevel.warn, LogLevel.warn])
         self.assertIn("2 tokens are valid", lines[0][1])
-        self.assertIn("line 2 is not a valid token", lines[1][1])
+        self.assertIn("line 1 (and 1 more) is a valid token of fewer", lines[1][1])
+        self.assertIn("line 2 is not a valid token", lines[2][1])
         self.assertNotIn("secret", "".join(line for _, line in lines))
 
     def test_the_file_is_checked_at_most_once_a_second(self) -> None:
@@ -207,7 +231,7 @@ class StartTests(Case):
             b"secret=",
             b"secret,",
             b"s\xc3\xa9cret",
-            b"# secret",
+            b"sec#ret",
             b"secret\x00",
             b"\xef\xbb\xbfsec",
         ):

@@ -4,6 +4,7 @@ import json
 import time
 from pathlib import Path
 from typing import Any
+from urllib.parse import parse_qs
 
 import apprise
 import requests
@@ -80,6 +81,17 @@ class PagerTests(ServiceCase):
             for message, path in ((OPENING._replace(is_update=True), "notes"), (CLOSING, "close")):
                 self.post(url, message)
                 self.assertTrue(self.requests[0].url.endswith(f"/v2/alerts/key-1/{path}?identifierType=alias"))
+                self.assertEqual(self.requests[0].headers["Authorization"], f"GenieKey {UUID}")
+
+    def test_opsgenie_and_jira_get_the_priority_of_the_severity_unless_the_url_has_one(self) -> None:
+        for url in BY_ALIAS:
+            posts = [self.post(url, OPENING._replace(kind=kind)) for kind in ("failure", "warning", "info")]
+            self.assertEqual([post["priority"] for post in posts], ["P1", "P3", "P5"])
+            self.assertEqual(self.post(f"{url}?priority=2", OPENING)["priority"], "P2")
+
+    def test_an_incident_of_the_lowest_severity_opens_an_alert_in_each_pager(self) -> None:
+        for url, (_, action, closes) in BY_KEY.items():
+            self.assertNotEqual(self.post(url, OPENING._replace(kind="info")).get(action), closes, url)
 
     def test_a_key_in_the_url_counts(self) -> None:
         for url in ("pagerduty://a@b?dedup=mine", "splunk://route@abc123/mine", f"{BY_ALIAS[0]}?alias=mine"):
@@ -112,6 +124,21 @@ class ChatTests(ServiceCase):
     def test_slack_gets_text_that_it_does_not_format(self) -> None:
         post = self.post("slack://T1JJ3T3L2/A1BRTD4JD/TIiajkdnlazkcOXrIdevi7FQ", Message("Title", "Body", "failure"))
         self.assertEqual((post["mrkdwn"], post["attachments"][0]["text"]), (False, "Body"))
+
+    def test_what_follows_a_url_in_its_line_is_not_sent_to_it(self) -> None:
+        for rest in (",", ";", ",slak://A/B/C", ",slack:/A/B/C", ",pager-duty://A@B,", ",https://b.example/A"):
+            receiver = self.receiver(f"json://h.invalid/hook{rest}")
+            self.assertRegex(receiver.warning, "^line 1 .* is ignored")
+            self.assertIsNone(receiver.send(OPENING))
+            self.assertEqual(self.requests[-1].url, "http://h.invalid/hook")
+
+    def test_a_message_is_shortened_to_the_limit_of_its_service(self) -> None:
+        url = f"twilio://AC{'a' * 32}:{'b' * 32}@15550100001/15550100002"
+        for query, link, end in ("", LINK, f"…\n\n{LINK}"), ("", LINK * 2, "…"), ("?overflow=upstream", LINK, LINK):
+            self.receiver(url + query).send(OPENING._replace(body=f"{'word ' * 150}\n\n{link}"))
+            [text] = parse_qs(self.requests[-1].body)["Body"]
+            self.assertTrue(text.startswith(OPENING.title) and text.endswith(end), text)
+            self.assertEqual(len(text) <= 160, not query)
 
     def test_teams_gets_a_link_without_backslashes(self) -> None:
         post = self.post("workflows://h.invalid/workflow/signature", OPENING)

@@ -5,7 +5,7 @@ from pathlib import Path
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.log_lines import logged
-from tests.support.notifications import ThreadsClock, without_new_threads
+from tests.support.notifications import ThreadsClock, expiry_in, without_new_threads
 from tests.support.web.webhook import SECRET, Webhook
 from vizd.config.options import Config
 from vizd.notify.heartbeat import Heartbeat
@@ -54,6 +54,13 @@ class HeartbeatTests(SynchronousTestCase):
             self.heartbeat.startService()
         self.clock.run(60)
         self.assertEqual(self.heartbeat.counts, {"sent": 1, "failed": 1, "withheld": 0})
+
+    def test_a_refusal_with_status_200_is_a_failure(self) -> None:
+        self.monitor.page = b"OK (not found)"
+        self.heartbeat.startService()
+        self.clock.run(1)
+        self.assertEqual(self.heartbeat.counts, {"sent": 0, "failed": 1, "withheld": 0})
+        self.assertIn("the monitor does not know this check", self.texts()[0])
 
     def test_a_failure_is_counted_and_logged_without_the_url(self) -> None:
         self.monitor.status = 302
@@ -117,13 +124,23 @@ class DaemonProblemTests(SynchronousTestCase):
         self.clock.run(40)
         self.assert_heartbeats(sent=1, withheld_because=["the tick, which stores events, does not run"])
 
-    def test_a_daemon_whose_health_is_not_ok(self) -> None:
-        self.start_working()
+    def test_a_clock_that_has_gone_back_is_only_a_warning(self) -> None:
+        daemon = self.start_working()
         self.clock_error_ms = -HOUR_MS
         self.clock.run(40)
-        [reason] = self.reasons()
-        self.assertIn("ahead of the clock, which has gone back", reason)
-        self.assertEqual(len(self.monitor.gets), 1)
+        [warning] = daemon.status.health()[1]["warnings"]
+        self.assertIn("ahead of the clock, which has gone back", warning)
+        self.assert_heartbeats(sent=2, withheld_because=[])
+
+    def test_a_certificate_counts_only_when_it_has_expired(self) -> None:
+        daemon = self.start_working()
+        daemon.status.expiries = lambda: [expiry_in(days=13)]
+        self.clock.run(40)
+        self.assert_heartbeats(sent=2, withheld_because=[])
+        daemon.status.expiries = lambda: [expiry_in(days=0)]
+        self.clock.run(60)
+        reason = "the certificate of --tls-cert expired at 2026-01-01T00:00:00Z: renew it"
+        self.assert_heartbeats(sent=2, withheld_because=[reason])
 
     def test_an_error_in_a_fold_counts_for_a_minute(self) -> None:
         daemon = self.start_working()

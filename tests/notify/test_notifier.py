@@ -5,7 +5,7 @@ from pathlib import Path
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import START_MS, ScriptedCluster
-from tests.support.notifications import ThreadsClock, without_new_threads
+from tests.support.notifications import ThreadsClock, expiry_in, without_new_threads
 from tests.support.web.webhook import Webhook
 from vizd.eventlog.marks import SilenceRequest
 from vizd.notify.attempt import Attempt
@@ -29,6 +29,10 @@ class Faulty(MemoryStore):
     """A store with an error that nobody expects."""
 
     is_faulty = True
+    is_released = False
+
+    async def release(self) -> None:
+        self.is_released = True
 
     async def load(self) -> bytes:
         if self.is_faulty:
@@ -64,6 +68,8 @@ class NotifierTests(SynchronousTestCase):
         self.stale_since_s: float | None = None
         self.stale_store = MemoryStore()
         self.is_staleness_faulty = False
+        self.certificate_store = MemoryStore()
+        self.days_left = 15
 
     def staleness(self) -> Staleness | None:
         if self.is_staleness_faulty:
@@ -81,6 +87,8 @@ class NotifierTests(SynchronousTestCase):
             staleness=self.staleness,
             store=store or MemoryStore(),
             stale_store=self.stale_store,
+            expiries=lambda: [expiry_in(days=self.days_left)],
+            certificate_store=self.certificate_store,
             reactor=self.clock,
             monotonic=self.clock.seconds,
             wall_ms=lambda: START_MS + round(self.clock.seconds() * 1_000),
@@ -111,6 +119,7 @@ class NotifierTests(SynchronousTestCase):
         self.kill(2)
         self.assertEqual((self.kinds(20), notifier.problem()), ([], "notifications are not being sent"))
         self.assertEqual(len(self.flushLoggedErrors(ZeroDivisionError)), 1)
+        self.assertTrue(store.is_released)
         store.is_faulty = False
         self.assertEqual((self.kinds(20), notifier.problem()), (["failure"], None))
 
@@ -236,3 +245,16 @@ class NotifierTests(SynchronousTestCase):
         self.clock.run(1)
         self.clock.advance(GIVE_UP_S)
         self.assertEqual((notifier.counts["1", "JSON", "sent"], notifier.counts["1", "JSON", "dropped"]), (0, 1))
+
+    def test_each_step_of_an_expiry_is_sent_once_in_spite_of_restarts(self) -> None:
+        for self.days_left, kinds in (15, []), (13, ["warning"]), (12, []), (0, ["failure"]), (90, ["info"]):
+            notifier = self.start()
+            self.assertEqual(self.kinds(2), kinds)
+            notifier.stopService()
+        self.assertIn("expires at 00:00:00 UTC on 2026-01-01.", self.webhook.posts[0]["title"])
+
+    def test_an_expiry_does_not_occupy_the_only_alert_of_a_pager(self) -> None:
+        self.receivers[0].fixed_alert = "all"
+        self.days_left = 13
+        notifier = self.start()
+        self.assertEqual((self.kinds(2), notifier.problem()), ([], None))

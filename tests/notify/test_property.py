@@ -5,7 +5,7 @@ The receivers know only what they can read in their messages.
 
 import random
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
 from twisted.internet.defer import Deferred, ensureDeferred
@@ -66,6 +66,8 @@ class Lease:
 class LeasedStore(Store):
     """One daemon's access to the lease, on the simulated clock. It answers after a delay, and never after a crash."""
 
+    is_shared = True
+
     def __init__(self, lease: Lease, clock: Clock) -> None:
         self.has_crashed = False
         self._lease = lease
@@ -100,7 +102,6 @@ class Surroundings:
 
     night: "Night"
     store: LeasedStore
-    receivers: Sequence[FakeReceiver] = RECEIVERS
 
     def incidents(self) -> Iterable[Incident]:
         return self.night.incidents.values()
@@ -151,6 +152,7 @@ class Night:
             settings=Settings(repeat_s=600),
             source=surroundings,
             store=store,
+            receivers=RECEIVERS,
             transport=surroundings,
             clocks=Clocks(self.clock, self.clock.seconds, lambda: round(self.clock.seconds() * 1_000)),
             on_start=lambda schedule: None,

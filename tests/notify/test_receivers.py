@@ -71,6 +71,7 @@ class ReceiverTests(SynchronousTestCase):
             ([f"https://127.0.0.1/{SECRET}"], "jsons://HOST/PATH"),
             ([f"slack://{SECRET}"], "line 1 is not a URL"),
             ([f"{good} {good}"], "line 1 is not a URL"),
+            (["tgram://${KEY}"], "line 1 seems to have a variable"),
             ([good, good], "line 2 repeats line 1"),
             ([f"{good}{each}" for each in range(21)], "more than 20"),
         ):
@@ -114,6 +115,10 @@ class ReceiverTests(SynchronousTestCase):
             (f"mailtos://user:{SECRET}@example.com?to=oncall", "has no valid recipient"),
             (f"mailtos://user:{SECRET}@example.com/oncall?to=a@example.com", "that is no mail address"),
             (f"ntfy://{SECRET}", "the public server ntfy.sh"),
+            (f"tgram://123456789:{SECRET}", "has no valid chat"),
+            ("json://h.invalid/${KEY}", "seems to have a variable"),
+            ("json://h.invalid/$KEY", "seems to have a variable"),
+            (f"json://h.invalid/?+x=y,https://b.example/{SECRET}", "has a link after a comma"),
         ):
             [receiver] = read_receivers(self.file(url))
             self.assertIn(warning, str(receiver.warning))
@@ -199,3 +204,4 @@ class ReceiverTests(SynchronousTestCase):
             (1, "line 2 (JSON): failed: it answered with HTTP status 403\nline 3 (JSON): sent\n", ""),
         )
         self.assertEqual(good.titles(1), ["TEST: norikv-vizd can reach you."])
+        self.assertEqual(len(good.posts[0]["title"] + good.posts[0]["message"]), 950)

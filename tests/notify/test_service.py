@@ -96,6 +96,15 @@ class NotifierTests(SharedCase):
         self.revive_node(second)
         self.assertEqual(webhook.titles(2), [DIED, ENDED])
 
+    def test_a_daemon_that_reaches_no_receiver_lets_the_other_one_send(self) -> None:
+        self.redis()
+        working = self.webhook()
+        first = self.daemon(*self.options(self.webhook(502)))
+        first.wait_for("sending notifications to line 1")
+        self.kill_node(first)
+        self.daemon(*self.options(working))
+        self.assertEqual(working.titles(1), [DIED])
+
     def test_the_record_outlasts_a_redis_that_loses_its_data(self) -> None:
         self.redis()
         webhook = self.webhook()

@@ -2,6 +2,7 @@
 
 import re
 import stat
+from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -11,6 +12,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes, PublicKeyTypes
 from cryptography.x509.oid import NameOID, PublicKeyAlgorithmOID
+from OpenSSL import SSL
 
 from vizd.util.text_file import describe_read_error, to_utf8
 
@@ -19,9 +21,12 @@ __all__ = [
     "check_key_matches",
     "grpc_key_problem",
     "host_name_of",
+    "invalid_authority",
     "key_pem",
+    "period_problem",
     "read_certificates",
     "read_key",
+    "use_chain",
     "validity_warning",
 ]
 
@@ -121,6 +126,25 @@ def check_key_matches(certificates: Path, key: Path) -> None:
         )
 
 
+def use_chain(context: SSL.Context, chain: Sequence[x509.Certificate], key: PrivateKeyTypes) -> None:
+    """Make the connections of ``context`` present ``chain``, which starts with the certificate of ``key``.
+
+    :raises ValueError: OpenSSL refuses them.
+    """
+    own_certificate, *ca_certificates = chain
+    try:
+        context.use_certificate(own_certificate)
+        for ca_certificate in ca_certificates:
+            context.add_extra_chain_cert(ca_certificate)
+        # There are more kinds of keys than pyOpenSSL declares. pyOpenSSL checks the kind itself.
+        context.use_privatekey(key)  # type: ignore[arg-type]
+    except SSL.Error as error:
+        raise ValueError(
+            f"OpenSSL refuses the certificate or its key ({error}); use a certificate with its own key:"
+            " RSA of at least 2048 bits, or ECDSA on P-256 or P-384"
+        ) from None
+
+
 def host_name_of(certificate: x509.Certificate) -> str | None:
     """Return a host name or address that the certificate is valid for, or ``None``.
 
@@ -138,16 +162,31 @@ def host_name_of(certificate: x509.Certificate) -> str | None:
 
 
 def validity_warning(path: Path, now: datetime | None = None) -> str | None:
-    """Return a warning if the first certificate in the file has expired or is not valid yet, else ``None``.
+    """Return a warning if the chain in the file has expired or is not valid yet, else ``None``.
 
     :raises ValueError: the file cannot be used.
     """
-    certificate = read_certificates(path)[0]
+    own, *authorities = read_certificates(path)
     now = now or datetime.now(UTC)
+    problem = period_problem(own, now) or invalid_authority(authorities, now)
+    return f"{path}: {problem}" if problem else None
+
+
+def period_problem(certificate: x509.Certificate, now: datetime, name: str = "the certificate") -> str | None:
+    """Return a clause about ``name`` if the certificate has expired or is not valid yet, else ``None``."""
     if now > certificate.not_valid_after_utc:
-        return f"{path}: the certificate expired at {certificate.not_valid_after_utc:%Y-%m-%dT%H:%M:%SZ}"
+        return f"{name} expired at {certificate.not_valid_after_utc:%Y-%m-%dT%H:%M:%SZ}"
     if now < certificate.not_valid_before_utc:
-        return f"{path}: the certificate is not valid before {certificate.not_valid_before_utc:%Y-%m-%dT%H:%M:%SZ}"
+        return f"{name} is not valid before {certificate.not_valid_before_utc:%Y-%m-%dT%H:%M:%SZ}"
+    return None
+
+
+def invalid_authority(authorities: Sequence[x509.Certificate], now: datetime) -> str | None:
+    """Return a clause about the first CA that has no valid certificate among ``authorities``, else ``None``."""
+    valid_subjects = {each.subject for each in authorities if period_problem(each, now) is None}
+    for authority in authorities:
+        if authority.subject not in valid_subjects:
+            return period_problem(authority, now, f"the CA {authority.subject.rfc4514_string()!r}")
     return None
 
 

@@ -17,11 +17,12 @@ import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
+from typing import NamedTuple
 
 from twisted.logger import Logger
 
 from vizd.access.rate_limits import RateLimits, client_network
-from vizd.util.text_file import describe_read_error, to_utf8
+from vizd.util.text_file import describe_read_error, to_utf8, without_comments
 
 __all__ = ["FailedTokens", "TokenFile"]
 
@@ -32,8 +33,10 @@ MAX_FILE_BYTES = 64 * 1024
 """256 bytes for each of ``MAX_TOKENS``."""
 MAX_TOKENS = 256
 """One for each person or team. Each received token is compared with all of them, which takes a few microseconds."""
+SHORT_BELOW = 22
+"""A token with fewer characters has less than 128 bits, and causes a warning."""
 CHECK_EVERY_S = 1.0
-"""How often the file is checked for changes. It is only checked when a client sends a token."""
+"""How often the file is checked for changes. It is only checked when a client sends a token, and for ``/health``."""
 LOG_EVERY_S = 60.0
 """How often the same error of the file, or the number of invalid tokens, is logged."""
 FAILURES_PER_S = 1.0
@@ -45,9 +48,17 @@ _TOKEN = re.compile(rb"[A-Za-z0-9_-]+")
 _LINE_END = re.compile(rb"\r\n|\r|\n")
 _BEARER = re.compile(r"bearer +(?P<token>[A-Za-z0-9_-]+) *", re.ASCII | re.IGNORECASE)
 _FILE_ADVICE = "use a file with one token per line, of letters, digits, - and _"
+_NO_TOKEN = f"it contains no token; {_FILE_ADVICE}"
 
 _Stamp = tuple[int, ...]
 """A value that changes when a file is written or replaced."""
+
+
+class _Tokens(NamedTuple):
+    """The digests of the tokens in a file, and the numbers of the lines with a short one."""
+
+    digests: tuple[bytes, ...]
+    short_lines: list[int]
 
 
 class TokenFile:
@@ -64,8 +75,29 @@ class TokenFile:
         self._checked_s = monotonic()
         self._logged_error: str | None = None
         self._logged_s = 0.0
-        self._file_stamp, self._digests = _read_file(path)
+        self._file_stamp, self._tokens = _read_file(path)
+        if not self._tokens.digests:
+            raise ValueError(_NO_TOKEN)
         self._issued_digests: tuple[bytes, ...] = ()
+
+    def length_warning(self) -> str | None:
+        """Return a warning if a token is short. It may be meant as a label, but it grants access."""
+        short_lines = self._tokens.short_lines
+        if not short_lines:
+            return None
+        others = f" (and {len(short_lines) - 1} more)" if len(short_lines) > 1 else ""
+        return (
+            f"{self._path}: line {short_lines[0]}{others} is a valid token of fewer than {SHORT_BELOW} characters:"
+            " use a longer one, or put # before a label"
+        )
+
+    def problem(self) -> str | None:
+        """Return a clause if the daemon would not start with the file as it is now. It has no path and no token."""
+        self._reload_if_changed()
+        error = self._logged_error
+        if error is not None:
+            return f"is rejected, and the previous tokens stay valid: {error}"
+        return None if self._tokens.digests else "has only comments: add a token"
 
     def issue_token(self) -> str:
         """Return a new token for a part of this process. It stays valid until the process ends."""
@@ -85,7 +117,7 @@ class TokenFile:
         digest = _hash_token(match["token"].encode())
         is_known = False
         # The loop does not end at a match, which would reveal its place.
-        for valid_digest in (*self._digests, *self._issued_digests):
+        for valid_digest in (*self._tokens.digests, *self._issued_digests):
             is_known |= hmac.compare_digest(digest, valid_digest)
         return is_known
 
@@ -99,13 +131,19 @@ class TokenFile:
         try:
             self._checked_s = now_s
             if _stamp(self._path.stat()) != self._file_stamp:
-                self._file_stamp, self._digests = _read_file(self._path)
-                _logger.info("{path} has changed: {count} tokens are valid", path=self._path, count=len(self._digests))
+                self._reload()
             self._logged_error = None
         except (OSError, ValueError) as error:
             self._log_error(describe_read_error(error), now_s)
         finally:
             self._lock.release()
+
+    def _reload(self) -> None:
+        self._file_stamp, self._tokens = _read_file(self._path)
+        _logger.info("{path} has changed: {count} tokens are valid", path=self._path, count=len(self._tokens.digests))
+        warning = self.length_warning()
+        if warning:
+            _logger.warn("{text}", text=warning)
 
     def _log_error(self, error: str, now_s: float) -> None:
         if error != self._logged_error or now_s - self._logged_s >= LOG_EVERY_S:
@@ -118,8 +156,8 @@ def _stamp(status: os.stat_result) -> _Stamp:
     return status.st_mtime_ns, status.st_ctime_ns, status.st_size, status.st_ino, status.st_dev
 
 
-def _read_file(path: Path) -> tuple[_Stamp, tuple[bytes, ...]]:
-    """Return the stamp of the file, and the digests of its tokens.
+def _read_file(path: Path) -> tuple[_Stamp, _Tokens]:
+    """Return the stamp of the file, and its tokens.
 
     :raises ValueError: the file cannot be used.
     """
@@ -142,12 +180,17 @@ def _open_without_blocking(path: str, flags: int) -> int:
     return os.open(path, flags | os.O_NONBLOCK)
 
 
-def _parse_tokens(content: bytes) -> tuple[bytes, ...]:
-    """Return the digests of the tokens in the content of a file."""
+def _parse_tokens(content: bytes) -> _Tokens:
+    """Return the tokens in the content of a file."""
     if len(content) > MAX_FILE_BYTES:
         raise ValueError(f"it is over {MAX_FILE_BYTES} bytes long; {_FILE_ADVICE}")
+    content = to_utf8(content)
+    # An empty file may be half written. In one with only comments, the last token has been revoked.
+    if not content.strip():
+        raise ValueError(_NO_TOKEN)
     digests = set()
-    lines = _LINE_END.split(to_utf8(content))
+    short_lines = []
+    lines = _LINE_END.split(without_comments(content))
     for number, line in enumerate(lines, start=1):
         token = line.strip()
         if not token:
@@ -155,11 +198,11 @@ def _parse_tokens(content: bytes) -> tuple[bytes, ...]:
         if not _TOKEN.fullmatch(token):
             raise ValueError(f"line {number} is not a valid token; {_FILE_ADVICE}")
         digests.add(_hash_token(token))
-    if not digests:
-        raise ValueError(f"it contains no token; {_FILE_ADVICE}")
+        if len(token) < SHORT_BELOW:
+            short_lines.append(number)
     if len(digests) > MAX_TOKENS:
         raise ValueError(f"it contains more than {MAX_TOKENS} tokens; use fewer")
-    return tuple(digests)
+    return _Tokens(tuple(digests), short_lines)
 
 
 def _hash_token(token: bytes) -> bytes:

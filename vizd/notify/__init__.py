@@ -15,5 +15,5 @@ These modules send the messages.
 - ``receivers`` and ``pagers`` send one message with Apprise. ``thread`` keeps that off the reactor.
 - ``attempt`` and ``connection_errors`` find out why a message has failed.
 
-Two more modules report that the daemon itself does not work: ``stale_alarm`` and ``heartbeat``.
+Three more modules report problems of the daemon itself: ``stale_alarm``, ``certificate_alarm`` and ``heartbeat``.
 """

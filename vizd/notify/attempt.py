@@ -78,6 +78,8 @@ def observe_attempt(send: Callable[[Callable[[], None]], bool], *, trusts_redire
         if send(note_accepted):
             # Apprise has recovered from any error that was noted.
             return Attempt()
+    except requests.RequestException as error:
+        attempt.error = _describe_error(error)
     except Exception as error:
         # A plugin can raise anything, and the text may contain the URL.
         attempt.error = f"Apprise failed with {type(error).__name__}"
@@ -97,6 +99,7 @@ def watch_libraries() -> None:
         logger.propagate = False
     # Apprise logs the errors of a mail server at this level.
     logging.getLogger("apprise").setLevel(logging.DEBUG)
+    # Apprise takes no session and no hook. Outside of an attempt, the replacement only calls the original.
     requests.Session.send = _send_observed  # type: ignore[method-assign]
 
 

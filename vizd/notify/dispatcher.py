@@ -5,9 +5,10 @@ the sender, advances the schedule, and starts a delivery to each receiver for wh
 independently, so a slow receiver delays no other.
 """
 
+from collections import Counter
 from collections.abc import Callable, Coroutine, Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Generic, NamedTuple, Protocol, TypeVar
 
 from twisted.internet.defer import Deferred, DeferredList, DeferredLock, ensureDeferred
@@ -36,8 +37,11 @@ _HAND_OVER_S = 2
 """At the stop, the store gets this further time to save the state and to release the lease."""
 _CATCH_UP_S = 10
 """A daemon that takes over has this time to read the incidents of the former sender from the log."""
+_MAX_FAILURES = 3
+"""After so many failures in a row at one receiver, another daemon may take over: the fault can be on this host."""
 
 R = TypeVar("R", bound=Addressee)
+R_contra = TypeVar("R_contra", bound=Addressee, contravariant=True)
 
 
 class Source(Protocol):
@@ -53,15 +57,13 @@ class Source(Protocol):
         """Return what else the schedule needs at each tick."""
 
 
-class Transport(Protocol[R]):
+class Transport(Protocol[R_contra]):
     """Takes the messages of a dispatcher to the receivers."""
 
-    receivers: Sequence[R]
-
-    async def send(self, receiver: R, message: Message) -> Attempt:
+    async def send(self, receiver: R_contra, message: Message) -> Attempt:
         """Send a message. A failure is reported in the result."""
 
-    def report_dropped(self, receiver: R, count: int) -> None:
+    def report_dropped(self, receiver: R_contra, count: int) -> None:
         """Process the number of incidents that a receiver will never be told about."""
 
 
@@ -85,12 +87,14 @@ class _Term:
     :ivar number: the store has given it.
     :ivar offset_s: the schedule's time is the monotonic clock plus this. So it does not jump with the wall clock.
     :ivar end_lost_at_s: when the incidents that the log does not have are ended as lost; ``None`` after that.
+    :ivar failures: the number of failures since the last success in this term, by the key of a receiver.
     """
 
     number: int
     schedule: Schedule
     offset_s: float
     end_lost_at_s: float | None
+    failures: Counter[str] = field(default_factory=Counter)
 
 
 class Dispatcher(Generic[R]):
@@ -106,6 +110,7 @@ class Dispatcher(Generic[R]):
         settings: Settings,
         source: Source,
         store: Store,
+        receivers: Sequence[R],
         transport: Transport[R],
         clocks: Clocks,
         on_start: Callable[[Schedule], object],
@@ -116,6 +121,7 @@ class Dispatcher(Generic[R]):
         self._settings = settings
         self._source = source
         self._store = store
+        self._receivers = receivers
         self._transport = transport
         self._clocks = clocks
         self._on_start = on_start
@@ -139,6 +145,7 @@ class Dispatcher(Generic[R]):
             self._poll()
             await self._acquire()
             self._send_due()
+            await self._offer_lease_if_failing()
         except StoreUnavailable as error:
             self._warn_once(f"no notifications about incidents are sent at the moment: {error}")
         except Exception:
@@ -146,6 +153,7 @@ class Dispatcher(Generic[R]):
             if not self._has_tick_failed:
                 _logger.failure("notifications are not sent because of an unexpected error")
             self._has_tick_failed = True
+            await _start(self._release())
         else:
             self._has_tick_failed = False
             self.ticked_s = self._clocks.monotonic()
@@ -165,18 +173,29 @@ class Dispatcher(Generic[R]):
         situation = self._source.situation()
         self._end_lost(term, situation)
         term.schedule.advance(self._clocks.monotonic() + term.offset_s, situation)
-        for receiver in self._transport.receivers:
-            self._serve(term.schedule, receiver)
+        for receiver in self._receivers:
+            self._serve(term, receiver)
         self._start_saving()
 
-    def _serve(self, schedule: Schedule, receiver: R) -> None:
+    def _serve(self, term: _Term, receiver: R) -> None:
         """Report the incidents that were given up for a receiver, and start to send what is due for it."""
-        dropped_count = schedule.dropped.pop(receiver.key, 0)
+        dropped_count = term.schedule.dropped.pop(receiver.key, 0)
         if dropped_count:
             self._transport.report_dropped(receiver, dropped_count)
-        message = schedule.take(receiver.key)
+        message = term.schedule.take(receiver.key)
         if message is not None:
-            self._deliveries[receiver.key] = _start(self._deliver(schedule, receiver, message))
+            self._deliveries[receiver.key] = _start(self._deliver(term, receiver, message))
+
+    async def _offer_lease_if_failing(self) -> None:
+        """Let another daemon take over until the next tick, if a receiver keeps failing here."""
+        term = self._term
+        if term is None or max(term.failures.values(), default=0) < _MAX_FAILURES:
+            return
+        # The other daemon would repeat a message whose result is not stored yet.
+        is_sending = any(not delivery.called for delivery in self._deliveries.values())
+        is_stored = not term.schedule.has_changed and not self._save_lock.locked
+        if is_stored and not is_sending:
+            await self._release()
 
     async def _acquire(self) -> None:
         """Become or remain the sender if possible. Load the schedule if another daemon may have changed it."""
@@ -194,12 +213,13 @@ class Dispatcher(Generic[R]):
                 offset_s=schedule.now_s - now_s,
                 end_lost_at_s=now_s + _CATCH_UP_S,
             )
+            self.is_failing = schedule.is_failing
             self._on_start(schedule)
 
     async def _load(self) -> Schedule:
         def create(stored: bytes) -> Schedule:
             now_s = self._clocks.wall_ms() / 1_000
-            return Schedule(self._settings, self._transport.receivers, stored, self._source.incidents(), now_s)
+            return Schedule(self._settings, self._receivers, stored, self._source.incidents(), now_s)
 
         try:
             return create(await self._store.load())
@@ -218,7 +238,7 @@ class Dispatcher(Generic[R]):
             term.schedule.end_lost({incident.id for incident in self._source.incidents()})
             term.end_lost_at_s = None
 
-    async def _deliver(self, schedule: Schedule, receiver: R, message: Message) -> None:
+    async def _deliver(self, term: _Term, receiver: R, message: Message) -> None:
         await self._wait_for(_start(self._save()), _SAVE_FIRST_S)
         try:
             attempt = await self._transport.send(receiver, message)
@@ -227,7 +247,13 @@ class Dispatcher(Generic[R]):
             _logger.failure("a notification has failed")
             attempt = Attempt("an unexpected error")
         # One recipient is enough. Another attempt would also go to those that have the message, and so flood them.
-        schedule.finish(receiver.key, is_sent=attempt.has_arrived, retry_after_s=attempt.retry_after_s)
+        term.schedule.finish(receiver.key, is_sent=attempt.has_arrived, retry_after_s=attempt.retry_after_s)
+        if attempt.has_arrived:
+            del term.failures[receiver.key]
+        elif self._store.is_shared:
+            term.failures[receiver.key] += 1
+            # A daemon that takes over has to keep the pause before the next attempt.
+            term.schedule.has_changed = True
         self._start_saving()
 
     async def _wait_for(self, job: Deferred[Any], timeout_s: float) -> None:
@@ -274,6 +300,9 @@ class Dispatcher(Generic[R]):
 
     async def _hand_over(self) -> None:
         await self._save()
+        await self._release()
+
+    async def _release(self) -> None:
         # If this fails, the lease expires by itself.
         with suppress(StoreUnavailable):
             await self._store.release()

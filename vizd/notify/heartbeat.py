@@ -31,6 +31,13 @@ _START_GRACE_S = 10
 """A daemon that starts has stored nothing yet. For this time, that is no reason for a warning."""
 _TIMEOUT_S = 10
 """For each step of a request, as Healthchecks recommends."""
+_MAX_ANSWER_BYTES = 100
+"""So much of an answer is read, which is enough for the ``_REFUSALS``."""
+_REFUSALS = {
+    b"OK (not found)": "the monitor does not know this check; correct the URL",
+    b"OK (rate limited)": "the monitor has ignored it, because it gets too many; give each daemon its own URL",
+}
+"""Healthchecks answers with these bodies and status 200 if it has not recorded a request."""
 
 # These libraries log each URL, so their lines must not reach the daemon's log output.
 logging.getLogger("httpx").propagate = False
@@ -103,14 +110,14 @@ class Heartbeat(Service):
         self._request_done = job.result.addCallback(self._record_answer)
 
     def _request(self) -> str | None:
-        """Request the URL, and return why that has failed; or ``None``. The body of the answer is not read."""
-        headers = {"User-Agent": f"norikv-vizd/{__version__}"}
+        """Request the URL, and return why that has failed; or ``None``."""
+        headers = {"User-Agent": f"norikv-vizd/{__version__}", "Accept-Encoding": "identity"}
         try:
             trusted = ssl.create_default_context()
             with httpx.stream("GET", self._url, headers=headers, timeout=_TIMEOUT_S, verify=trusted) as answer:
                 # A redirect is not followed: it may lead to a login page, which answers with 200.
                 if answer.is_success:
-                    return None
+                    return _REFUSALS.get(_start_of(answer).strip())
                 return f"it answered with HTTP status {answer.status_code}"
         except Exception as error:
             # No error may reach the log, because its text can contain the URL.
@@ -132,3 +139,11 @@ class Heartbeat(Service):
         elif trouble != self._trouble:
             _logger.warn("{text}", text=trouble)
         self._trouble = trouble
+
+
+def _start_of(answer: httpx.Response) -> bytes:
+    """Return the start of the body. It is empty if it does not arrive, so that only the status counts then."""
+    try:
+        return next(answer.iter_raw(_MAX_ANSWER_BYTES), b"")
+    except httpx.TransportError:
+        return b""

@@ -27,6 +27,8 @@ class Situation:
     """What is true of the cluster and the daemon at one tick.
 
     :ivar count_unseen: returns how many of some shards are neither known to take writes nor known to take none.
+    :ivar count_threatened: returns how many shards take no writes, or may soon turn out to take none.
+    :ivar failing_nodes: the nodes on which writes fail, whichever shards these are for.
     :ivar is_silenced: an operator has silenced the whole cluster.
     :ivar silenced_nodes: the nodes that operators have silenced.
     :ivar caveat: a sentence which says that the daemon's knowledge is old; empty if it is not.
@@ -36,6 +38,8 @@ class Situation:
     """
 
     count_unseen: Callable[[Collection[int]], int] = lambda shards: 0
+    count_threatened: Callable[[], int] = lambda: 0
+    failing_nodes: frozenset[int] = frozenset()
     is_silenced: bool = False
     silenced_nodes: frozenset[int] = frozenset()
     caveat: str = ""

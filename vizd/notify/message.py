@@ -10,13 +10,13 @@ from vizd.notify.notice import Notice
 from vizd.notify.stake import ENDED, level_of, severity_of
 from vizd.verdicts.phrases import inflected
 
-__all__ = ["Message", "News", "compose"]
+__all__ = ["MAX_MESSAGE_CHARACTERS", "Message", "News", "compose", "shortened_body"]
 
 _Kind = Literal["failure", "warning", "info", "success"]
 _KINDS_BY_LEVEL: Mapping[int, _Kind] = {level_of("critical"): "failure", level_of("warning"): "warning"}
 _MAX_TITLE_CHARACTERS = 200
 """ntfy accepts no longer title."""
-_MAX_MESSAGE_CHARACTERS = 950
+MAX_MESSAGE_CHARACTERS = 950
 """For the title and the body together. Teams and PagerDuty accept about 1,000."""
 _MAX_LISTED = 5
 """A message about several incidents lists at most so many others, so that it stays within its size."""
@@ -33,6 +33,8 @@ _MARKUP = re.compile(
 )
 _EMOJI = re.compile(r":(?!\d\d:)(?=[\w+-]+:)")
 """Matches the first colon of ``:name:``, but not that of a time such as 14:31:58."""
+_LINK = re.compile(r"\n\nhttps?://\S+\Z")
+"""Matches the last paragraph of a body, if that is the link."""
 _ZERO_WIDTH_SPACE = "\u200b"
 
 
@@ -99,7 +101,7 @@ def compose(
     if public_url:
         link = f"\n\n{public_url}/?incident={quote(first.id, safe='')}"
     # Only the text is shortened, so that the link works.
-    text = _shortened(_plain("\n".join(lines)), _MAX_MESSAGE_CHARACTERS - len(title) - len(link))
+    text = _shortened(_plain("\n".join(lines)), MAX_MESSAGE_CHARACTERS - len(title) - len(link))
 
     kind: _Kind
     if all(notice.has_recovered for notice in due) and not still_open and not caveat:
@@ -116,6 +118,17 @@ def compose(
         closes_alert=first.level == ENDED and not first.is_lost,
         is_update=first_news in (News.BETTER, News.END),
     )
+
+
+def shortened_body(body: str, limit: int) -> str:
+    """Return a body with at most so many characters, from 1 on. Its link stays whole, or is left out."""
+    if len(body) <= limit:
+        return body
+    text = _LINK.sub("", body)
+    link = body[len(text) :]
+    if 2 * len(link) > limit:
+        return _shortened(text, limit)
+    return _shortened(text, limit - len(link)) + link
 
 
 def _default_news(notice: Notice) -> News:

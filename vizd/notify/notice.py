@@ -15,6 +15,9 @@ from vizd.verdicts.phrases import duration_text
 
 __all__ = ["Knowledge", "Notice"]
 
+_EARLIER_PROBLEM_MS = 30_000
+"""An incident that is so much older than the problem in its title began with another problem."""
+
 
 class Knowledge(msgspec.Struct):
     """What one receiver knows about one incident.
@@ -50,9 +53,10 @@ class Notice(msgspec.Struct):
     :ivar outage: its shards without writes, with the number that receivers are told.
     :ivar is_ending: its problems are over.
     :ivar is_lost: it has ended because the log does not have it any more.
-    :ivar has_timed_out: it has ended because a node was away for too long, and not by a recovery.
+    :ivar has_timed_out: it has ended without evidence of a recovery, as when a node was away for too long.
     :ivar ended_s: when the notifier learnt of its end.
     :ivar knowledge: that of each receiver, by its key.
+    :ivar held_s: since when bad news about it waits for the extent of the failure; ``None`` if none does.
     """
 
     id: str
@@ -68,6 +72,7 @@ class Notice(msgspec.Struct):
     has_timed_out: bool = False
     ended_s: float = 0
     knowledge: dict[str, Knowledge] = {}
+    held_s: float | None = None
 
     @property
     def stake(self) -> Stake:
@@ -77,8 +82,8 @@ class Notice(msgspec.Struct):
 
     @property
     def has_recovered(self) -> bool:
-        """Whether it has ended because its problems are known to be over."""
-        return self.level == ENDED and not self.is_lost and not self.has_timed_out
+        """Whether it has ended because its problems are known to be over. Lost data does not come back."""
+        return self.level == ENDED and not (self.is_lost or self.has_timed_out or self.may_have_lost_data)
 
     def known_by(self, receiver_key: str) -> Knowledge:
         """Return what a receiver knows, as an object that the caller may change. The first call creates it."""
@@ -169,7 +174,7 @@ def _impact_lines(incident: Incident) -> list[str]:
     impact = _impact_sentences(incident)
     rest = incident.rest
     for sentence in impact:
-        rest = rest.replace(sentence, "").strip()
+        rest = " ".join(rest.replace(sentence, "").split())
     lines = []
     if rest:
         lines.append(rest)
@@ -178,9 +183,15 @@ def _impact_lines(incident: Incident) -> list[str]:
     return lines
 
 
+def _time_text(at_ms: int) -> str:
+    return f"{datetime.fromtimestamp(at_ms // 1_000, UTC):%H:%M:%S UTC on %Y-%m-%d}"
+
+
 def _time_line(incident: Incident) -> str:
-    start = datetime.fromtimestamp(incident.from_ms // 1_000, UTC)
-    line = f"It began at {start:%H:%M:%S} UTC on {start:%Y-%m-%d}."
+    line = f"It began at {_time_text(incident.from_ms)}."
+    since_ms = incident.headline.since_ms
+    if incident.open and since_ms - incident.from_ms > _EARLIER_PROBLEM_MS:
+        line = f"It began at {_time_text(since_ms)}, {duration_text(since_ms - incident.from_ms)} into the incident."
     if incident.to_ms is not None:
         line += f" It lasted {duration_text(incident.to_ms - incident.from_ms)}."
     return line
@@ -192,5 +203,5 @@ def _impact_sentences(incident: Incident) -> list[str]:
     is_stopped = impact.stopped_now > 0 or impact.at_risk_now > 0
     had_outage = impact.shards > 0 or impact.unknown_shards > 0
     if incident.effects and (is_stopped or not had_outage):
-        return [incident.effects[0].text]
+        return list(incident.headline.totals) or [incident.effects[0].text]
     return impact_sentences(impact)

@@ -188,7 +188,7 @@ class Outbox:
             if known.level == ENDED or is_closed_instead:
                 return None
             return News.END
-        if knowledge.is_muted:
+        if knowledge.is_muted or notice.held_s is not None:
             return None
         if notice.stake.is_worse_than(known):
             return News.NEW if known == NOTHING else News.WORSE

@@ -6,6 +6,7 @@ plugin. A plugin is the object of Apprise that sends to one URL.
 
 import sys
 from dataclasses import dataclass
+from http import HTTPStatus
 from typing import Any
 from urllib.parse import quote
 
@@ -53,6 +54,8 @@ class Pager:
         """Close an alert of Opsgenie's API, or add a note to it. Return whether the request was accepted.
 
         The plugin can do this only for alerts that the same object has opened, so not after a restart.
+
+        :raises requests.RequestException: there was no answer.
         """
         plugin_module = sys.modules[type(plugin).__module__]
         urls_by_region = getattr(plugin_module, self.alerts_table)
@@ -60,9 +63,16 @@ class Pager:
         action = "close" if message.closes_alert else "notes"
         url = f"{urls_by_region[plugin.region_name]}/{alias}/{action}"
         payload = {"source": plugin.app_desc, "note": f"{message.title}\n{message.body}"}
-        # The plugin has no public method that sends a request with its credentials.
-        is_accepted, _ = plugin._fetch(requests.post, url, payload, {"identifierType": "alias"})
-        return bool(is_accepted)
+        answer = requests.post(
+            url,
+            params={"identifierType": "alias"},
+            json=payload,
+            headers={"Authorization": f"GenieKey {plugin.apikey}", "User-Agent": plugin.app_id},
+            verify=plugin.verify_certificate,
+            timeout=plugin.request_timeout,
+            allow_redirects=plugin.redirects,
+        )
+        return answer.status_code in (HTTPStatus.OK, HTTPStatus.ACCEPTED)
 
 
 PAGERS = {

@@ -24,6 +24,8 @@ __all__ = ["GIVE_UP_S", "Schedule"]
 
 GIVE_UP_S = 24 * 3_600
 """For how long the end of an incident is sent again if it fails. An open incident is tried for as long as it lasts."""
+_MAX_HOLD_S = 8
+"""Bad news waits at most this long for the verdicts about further shards."""
 _MAX_INCIDENTS = 1_000
 """So many notices are kept, and as many ids of ended incidents: twice ``IncidentStore.MAX_ENDED``."""
 
@@ -78,6 +80,9 @@ class Schedule:
             if not stored and not incident.open:
                 state.ended[incident.id] = None
             self.observe(incident)
+        # This news has already waited for a sender.
+        for notice in state.notices.values():
+            notice.held_s = None
 
     def _note_change(self) -> None:
         self.has_changed = True
@@ -125,6 +130,8 @@ class Schedule:
         stake_before = notice.stake
         notice.update(incident, self.now_s)
         self._versions[incident.id] = incident
+        if notice.stake.is_worse_than(stake_before):
+            self._hold(notice)
         if notice.stake != stake_before:
             self._note_change()
 
@@ -180,6 +187,25 @@ class Schedule:
                 outbox.update_muting(notice, situation)
             if notice.level == ENDED:
                 self._advance_end(notice)
+        self._release_held()
+
+    def _hold(self, notice: Notice) -> None:
+        if notice.held_s is None:
+            notice.held_s = self.now_s
+
+    def _release_held(self) -> None:
+        """Let bad news go out, unless the outage may be about to double. One failure must not page several times."""
+        notices = self._state.notices.values()
+        held = [(notice, notice.held_s) for notice in notices if notice.held_s is not None]
+        if not held:
+            return
+        counted = sum(notice.outage.current for notice in notices)
+        may_double = self._situation.count_threatened() >= max(1, 2 * counted)
+        for notice, held_s in held:
+            # The text of the message has the present number.
+            notice.outage.shards = max(notice.outage.shards, notice.outage.current)
+            if not may_double or notice.may_have_lost_data or self.now_s - held_s >= _MAX_HOLD_S:
+                notice.held_s = None
 
     def _advance_outage(self, notice: Notice, incident: Incident) -> None:
         """Change the stake of an outage that has waited long enough for it."""
@@ -188,9 +214,12 @@ class Schedule:
             return
         # Shards at risk are unseen too, and still count. Any other unseen shard may take no writes either.
         unseen_count = self._situation.count_unseen(incident.shards)
-        has_evidence = unseen_count <= incident.impact.at_risk_now and not self._situation.caveat
+        still_fail = not outage.current and not self._situation.failing_nodes.isdisjoint(incident.nodes)
+        has_evidence = unseen_count <= incident.impact.at_risk_now and not still_fail and not self._situation.caveat
         is_worse = outage.raise_stake_if_due(self.now_s)
         is_better = outage.lower_stake_if_due(self.now_s, has_evidence=has_evidence, is_ending=notice.is_ending)
+        if is_worse:
+            self._hold(notice)
         if is_worse or is_better:
             notice.describe(incident)
             self._note_change()

@@ -1,8 +1,9 @@
-"""The service that sends notifications about the incidents of the log, and about a log that stores nothing."""
+"""The service that sends notifications about the incidents of the log, and about problems of the daemon itself."""
 
 import socket
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from twisted.application.service import Service
@@ -11,14 +12,16 @@ from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
 from vizd.folds import Folds
+from vizd.notify.certificate_alarm import CertificateAlarm
 from vizd.notify.dispatcher import Clocks, Dispatcher
 from vizd.notify.inputs import Settings
 from vizd.notify.receivers import Receiver
-from vizd.notify.sources import LogSource, StalenessSource
+from vizd.notify.sources import CertificateSource, LogSource, StalenessSource, resume_alarm
 from vizd.notify.stale_alarm import StaleAlarm
 from vizd.notify.stores import Store
 from vizd.notify.transport import ThreadTransport
 from vizd.staleness import Staleness
+from vizd.util.certificate_expiry import Expiry
 
 __all__ = ["Notifier"]
 
@@ -33,8 +36,8 @@ _MAX_TICK_AGE_S = 10
 class Notifier(Service):
     """Sends the notifications of one daemon.
 
-    It has two dispatchers. That of the incidents needs the lease in Redis, if daemons share a log. The other reports
-    that this daemon is stale, which means that its log stores nothing. So it works without Redis.
+    The dispatcher of the incidents needs the lease in Redis, if daemons share a log. Two others work without Redis.
+    They report that the log of this daemon stores nothing, and that its certificate expires.
 
     :ivar counts: those of ``ThreadTransport``, for the metrics.
     """
@@ -50,6 +53,8 @@ class Notifier(Service):
         staleness: Callable[[], Staleness | None],
         store: Store,
         stale_store: Store,
+        expiries: Callable[[], Sequence[Expiry]],
+        certificate_store: Store,
         reactor: Any,
         monotonic: Callable[[], float],
         wall_ms: Callable[[], int],
@@ -64,6 +69,7 @@ class Notifier(Service):
             settings=settings,
             source=LogSource(folds, staleness, alarm),
             store=store,
+            receivers=receivers,
             transport=transport,
             clocks=self._clocks,
             on_start=lambda _: _report_start(receivers),
@@ -73,12 +79,26 @@ class Notifier(Service):
             settings=replace(settings, public_url=None),
             source=stale_source,
             store=stale_store,
+            receivers=receivers,
             transport=transport,
             clocks=self._clocks,
-            on_start=stale_source.resume,
+            on_start=partial(resume_alarm, alarm),
         )
-        self._dispatchers = (log_dispatcher, stale_dispatcher)
-        # Two loops, because a tick of the first waits for Redis.
+        certificate_alarm = CertificateAlarm(socket.gethostname())
+        certificate_dispatcher = Dispatcher(
+            # The warning is always sent, because the critical message comes too late to prevent anything.
+            settings=replace(settings, public_url=None, severity="warning"),
+            source=CertificateSource(folds, staleness, certificate_alarm, expiries=expiries, wall_ms=wall_ms),
+            store=certificate_store,
+            # A pager with one alert for everything would not ring for an outage while the warning keeps that open.
+            receivers=[receiver for receiver in receivers if not receiver.fixed_alert],
+            transport=transport,
+            clocks=self._clocks,
+            on_start=partial(resume_alarm, certificate_alarm),
+        )
+        self._outage_dispatchers = (log_dispatcher, stale_dispatcher)
+        self._dispatchers = (*self._outage_dispatchers, certificate_dispatcher)
+        # Each has its own loop, because a tick of the first waits for Redis.
         self._loops = [LoopingCall(_tick, dispatcher) for dispatcher in self._dispatchers]
         folds.incidents.listen(lambda incident, _: log_dispatcher.observe(incident))
 
@@ -101,10 +121,10 @@ class Notifier(Service):
     def problem(self) -> str | None:
         """Return why nobody would be told about an incident, as a clause; ``None`` if somebody would."""
         now_s = self._clocks.monotonic()
-        for dispatcher in self._dispatchers:
+        for dispatcher in self._outage_dispatchers:
             if dispatcher.ticked_s is None or now_s - dispatcher.ticked_s > _MAX_TICK_AGE_S:
                 return "notifications are not being sent"
-        if any(dispatcher.is_failing for dispatcher in self._dispatchers):
+        if any(dispatcher.is_failing for dispatcher in self._outage_dispatchers):
             return "no receiver accepts notifications"
         return None
 

@@ -1,21 +1,37 @@
-"""What the two dispatchers of a daemon report: the incidents of the log, and that the log stores nothing.
+"""What the dispatchers of a daemon report: the incidents of the log, that it stores nothing, and expiring certificates.
 
-Each class is the ``Source`` of one dispatcher. Its situation also counts the open incidents of the other one, so that
-no message says that all is well while any incident is open.
+Each class is the ``Source`` of one dispatcher. The first two also count each other's open incidents, so that no message
+says that all is well while one is open. A certificate does not count: its warning can last for weeks.
 """
 
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 
 from vizd.folds import Folds
 from vizd.incidents.incident import Incident
+from vizd.notify.certificate_alarm import CertificateAlarm
 from vizd.notify.inputs import Situation
 from vizd.notify.schedule import Schedule
 from vizd.notify.stake import level_of
 from vizd.notify.stale_alarm import StaleAlarm
 from vizd.staleness import Staleness
 from vizd.state.silences import Silence
+from vizd.util.certificate_expiry import Expiry
 
-__all__ = ["LogSource", "StalenessSource"]
+__all__ = ["CertificateSource", "LogSource", "StalenessSource", "cluster_situation", "resume_alarm"]
+
+_UNDECIDED_MS = 9_000
+"""Swim and elections decide a doubt about a shard within this time, if they ever do."""
+
+
+def cluster_situation(folds: Folds) -> Situation:
+    """Return the part of the situation that follows from the verdicts."""
+    cluster = folds.cluster
+    return Situation(
+        count_unseen=cluster.statuses.count_unknown,
+        count_threatened=lambda: cluster.shards.count_threatened(_UNDECIDED_MS),
+        failing_nodes=frozenset(cluster.client_writes.failing),
+    )
 
 
 class LogSource:
@@ -38,8 +54,8 @@ class LogSource:
         caveat = ""
         if staleness is not None:
             caveat = f"{staleness.sentence} What follows may be out of date."
-        return Situation(
-            count_unseen=self._folds.cluster.statuses.count_unknown,
+        return replace(
+            cluster_situation(self._folds),
             is_silenced=any(not silence.nodes for silence in silences),
             silenced_nodes=frozenset(node for silence in silences for node in silence.nodes),
             caveat=caveat,
@@ -86,12 +102,43 @@ class StalenessSource:
             open_elsewhere=open_count,
         )
 
-    def resume(self, schedule: Schedule) -> None:
-        """Continue an alarm that was open when the last daemon stopped, so that its end is sent."""
-        # A daemon that was never stale needs no file.
-        schedule.has_changed = False
-        for incident_id in schedule.open_ids:
-            self._alarm.resume(incident_id)
+
+class CertificateSource:
+    """The incident of the ``CertificateAlarm``."""
+
+    def __init__(
+        self,
+        folds: Folds,
+        staleness: Callable[[], Staleness | None],
+        alarm: CertificateAlarm,
+        *,
+        expiries: Callable[[], Sequence[Expiry]],
+        wall_ms: Callable[[], int],
+    ) -> None:
+        self._folds = folds
+        self._staleness = staleness
+        self._alarm = alarm
+        self._expiries = expiries
+        self._wall_ms = wall_ms
+
+    def incidents(self) -> Iterable[Incident]:
+        return self._alarm.incidents
+
+    def poll(self) -> Incident | None:
+        return self._alarm.check(self._expiries(), self._wall_ms())
+
+    def situation(self) -> Situation:
+        silences = _current_silences(self._folds, self._staleness())
+        # A renewal says nothing about the cluster, so it is never a ``success``.
+        return Situation(is_silenced=any(not silence.nodes for silence in silences), is_in_doubt=True)
+
+
+def resume_alarm(alarm: StaleAlarm | CertificateAlarm, schedule: Schedule) -> None:
+    """Continue an alarm that was open when the last daemon stopped, so that its end is sent."""
+    # A daemon that never had this alarm needs no file.
+    schedule.has_changed = False
+    for incident_id in schedule.open_ids:
+        alarm.resume(incident_id)
 
 
 def _current_silences(folds: Folds, staleness: Staleness | None) -> Sequence[Silence]:

@@ -45,9 +45,13 @@ if sender ~= origin then
     return 0
   end
   redis.call('HINCRBY', KEYS[1], 'term', 1)
+  -- The new sender has not loaded the state yet, so it does not know whether the receivers fail.
+  failing = failing or '0'
+else
+  failing = ARGV[3]
 end
 local until_ms = string.format('%.0f', now + lease_ms)
-redis.call('HSET', KEYS[1], 'sender', origin, 'until', until_ms, 'failing', ARGV[3])
+redis.call('HSET', KEYS[1], 'sender', origin, 'until', until_ms, 'failing', failing)
 return tonumber(redis.call('HGET', KEYS[1], 'term'))
 """
 _SET = """
@@ -77,8 +81,10 @@ class Sender(NamedTuple):
 class Store(ABC):
     """Keeps the state of one schedule. Its methods can raise ``StoreUnavailable``, and the ``OSError`` of a file.
 
-    Only a store that several daemons share overrides ``acquire`` and ``release``.
+    Only a store that several daemons share overrides ``acquire`` and ``release``, and sets ``is_shared``.
     """
+
+    is_shared = False
 
     @abstractmethod
     async def load(self) -> bytes:
@@ -96,7 +102,7 @@ class Store(ABC):
         return Sender(term=1, is_failing=is_failing)
 
     async def release(self) -> None:  # noqa: B027 -- without other daemons, there is nothing to do
-        """Let another daemon send at once."""
+        """Let another daemon send at once. If none does, the next ``acquire`` continues the same term."""
 
 
 class MemoryStore(Store):
@@ -119,11 +125,13 @@ class Memory:
     :ivar origin: identifies this process as the holder of the lease, so that its next daemon keeps the lease.
     :ivar incidents: what was sent about the incidents of the log.
     :ivar staleness: what was sent about a log that stores nothing.
+    :ivar certificates: what was sent about their expiry.
     """
 
     origin: str = field(default_factory=lambda: secrets.token_hex(8))
     incidents: Store = field(default_factory=MemoryStore)
     staleness: Store = field(default_factory=MemoryStore)
+    certificates: Store = field(default_factory=MemoryStore)
 
 
 class FileStore(Store):
@@ -172,6 +180,8 @@ class _Connection(Protocol):
 
 class RedisStore(Store):
     """A hash beside the shared log. The daemon that has its lease sends."""
+
+    is_shared = True
 
     def __init__(self, connection: Callable[[], _Connection], memory: Memory) -> None:
         """

@@ -24,14 +24,13 @@ _Result = Literal["sent", "failed", "dropped"]
 
 
 class ThreadTransport:
-    """The ``Transport`` that both dispatchers of a daemon share.
+    """The ``Transport`` that the dispatchers of a daemon share.
 
     :ivar counts: for the metrics, by the line of the receiver, its service, and the result. ``sent`` and ``failed``
         count attempts, and ``dropped`` counts incidents that were given up.
     """
 
     def __init__(self, receivers: Sequence[Receiver], reactor: Any) -> None:
-        self.receivers = receivers
         self.counts: dict[tuple[str, ...], float] = {}
         for receiver in receivers:
             for result in get_args(_Result):
@@ -50,7 +49,7 @@ class ThreadTransport:
 
     async def send(self, receiver: Receiver, message: Message) -> Attempt:
         """Send a message, and return what has happened."""
-        # Both dispatchers can have a message for the receiver, and it sends one at a time.
+        # Several dispatchers can have a message for the receiver, and it sends one at a time.
         async with self._locks[receiver]:
             attempt = await self._attempt_in_thread(receiver, message)
         name = str(receiver)
@@ -83,4 +82,4 @@ class ThreadTransport:
 
 
 def _count_key(receiver: Receiver, result: _Result) -> tuple[str, str, str]:
-    return str(receiver.line), receiver.service, result
+    return receiver.place, receiver.service, result

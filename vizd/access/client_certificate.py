@@ -1,0 +1,52 @@
+"""The certificate that the daemon presents to a server."""
+
+from datetime import UTC, datetime
+from pathlib import Path
+
+from OpenSSL import SSL
+
+from vizd.access.certificates import check_key_matches, read_certificates, read_key, use_chain, validity_warning
+from vizd.access.renewable import Renewable, chain_expiries
+from vizd.util.certificate_expiry import Expiry
+
+__all__ = ["ClientCertificate"]
+
+
+class ClientCertificate(Renewable):
+    """A chain and its key. The files are read again for each connection, so a renewal needs no restart."""
+
+    def __init__(self, option: str, cert: Path, key: Path) -> None:
+        """
+        :param option: names ``cert``, such as ``--redis-cert``.
+        :raises ValueError: the files can't be used.
+        """
+        super().__init__(cert)
+        self._option = option
+        self._key_path = key
+        self._load()
+
+    def add_to(self, context: SSL.Context) -> None:
+        """Give ``context`` the certificate in the files, or the previous one if they can't be used."""
+        self.reload(datetime.now(UTC))
+        use_chain(context, self._chain, self._key)
+
+    def expiries(self, now: datetime) -> list[Expiry]:
+        # An open connection outlasts the certificate. If a new one fails, the log stalls, and that is reported.
+        return chain_expiries(self._option, self._chain, now, nodes_need_it=False)
+
+    def _load(self) -> None:
+        check_key_matches(self.path, self._key_path)
+        chain = read_certificates(self.path)
+        key = read_key(self._key_path)
+        # The context serves only to check them.
+        use_chain(SSL.Context(SSL.TLS_CLIENT_METHOD), chain, key)
+        self._chain = chain
+        self._key = key
+
+    def _load_if_changed(self, now: datetime) -> None:
+        if read_certificates(self.path) == self._chain:
+            return
+        problem = validity_warning(self.path, now)
+        if problem is not None:
+            raise ValueError(problem)
+        self._load()
