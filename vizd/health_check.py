@@ -78,7 +78,9 @@ def _create_connection(environment: Mapping[str, str]) -> http.client.HTTPConnec
     if variable_text(environment, "VIZD_TLS_CERT") is None:
         return http.client.HTTPConnection(host, port, timeout=TIMEOUT_S)
     # The certificate is not checked, because it is valid for the public name and not for this address.
-    context = ssl._create_unverified_context()  # noqa: S323
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     return http.client.HTTPSConnection(host, port, timeout=TIMEOUT_S, context=context)
 
 

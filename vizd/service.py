@@ -13,7 +13,7 @@
     ├─ ingest          the gRPC port, in a thread
     ├─ opened files    the files of the archive that are being looked at
     ├─ http            the HTTP port: twisted.web and Autobahn
-    ├─ certificate     only with TLS: loads a renewed certificate
+    ├─ certificate     only with --tls-cert or --redis-cert: loads a renewed certificate
     ├─ watch           only with --watch: asks nodes, and publishes to the gRPC port
     └─ heartbeat       only with --heartbeat-url: requests it each minute while the daemon works
 
@@ -136,10 +136,13 @@ class Vizd(MultiService):
         folds = self._storage.folds
         self._coalescer = _create_coalescer(context, log, self._cpu_times)
         self._staleness = StalenessMonitor(log, self._coalescer, reactor, monotonic, context.wall_ms)
-        notifier = create_notifier(context, folds, self._staleness, memory)
+        renewal = create_renewal(context)
+        notifier = create_notifier(context, folds, self._staleness, lambda: self.status.expiries(), memory)
         self._sessions = self._create_sessions()
         self._ingest = create_ingest(context, self._storage, self._coalescer, current_stall=lambda: self.status.stall)
         self.status: DaemonStatus = self._create_status()
+        if renewal is not None:
+            self.status.expiries = renewal.expiries
         heartbeat = create_heartbeat(context, folds, self._staleness, self.status, notifier)
         metrics = _create_metrics(config, folds, self.status, notifier, heartbeat)
         parts = create_parts(self._sessions, folds, self.status, metrics)
@@ -150,9 +153,6 @@ class Vizd(MultiService):
         self._http = create_http(context, dataclasses.replace(parts, archive=archive), opened_files)
         self._demo = _create_demo(context)
         self._watch = self._create_watch()
-        renewal = create_renewal(context)
-        if renewal is not None:
-            self.status.certificate_problem = lambda: renewal.problem
 
         clients = self._sessions.clients
         services: list[Service | None] = [
@@ -187,6 +187,7 @@ class Vizd(MultiService):
             monotonic=context.monotonic,
             wall_ms=context.wall_ms,
             max_clients=context.config.max_clients,
+            allows_compression=context.config.websocket_compression == "on",
             reactor_limit=lambda: left_by_nodes(context, SELECT_CLIENTS),
         )
         sessions.read_scheduler.is_overloaded = lambda: self._coalescer.is_overloaded
@@ -229,6 +230,7 @@ class Vizd(MultiService):
             inbox=context.inbox,
             registry=context.registry,
             admission=admission,
+            token_problems=context.credentials.token_problems,
             insight=self._storage.folds.insight,
             monotonic=context.monotonic,
             started_s=context.monotonic(),
@@ -241,9 +243,15 @@ class Vizd(MultiService):
         context = self._context
         if not context.config.watch:
             return None
-        from vizd.daemon.watch_service import WatchService
+        from vizd.daemon.watch_service import WatchService, create_last_addresses
 
-        return WatchService(context.config.watch, self._watch_target, context.credentials.publishers, context.reactor)
+        return WatchService(
+            context.config.watch,
+            self._watch_target,
+            context.credentials.publishers,
+            context.reactor,
+            create_last_addresses(context),
+        )
 
     def _watch_target(self) -> str:
         # With TLS, the watcher has a port of its own, because it must work when the certificate has expired.
@@ -285,6 +293,7 @@ class Vizd(MultiService):
         except OSError as error:
             raise CannotStart(error.strerror or str(error)) from None
         self.status.is_http_listening = True
+        self.status.http_port = self.http_port
         # Readiness waits for the reactor: until it runs, SIGTERM would end the process without a drain.
         context.reactor.callWhenRunning(self._report_ready)
 

@@ -18,6 +18,8 @@ from twisted.python.usage import UsageError
 from vizd import __version__
 from vizd.config.environment import service_links, unknown_variables
 from vizd.config.options import OPTIONS, Config, ConfigError, Option
+from vizd.config.repeated import with_repeated
+from vizd.config.start_checks import directory_warnings, start_problem
 from vizd.daemon.garbage_collection import GarbageCollection
 from vizd.daemon.signals import handle_hangup, stop_on_signals
 from vizd.daemon.systemd import SupervisorNotifier
@@ -59,6 +61,16 @@ class Options(UsageOptions):
 
     config: Config
 
+    def __init__(self) -> None:
+        self._given: dict[str, list[str]] = {}
+        super().__init__()
+
+    def __setitem__(self, name: str, value: Any) -> None:
+        """Keep all texts of an option. Twisted keeps only the last one."""
+        if isinstance(value, str):
+            self._given.setdefault(name, []).append(value)
+        super().__setitem__(name, value)
+
     def opt_version(self) -> None:
         """Print the version of norikv-vizd and exit."""
         print(f"norikv-vizd {__version__}")  # noqa: T201 -- the output of --version
@@ -87,7 +99,7 @@ class Options(UsageOptions):
         # handshake that fails, so any client could flood the output.
         os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
         try:
-            self.config = Config.read(self, os.environ)
+            self.config = with_repeated(Config.read(self, os.environ), self._given)
         except ConfigError as error:
             raise SystemExit(f"vizd: {error}") from None
         if self["check"]:
@@ -100,11 +112,11 @@ class Options(UsageOptions):
 
 def _report_check_and_exit(config: Config) -> NoReturn:
     """Print the result of ``--check`` for a configuration that could be read."""
-    for text in (*unknown_variables(os.environ, _VARIABLES), *config.warnings()):
+    for text in (*unknown_variables(os.environ, _VARIABLES), *config.warnings(), *directory_warnings(config)):
         print(f"vizd: warning: {text}", file=sys.stderr)  # noqa: T201
-    problem = config.grpc_problem()
+    problem = start_problem(config)
     if problem is not None:
-        raise SystemExit(f"vizd: --tls-cert: {problem}")
+        raise SystemExit(f"vizd: {problem}")
     print("vizd: the configuration is valid")  # noqa: T201
     raise SystemExit(0)
 
@@ -151,6 +163,7 @@ def _import_used_modules(config: Config) -> None:
         import_module("vizd.daemon.demo")
     if config.watch:
         import_module("vizd.daemon.watch_service")
+        import_module("vizd.watch.probe").load_http_modules()
     if config.notify_file:
         import_module("vizd.notify.service")
     if config.heartbeat_url:
@@ -205,10 +218,12 @@ def _create_with_shared_log(config: Config, reactor: Any, credentials: "Credenti
     def create_daemon(config: Config, shared: SharedLog) -> Vizd:
         return Vizd(config, reactor, shared=shared, supervisor=supervisor, credentials=credentials, memory=memory)
 
+    certificate = credentials.redis_certificate
+    add_certificate = certificate.add_to if certificate else None
     return SharedLogDaemon(
         config=config,
         reactor=reactor,
-        connector=Connector(config.redis_url, credentials.redis_ca, reactor),
+        connector=Connector(config.redis_url, credentials.redis_ca, reactor, add_certificate),
         supervisor=supervisor,
         create_daemon=create_daemon,
         on_failure=_exit_with_error,

@@ -34,7 +34,7 @@ services:
     restart: unless-stopped
 
 volumes:
-  # The log and the archive of incidents need up to 2.4 GiB.
+  # The log and the archive of incidents need up to 2.5 GiB.
   history:
 
 networks:

@@ -19,6 +19,18 @@ from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent, WalEvt
 
 
 class TimeTests(SynchronousTestCase):
+    def test_usual_spellings_and_our_own_output_are_times(self) -> None:
+        for typed, plain in (
+            ("07:51:07 UTC", "07:51:07"),
+            ("07:51:07 UTC on 2026-01-31", "2026-01-31T07:51:07Z"),
+            ("2026-01-31 07:51 UTC", "2026-01-31T07:51:00Z"),
+            ("-1h30m", "-90m"),
+            ("25 min 10 s", "-1510s"),
+            ("now-5m", "-5m"),
+            ("-1w", "-7d"),
+        ):
+            self.assertEqual(TIME_TYPE.convert(typed, None, None), TIME_TYPE.convert(plain, None, None))
+
     def test_each_form_is_resolved_with_the_time_of_the_daemon(self) -> None:
         for typed, expected in (
             ("now", "2023-11-14T22:13:20.123Z"),
@@ -154,13 +166,18 @@ class OtherDaemonTests(VizctlCase):
     def test_the_exit_status_of_status(self) -> None:
         well, degraded = [{"status": "ok"}], [{"status": "degraded", "reasons": ["the disk is full"]}]
         first_version = {"coverage": [{"nodes": [{"node": 1, "name": "a", "connected": True, "lost": []}]}]}
+        idle = summary(None)
+        idle["summary"]["shards"] = {"total": 3, "led": 3, "with_writes": 0, "pausing": 3}
         unopened = summary(None)
         unopened["summary"]["shards"] = {"total": 3, "led": 1, "with_writes": 1, "unopened": 2}
         cases: list[tuple[dict[str, Any], int]] = [
+            ({"incidents": [idle], "health": well}, 0),
             ({"incidents": [unopened], "health": well}, 0),
             ({"incidents": [summary("warning")]}, 1),
             ({"incidents": [summary(None, up=1)]}, 3),
             ({"incidents": [summary(None)], "health": degraded}, 3),
+            ({"incidents": [summary(None)], "health": [{**degraded[0], "reasons": ["a"], "warnings": ["a"]}]}, 1),
+            ({"incidents": [summary(None)], "health": [{**degraded[0], "reasons": ["b", "a"], "warnings": ["a"]}]}, 3),
             ({"incidents": [{"another": "program"}]}, 3),
             ({"incidents": [401]}, 3),
             ({**first_version, "insight": [{"findings": []}], "health": well}, 0),

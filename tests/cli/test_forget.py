@@ -10,6 +10,7 @@ from tests.support.grpc.scripted_peer import ScriptedPeer, store_all
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, Publisher
 from tests.support.processes.redis_server import RedisServer
 from tests.support.processes.vizctl import VizctlCase
+from tests.support.tcp_proxy import Proxy
 from vizd.client.credentials import tls_credentials
 from vizd.client.publisher import Publisher as Client
 from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent
@@ -119,9 +120,22 @@ class OptionTests(ForgetCase):
         for url in ("http://vizd.invalid:9090", "vizd.invalid", "http://[::1"):
             self.assertIn("--grpc HOST:PORT", self.error("--url", url))
 
-    def test_the_url_of_this_host_or_one_with_a_grpc_port_is_accepted(self) -> None:
-        for options in (("http://localhost:9090",), ("http://vizd.invalid", "--grpc", self.closed_port())):
-            self.assertRegex(self.error("--url", *options, status=1), "UNAUTHENTICATED: .*absent")
+    def test_the_url_of_another_host_is_accepted_with_a_grpc_port(self) -> None:
+        error = self.error("--url", "http://vizd.invalid", "--grpc", self.closed_port(), status=1)
+        self.assertRegex(error, "UNAUTHENTICATED: .*absent")
+
+    def test_a_url_of_this_host_that_does_not_answer_is_a_warning(self) -> None:
+        done = self.vizctl("forget", "2", "--publish-token-file", "absent", "--url", self.closed_port(), status=1)
+        warning, error = done.stderr.splitlines()
+        self.assertRegex(warning, "^warning: --url does not tell .* 127.0.0.1:9091 is used, and may be another daemon$")
+        self.assertRegex(error, "UNAUTHENTICATED: .*absent")
+
+    def test_the_grpc_port_of_a_daemon_behind_a_forwarded_port_is_not_believed(self) -> None:
+        proxy = Proxy(self.start_daemon().http_port)
+        self.addCleanup(proxy.close)
+        url = f"http://127.0.0.1:{proxy.port}"
+        done = self.vizctl("forget", "2", "--publish-token-file", "absent", "--url", url, status=1)
+        self.assertRegex(done.stderr, "^warning: .* is forwarded to port .* 127.0.0.1:9091 is used")
 
 
 class SharedLogTests(ForgetCase):

@@ -84,6 +84,10 @@ class CommandTests(VizctlCase):
         self.assertIn(len(days), (30, 31))
         self.assertRegex(self.ask("availability", "--from", "-2d"), r"total +- +- +- +- +(2 d|1 d 23 h)")
 
+    def test_availability_says_which_day_it_leaves_out(self) -> None:
+        text = self.vizctl("--url", self.url, "availability", "--from", "2025-10-01", "--to", "2025-10-31").stderr
+        self.assertIn("2025-10-31 is left out. To include it, use --to 2025-11-01.", text)
+
     def test_wrong_arguments_are_explained(self) -> None:
         self.assertIn("there is no incident 'x'", self.trouble("--url", self.url, "report", "x"))
         self.assertIn("--csv cannot be used with --json", self.trouble("history", "--csv", "--json", status=2))

@@ -55,6 +55,14 @@ class SilenceCase(VizctlCase):
 
 
 class OneDaemonTests(SilenceCase):
+    def test_a_list_of_nodes_is_silenced_on_the_daemon_of_the_url(self) -> None:
+        daemon = self.start_daemon()
+        self.connect(daemon, 1)
+        self.connect(daemon, 2)
+        self.ask(daemon, "silence", "2H30min", "db-1,db-2")
+        [silence] = summary_of(daemon)["silences"]
+        self.assertEqual((silence["nodes"], silence["until_ms"] - silence["from_ms"]), ([1, 2], 150 * 60_000))
+
     def test_a_silence_is_shown_survives_a_kill_and_can_be_ended(self) -> None:
         options = ("--data-dir", str(Path(self.mktemp()).absolute()), "--replication-factor", "1")
         daemon = self.start_daemon(*options)

@@ -134,6 +134,11 @@ class ModelTests(SynchronousTestCase):
         self.model.process_message(Disconnected(reason="gone", retry_s=1), NOW_MS)
         self.assertIn("Finding 2", verdict_of(self.model)[1], "the last summary is not current")
 
+    def test_an_answer_that_has_skipped_changes_replaces_all_statuses(self) -> None:
+        self.model.update_statuses(cluster(node_is(2), shard_is(1, 2), shard_is(2, 2)))
+        self.model.update_statuses(cluster(node_is(3), shard_is(2, 3), change=20_000) | {"truncated": True})
+        self.assertEqual((list(self.model.shards), self.model.nodes[2].state), ([2], ""))
+
     def test_the_status_of_nodes_and_shards_is_that_of_the_daemon(self) -> None:
         self.model.update_statuses(
             cluster(node_is(2), shard_is(1, 2), shard_is(2, 2), shard_is(3, None, "unknown"), change=9)

@@ -126,6 +126,8 @@ CASES: dict[str, Case] = {
     "tls-cert": Case(default=None, valid={}, invalid=INVALID_FILES),
     "tls-key": Case(default=None, valid={}, invalid=INVALID_FILES),
     "tls-client-ca": Case(default=None, valid={}, invalid=INVALID_FILES),
+    "redis-cert": Case(default=None, valid={}, invalid=INVALID_FILES),
+    "redis-key": Case(default=None, valid={}, invalid=INVALID_FILES),
     "redis-ca": Case(default=None, valid={}, invalid=INVALID_FILES),
     "log-level": Case(
         default="info",
@@ -133,6 +135,7 @@ CASES: dict[str, Case] = {
         invalid=["", "loud", "warnings"],
     ),
     "log-format": Case(default="text", valid={"json": "json", "JSON": "json"}, invalid=["", "xml"]),
+    "websocket-compression": Case(default="on", valid={"on": "on", "off": "off"}, invalid=["gzip"]),
     "max-clients": Case(default=1000, valid={"1": 1, "100000": 100_000}, invalid=["0", "100001"]),
     "demo-file": Case(default=None, valid={str(INCIDENT): INCIDENT}, invalid=INVALID_FILES),
     "insight-config": Case(

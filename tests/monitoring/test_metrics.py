@@ -13,6 +13,7 @@ from tests.support.durations import timed
 from tests.support.events.decoded import WindowEvent, draft, fsyncs, memory_log, window_event
 from tests.support.folds.windows import mark
 from tests.support.grpc.server import ingest_service
+from tests.support.notifications import expiry_in
 from tests.support.watch.requests import requests_event
 from tests.support.web.fake_sockets import FakeSocketClient, FakeSocketServer
 from tests.support.web.scrape import Scrape
@@ -64,6 +65,7 @@ class CollectorTests(SynchronousTestCase):
             monotonic=clock.seconds,
             started_s=0.0,
             present=Present(folds.silences, folds.cluster),
+            expiries=lambda: [expiry_in(days=1)],
         )
         config = Config.read({"buffer-mb": "64", "buffer-minutes": "5", "max-clients": "7"}, {})
         self.incidents = folds.incidents
@@ -91,6 +93,11 @@ class CollectorTests(SynchronousTestCase):
             labels = {frozenset(dict(pairs)) for each, pairs in scrape.series if each == name}
             self.assertEqual(labels, {frozenset(metric.labels)}, metric.name)
             self.assertEqual(scrape.help[metric.name.removesuffix("_total")], metric.meaning)
+
+    def test_a_certificate_has_its_remaining_time_and_that_of_its_warning(self) -> None:
+        scrape = self.scrape()
+        self.assertEqual(scrape.by("certificate_remaining_seconds", "option"), {"--tls-cert": 86_400})
+        self.assertEqual(scrape.by("certificate_warning_seconds", "option"), {"--tls-cert": 14 * 86_400})
 
     def test_writes_and_reads_have_rates_of_their_own(self) -> None:
         self.publish(1_000, [requests_event(1, writes_succeeded=3, writes_unanswered=2, reads_failed=7)])

@@ -4,6 +4,7 @@ The names that start with ``with_`` are decorators that add an option to a comma
 of these options, and turn them into a token and TLS credentials.
 """
 
+import asyncio
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -13,14 +14,16 @@ import click
 from click.core import ParameterSource
 
 from vizd.cli.options import FILE_PATH, Command, CommonOptions
+from vizd.cli.text import escape_unprintable
 from vizd.client.credentials import Token, first_token, tls_credentials
+from vizd.client.errors import DaemonError
 
 # gRPC loads slowly, and few commands need it.
 if TYPE_CHECKING:
     import grpc
 
 __all__ = [
-    "check_grpc_host",
+    "grpc_target",
     "grpc_credentials",
     "grpc_token",
     "operator_access",
@@ -30,13 +33,14 @@ __all__ = [
     "with_publish_token",
 ]
 
+_DEFAULT_PORTS = {"http": 80, "https": 443}
 _LOCAL_HOSTS = ("127.0.0.1", "localhost", "::1")
 """With one of these hosts, ``--url`` names the same machine as the default of ``--grpc``."""
 
 with_grpc_target = click.option(
     "--grpc", "target", default="127.0.0.1:9091", show_default=True, metavar="HOST:PORT", help="gRPC port of the daemon"
 )
-"""Adds the parameter ``target``. The command has to call ``check_grpc_host``, itself or through ``operator_access``."""
+"""Adds the parameter ``target``. The command has to pass it through ``grpc_target``."""
 with_force = click.option(
     "--force", is_flag=True, help="publish even if the same nodes are connected, and replace them"
 )
@@ -87,27 +91,54 @@ def operator_access(
 ) -> tuple[Token | None, "grpc.ChannelCredentials | None"]:
     """Check the options of an operator's request, and return its ``grpc_token`` and its ``grpc_credentials``.
 
-    :raises click.UsageError: a client certificate is given without ``--ca``, or ``check_grpc_host`` fails.
+    :raises click.UsageError: a client certificate is given without ``--ca``.
     :raises ValueError: a PEM file can't be used, or only one of ``tls_cert`` and ``tls_key`` is given.
     """
     if (tls_cert or tls_key) and not options.ca:
         raise click.UsageError("--tls-cert and --tls-key need --ca")
-    check_grpc_host(options)
     return grpc_token(options, publish_token_file), grpc_credentials(options, tls_cert, tls_key)
 
 
-def check_grpc_host(options: CommonOptions) -> None:
-    """Check that a command does not go to the local daemon by default, while the user means the one at ``--url``.
+def grpc_target(options: CommonOptions, target: str) -> str:
+    """Return ``--grpc`` if it is given, and else the gRPC port of the daemon at ``--url``, or the default.
 
     :raises click.UsageError: ``--url`` names another machine, and ``--grpc`` is not given.
     """
     context = click.get_current_context()
     has_default_target = context.get_parameter_source("target") is ParameterSource.DEFAULT
-    has_remote_url = options.has_url and _host_in(options.url) not in _LOCAL_HOSTS
-    if has_default_target and has_remote_url:
+    if not has_default_target or not options.has_url:
+        return target
+    if _host_in(options.url) not in _LOCAL_HOSTS:
         raise click.UsageError(
             f"{context.info_name} does not use --url: give the gRPC port of that daemon as --grpc HOST:PORT"
         )
+    try:
+        return asyncio.run(_request_grpc_target(options))
+    except (DaemonError, ValueError, LookupError, TypeError) as error:
+        # The user may have a token only for the gRPC port, which has always been enough.
+        warning = f"--url does not tell its gRPC port ({error}); {target} is used, and may be another daemon"
+        click.echo(f"warning: {escape_unprintable(warning)}", err=True)
+        return target
+
+
+async def _request_grpc_target(options: CommonOptions) -> str:
+    """Return the gRPC port that the daemon at ``--url`` names.
+
+    :raises ValueError: its ports have other numbers on this machine.
+    """
+    async with options.api() as api:
+        stats = await api.stats()
+    url = urlsplit(api.address.url)
+    used_port = url.port or _DEFAULT_PORTS[url.scheme]
+    # Release 1.0.0 does not name its HTTP port.
+    own_port = stats.get("http_port", used_port)
+    if own_port != used_port:
+        # A container or a tunnel maps the ports, so the number of the gRPC port may be that of another daemon here.
+        raise ValueError(f"port {used_port} is forwarded to port {own_port}, so give --grpc")
+    listener = stats["grpc"]
+    # The daemon may be in a container, so only an address of the loopback interface means the same here.
+    host = "[::1]" if listener["interfaces"] == ["::1"] else "127.0.0.1"
+    return f"{host}:{listener['port']}"
 
 
 def _host_in(url: str) -> str | None:

@@ -122,7 +122,7 @@ def impact_texts(impact: Impact) -> Iterator[str]:
             yield f"{shards} probably took no writes for {duration}."
     elif at_risk_ms:
         # ``unknown_shards`` leaves out the shards that ``shards`` counts. So each shard at risk also took no writes.
-        yield f"Writes were also at risk for {two_units_text(at_risk_ms)}."
+        yield f"Writes had probably also stopped for {two_units_text(at_risk_ms)}."
 
     if impact["may_have_lost_data"]:
         yield "Writes may be lost."

@@ -180,6 +180,12 @@ class Output:
         """Print why the results may not be what the user expects. This is printed even with ``--json``."""
         click.echo(_wrapped(f"vizctl: warning: {text}", sys.stderr), err=True)
 
+    def warn_if_incomplete(self, answer: Mapping[str, Any]) -> None:
+        """Print a warning if a limit of the daemon has removed a part of an answer."""
+        if "complete_from_ms" in answer:
+            since = time_text(answer["complete_from_ms"])
+            self.print_warning(f"there were more changes than the daemon keeps: some data before {since} is missing")
+
     def warn_if_stale(self, answer: Mapping[str, Any]) -> None:
         """Warn if the answer says that the daemon stores no new events. Call it before the answer is printed."""
         stale = answer.get("stale")

@@ -11,18 +11,32 @@ from vizd.client.messages import Connected
 from vizd.client.timestamps import MAX_MS, time_text
 from vizd.util.time_units import DAY_MS
 
-__all__ = ["DATE", "TIME_OF_DAY", "TIME_TYPE", "UNITS_MS", "DaemonClock", "Time", "two_units_text", "with_span"]
+__all__ = [
+    "DATE",
+    "TIME_OF_DAY",
+    "TIME_TYPE",
+    "UNITS_MS",
+    "DaemonClock",
+    "Time",
+    "parse_duration_ms",
+    "two_units_text",
+    "with_span",
+]
 
 # The parts of a ``time_text`` such as 2026-01-31T12:00:00.000Z.
 DATE = slice(0, 10)
 TIME_OF_DAY = slice(11, 19)
 
-UNITS_MS = {"ms": 1, "s": 1_000, "m": 60_000, "h": 3_600_000, "d": DAY_MS}
+UNITS_MS = {"ms": 1, "s": 1_000, "sec": 1_000, "m": 60_000, "min": 60_000, "h": 3_600_000, "d": DAY_MS, "w": 7 * DAY_MS}
 """The milliseconds in each unit that a user can type."""
 _UNIX_TIME_FORM = re.compile(r"[0-9]{1,100}")
 """The number of digits is limited, because ``int`` refuses very long texts."""
-_AGO_FORM = re.compile(r"-?(?P<amount>\d{1,20}(?:\.\d+)?)(?P<unit>ms|s|m|h|d)")
-"""Such as ``-5m``, for five minutes ago. The minus sign is optional."""
+_DURATION_PART = re.compile(r"(\d{1,20}(?:\.\d+)?) ?(ms|sec|min|[smhdw]) ?", re.IGNORECASE | re.ASCII)
+"""A number with its unit. ``1h30m`` has two parts, and so has ``1 h 30 min``, which ``vizctl`` prints."""
+_AGO_PREFIX = re.compile(r"\A(now ?)?- ?", re.IGNORECASE)
+"""What may stand before a duration that means a past time."""
+_UTC_SUFFIX = re.compile(r" ?UTC(?: on (?P<date>[\d-]{10}))?\Z", re.IGNORECASE)
+"""The end of the times in incidents and notifications."""
 _OF_DAY_FORM = re.compile(r"(?P<hours>[01]?\d|2[0-3]):(?P<minutes>[0-5]\d)(?::(?P<seconds>[0-5]\d(?:\.\d+)?))?Z?")
 """Such as ``18:51`` or ``18:51:07.5Z``."""
 _UNIX_SECONDS = range(10**9, 10**10)
@@ -98,12 +112,19 @@ class _TimeType(click.ParamType):  # type: ignore[type-arg] # Only generic since
         try:
             return _parse_time(text)
         except (ValueError, OverflowError):
-            forms = "Unix time, 18:51 (UTC), 2026-01-31T12:00:00Z, now, or -5m (ms, s, m, h, d)"
+            forms = "Unix time, 18:51 (UTC), 2026-01-31T12:00:00Z, now, or -5m (ms, s, m, h, d, w)"
             self.fail(f"{text[:_MAX_QUOTE_LENGTH]!r}: use {forms}", param, ctx)
 
 
 TIME_TYPE = _TimeType()
 """The type of an option with a ``Time``."""
+
+
+def parse_duration_ms(text: str) -> int | None:
+    """Return a duration such as ``30min`` or ``1h30m``; ``None`` if the text is none."""
+    if not text or _DURATION_PART.sub("", text):
+        return None
+    return round(sum(float(number) * UNITS_MS[unit.lower()] for number, unit in _DURATION_PART.findall(text)))
 
 
 def _parse_time(text: str) -> Time:
@@ -112,14 +133,19 @@ def _parse_time(text: str) -> Time:
     :raises ValueError: the text has none of these forms.
     :raises OverflowError: the time is out of range.
     """
-    if text == "now":
+    if text.lower() == "now":
         return Time("ago", 0)
     if _UNIX_TIME_FORM.fullmatch(text) and (number := int(text)) <= MAX_MS:
         # A small number is a Unix time too, as in ``--from 0``. So 1851 and 20260131 are in January 1970. A user who
         # meant 18:51 or a date sees that year in the time range that ``history`` and ``incidents`` print.
         return Time("fixed", number * 1_000 if number in _UNIX_SECONDS else number)
-    if match := _AGO_FORM.fullmatch(text):
-        return Time("ago", round(float(match["amount"]) * UNITS_MS[match["unit"]]))
+    ago_ms = parse_duration_ms(_AGO_PREFIX.sub("", text))
+    if ago_ms is not None:
+        return Time("ago", ago_ms)
+    if suffix := _UTC_SUFFIX.search(text):
+        text = text[: suffix.start()]
+        if suffix["date"]:
+            text = f"{suffix['date']}T{text}"
     if match := _OF_DAY_FORM.fullmatch(text):
         minutes = int(match["hours"]) * 60 + int(match["minutes"])
         seconds = float(match["seconds"] or 0)

@@ -10,6 +10,7 @@ from cryptography import x509
 from OpenSSL.crypto import X509
 
 from vizd.access.certificates import host_name_of, read_certificates
+from vizd.access.client_certificate import ClientCertificate
 from vizd.access.tokens import TokenFile
 from vizd.config.options import Config
 from vizd.ingest.tls import ServerTls
@@ -49,8 +50,8 @@ class Credentials:
     """The credentials of a process until it ends.
 
     A daemon that is created anew in this process (see ``daemon.shared_log``) uses them again: by then the files may be
-    partly changed, or the process may have lost the right to read them. Only token files and the daemon's certificate
-    are read again when they change.
+    partly changed, or the process may have lost the right to read them. Only token files, the daemon's certificates
+    and the client CAs are read again when they change.
 
     :ivar viewers: the tokens for HTTP; ``None``: no token is needed.
     :ivar publishers: the tokens for gRPC; ``None``: no token is needed.
@@ -60,6 +61,7 @@ class Credentials:
     :ivar warnings: the result of ``Config.warnings``. It is kept here, because that method reads the files, too.
     :ivar grpc_problem: the result of ``Config.grpc_problem``, for the same reason.
     :ivar receivers: the receivers of notifications, whose URLs contain secrets.
+    :ivar redis_certificate: ``None``: the daemon has no certificate for Redis.
     """
 
     viewers: TokenFile | None
@@ -70,6 +72,7 @@ class Credentials:
     warnings: Sequence[str]
     grpc_problem: str | None
     receivers: Sequence["Receiver"] = ()
+    redis_certificate: ClientCertificate | None = None
 
     @classmethod
     def read(cls, config: Config) -> "Credentials":
@@ -94,10 +97,19 @@ class Credentials:
             grpc=grpc,
             http=http,
             redis_ca=_read_authorities(config.redis_ca),
-            receivers=_read_receivers(config.notify_file, config.cluster_name or ""),
+            redis_certificate=_read_redis_certificate(config.redis_cert, config.redis_key),
+            receivers=_read_receivers(config.notify_files, config.cluster_name or ""),
             warnings=config.warnings(),
             grpc_problem=config.grpc_problem(),
         )
+
+    def token_problems(self) -> list[str]:
+        """Return what is wrong with the token files now."""
+        by_option = {"--token-file": self.viewers}
+        if self.publishers is not self.viewers:
+            by_option["--publish-token-file"] = self.publishers
+        problems = {option: tokens.problem() for option, tokens in by_option.items() if tokens}
+        return [f"the file of {option} {problem}" for option, problem in problems.items() if problem]
 
     def publisher_access(self) -> PublisherAccess:
         """Return the credentials for a publisher in this process."""
@@ -118,13 +130,20 @@ def _read_authorities(path: Path | None) -> list[X509] | None:
         return [X509.from_cryptography(certificate) for certificate in read_certificates(path)]
 
 
-def _read_receivers(path: Path | None, cluster_name: str) -> Sequence["Receiver"]:
-    if path is None:
-        return []
-    from vizd.notify.receivers import read_receivers
+def _read_redis_certificate(cert: Path | None, key: Path | None) -> ClientCertificate | None:
+    if cert is None or key is None:
+        return None
+    with _errors_naming(cert, key):
+        return ClientCertificate("--redis-cert", cert, key)
 
-    with _errors_naming(path):
-        return read_receivers(path, cluster_name)
+
+def _read_receivers(paths: Sequence[Path], cluster_name: str) -> Sequence["Receiver"]:
+    if not paths:
+        return []
+    from vizd.notify.receivers import read_all_receivers
+
+    with _errors_naming(*paths):
+        return read_all_receivers(paths, cluster_name)
 
 
 @contextmanager

@@ -151,6 +151,8 @@ OPTIONS = (
         parsers.certificates_file,
         help="PEM file with the CA certificates for a rediss:// URL [default: those that the machine trusts]",
     ),
+    Option("redis-cert", parsers.certificates_file, help="PEM file with the client certificate for a rediss:// URL"),
+    Option("redis-key", parsers.key_file, help="PEM file with the private key of --redis-cert"),
     Option("coalesce-ms", parsers.whole_number(10, 1000), default="50", help="length of a window, in milliseconds"),
     Option(
         "allowed-origins",
@@ -191,6 +193,12 @@ OPTIONS = (
         parsers.whole_number(1, 100_000),
         default="1000",
         help="maximum number of concurrent WebSocket clients",
+    ),
+    Option(
+        "websocket-compression",
+        parsers.one_of("on", "off"),
+        default="on",
+        help="on: compress the messages to WebSocket clients that offer permessage-deflate; off: never",
     ),
     Option(
         "log-level",
@@ -276,6 +284,7 @@ class Config:
     :ivar interface: all addresses to listen on; ``localhost`` stands for up to two. The same for ``grpc_interface``.
     :ivar data_dir: ``--data-dir``, or ``--default-data-dir`` where that applies.
     :ivar demo: the flag ``--demo``, which has no variable.
+    :ivar earlier_notify_files: with ``repetition_warnings``, the result of ``vizd.config.repeated``.
     """
 
     port: int
@@ -292,6 +301,8 @@ class Config:
     keep_incidents_mb: int
     redis_url: RedisAddress | None
     redis_ca: Path | None
+    redis_cert: Path | None
+    redis_key: Path | None
     coalesce_ms: int
     allowed_origins: frozenset[Origin] | None
     allowed_hosts: frozenset[str]
@@ -302,6 +313,7 @@ class Config:
     tls_key: Path | None
     tls_client_ca: Path | None
     max_clients: int
+    websocket_compression: str
     log_level: str
     log_format: str
     insight_config: Thresholds
@@ -316,6 +328,13 @@ class Config:
     public_url: str | None
     demo_file: Path | None
     demo: bool = False
+    earlier_notify_files: tuple[Path, ...] = ()
+    repetition_warnings: tuple[str, ...] = ()
+
+    @property
+    def notify_files(self) -> tuple[Path, ...]:
+        """Each ``--notify-file``, in order."""
+        return () if self.notify_file is None else (*self.earlier_notify_files, self.notify_file)
 
     @property
     def buffer_ms(self) -> int:
@@ -353,7 +372,13 @@ class Config:
 
     def warnings(self) -> list[str]:
         """Return a line for each setting that is valid but probably not intended."""
-        return [*_access_warnings(self), *_certificate_warnings(self), *_receiver_warnings(self)]
+        return [
+            *self.repetition_warnings,
+            *_access_warnings(self),
+            *_token_warnings(self),
+            *_certificate_warnings(self),
+            *_receiver_warnings(self),
+        ]
 
     def grpc_problem(self) -> str | None:
         """Return why nodes cannot connect, or ``None``. The daemon can still serve HTTP, such as a shared log."""
@@ -420,8 +445,11 @@ def _check_storage(config: Config) -> None:
     if config.redis_url and config.data_dir:
         raise ConfigError("--redis-url and --data-dir cannot be combined: use one of them")
     redis_has_tls = config.redis_url is not None and config.redis_url.is_tls
-    if config.redis_ca and not redis_has_tls:
-        raise ConfigError("--redis-ca is given, but --redis-url is not a rediss:// URL: use both, or neither")
+    for option, path in (("--redis-ca", config.redis_ca), ("--redis-cert", config.redis_cert)):
+        if path and not redis_has_tls:
+            raise ConfigError(f"{option} is given, but --redis-url is not a rediss:// URL: use both, or neither")
+    if (config.redis_cert is None) != (config.redis_key is None):
+        raise ConfigError("only one of --redis-cert and --redis-key is given: use both, or neither")
 
 
 def _check_tls(config: Config) -> None:
@@ -492,22 +520,37 @@ def _is_exposed(addresses: tuple[str, ...]) -> bool:
     return any(not ipaddress.ip_address(address).is_loopback for address in addresses)
 
 
+def _token_warnings(config: Config) -> Iterator[str]:
+    for path in dict.fromkeys((config.token_file, config.publish_token_file)):
+        if path is None:
+            continue
+        from vizd.access.tokens import TokenFile
+
+        warning = TokenFile(path).length_warning()
+        if warning:
+            yield warning
+
+
 def _certificate_warnings(config: Config) -> Iterator[str]:
-    for path in (config.tls_cert, config.tls_client_ca):
+    for path, effect in (
+        (config.tls_cert, "clients that check it cannot connect"),
+        (config.tls_client_ca, "clients that check it cannot connect"),
+        (config.redis_cert, "Redis may refuse it"),
+    ):
         if path is None:
             continue
         from vizd.access.certificates import validity_warning
 
         warning = validity_warning(path)
         if warning:
-            yield f"{warning}: clients that check it cannot connect"
+            yield f"{warning}: {effect}"
 
 
 def _receiver_warnings(config: Config) -> Iterator[str]:
     if config.notify_file is None:
         return
-    from vizd.notify.receivers import read_receivers
+    from vizd.notify.receivers import read_all_receivers
 
-    for receiver in read_receivers(config.notify_file):
+    for receiver in read_all_receivers(config.notify_files):
         if receiver.warning:
             yield f"--notify-file: {receiver.warning}"

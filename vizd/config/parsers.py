@@ -9,7 +9,9 @@ load the module, and ``vizd.health_check`` starts fast.
 
 import ipaddress
 import re
+import stat
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
@@ -144,7 +146,7 @@ def thresholds_file(name: str) -> "Thresholds":
     from vizd.insight.thresholds import parse_thresholds
 
     try:
-        with Path(name).open("rb") as file:
+        with _expand_home(name).open("rb") as file:
             content = file.read(_MAX_THRESHOLDS_BYTES + 1)
     except (OSError, ValueError) as error:
         raise ValueError(f"it can't be read ({describe_read_error(error)}); use a file of thresholds in JSON") from None
@@ -161,13 +163,32 @@ def thresholds_file(name: str) -> "Thresholds":
 # The remaining parsers return absolute paths, because ``twistd`` may change the working directory.
 
 
+def _expand_home(name: str) -> Path:
+    """Return a path with the home directory in place of ``~``. A shell leaves that after ``=``, and systemd always."""
+    path = Path(name)
+    if not name.startswith("~"):
+        return path
+    with suppress(OSError):
+        # Earlier versions have created a folder with the name "~". What is stored there stays in use.
+        if path.is_file() or any(path.iterdir()):
+            return path
+    try:
+        return path.expanduser()
+    except RuntimeError:
+        # There is no such user.
+        return path
+
+
 def directory(name: str) -> Path:
     """Return the path of a directory, which may not exist yet."""
     if not name or "\0" in name:
         raise ValueError("use a directory")
-    path = Path(name)
+    path = _expand_home(name)
     try:
-        is_other_file = path.exists() and not path.is_dir()
+        # Since Python 3.14, ``Path.exists`` hides all errors.
+        is_other_file = not stat.S_ISDIR(path.stat().st_mode)
+    except (FileNotFoundError, NotADirectoryError):
+        is_other_file = False
     except OSError as error:
         raise ValueError(f"it can't be accessed ({describe_read_error(error)}); use another directory") from None
     if is_other_file:
@@ -212,6 +233,6 @@ def receivers_file(name: str) -> Path:
 
 def _checked_path(name: str, check: Callable[[Path], object]) -> Path:
     """Return the absolute path of a file, after ``check`` has read it without raising a ``ValueError``."""
-    path = Path(name)
+    path = _expand_home(name)
     check(path)
     return path.absolute()

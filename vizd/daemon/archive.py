@@ -21,6 +21,7 @@ from vizd.archive.store import IncidentStore
 from vizd.config.options import Config
 from vizd.daemon.opened_file import open_file
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
+from vizd.incident_file.window_starts import read_window_starts
 from vizd.util.time_units import DAY_MS
 from vizd.web.file_export import NoWindows, write_file
 from vizd.web.opened_files import OpenedFiles
@@ -69,10 +70,17 @@ def create_archive(
         catalog=Catalog(parts.incidents),
         expiry=expiry,
         max_bytes=config.keep_incidents_mb << 20,
-        log=parts.log,
         write_file=write,
+        read_window_starts=read_window_starts,
     )
-    saver = IncidentSaver(store=store, disk=disk, log=parts.log, history_ms=config.buffer_ms, incidents=parts.incidents)
+    saver = IncidentSaver(
+        store=store,
+        disk=disk,
+        log=parts.log,
+        history_ms=config.buffer_ms,
+        incidents=parts.incidents,
+        verdicts_from_ms=lambda: parts.status_history.complete_from_ms,
+    )
     availability_saver = AvailabilitySaver(disk=disk, of_log=parts.availability, expiry=expiry)
     return Archive(
         disk=disk, store=store, saver=saver, availability_saver=availability_saver, log=parts.log, reactor=reactor

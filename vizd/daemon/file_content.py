@@ -20,6 +20,7 @@ from vizd.incident_file.log import FileLog
 from vizd.incident_file.reader import IncidentReader
 from vizd.incident_file.stored import FOLD_PARTS, Index, LogHeader, Piece
 from vizd.state.codec import piece_body
+from vizd.storage.fold import STORAGE_PART
 
 __all__ = ["FileContent", "Steps"]
 
@@ -143,7 +144,7 @@ def _piece_bytes(piece: Piece) -> int:
     :raises ValueError: it has too many values.
     """
     body = piece_body(piece.piece)
-    if piece.part in FOLD_PARTS:
+    if piece.part in (*FOLD_PARTS, STORAGE_PART):
         return decoded_bytes(body)
     # The state and the timeline are decoded piece by piece, into structures that have their own limits.
     check_value_count(body)

@@ -19,13 +19,20 @@ from vizd.incident_file.chunks import MAX_FILE_BYTES
 from vizd.incident_file.log import FileLog
 from vizd.incident_file.reader import IncidentReader, open_source
 from vizd.incident_file.stored import FOLD_PARTS, LogHeader, StoredFolds, start_timeline
+from vizd.legacy.running_compactions import with_open_spans
 from vizd.messages.websocket import FileInfo
 from vizd.state.codec import KeyframeCodec
 from vizd.state.newest.keyframe import restore_projection
 from vizd.state.newest.projection import Projection
 from vizd.state.timeline.keyframe import RECORD_PARTS, TIMELINE_PART
+from vizd.storage.fold import STORAGE_PART, Storage
 
 __all__ = ["LoadedFile", "load", "load_path"]
+
+_EVENTS_PER_STEP = 500
+"""Folding so many takes a few milliseconds."""
+_EVENTS_PER_WINDOW = 10
+"""A window itself costs about as much as so many events."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,14 +124,17 @@ def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFil
     position, parts = stored_folds
     folds.coverage.restore(parts["coverage"])
     yield
-    folds.insight.restore(parts["insight"])
+    folds.insight.restore(parts["insight"], upgrade=with_open_spans)
     yield
     folds.incidents.restore(parts["incidents"])
     yield
+    if STORAGE_PART in parts:
+        folds.storage.restore(parts[STORAGE_PART], log.latest_ms)
+    else:
+        folds.storage = _storage_from_windows(log, header.settings)
     yield from _add_state_keyframes(content)
     yield from _compute_state(log, log.head, folds.projection)
     yield from _restore_timeline(log, content.keyframes[log.head], folds)
-    _trim_to_log(folds, log)
 
     # The folds were saved when the file was written, which can be long after its last window.
     if position.seq > log.head.seq:
@@ -132,21 +142,44 @@ def _load_with_folds(content: FileContent, header: LogHeader) -> Steps[LoadedFil
         folds.cluster.rewind(log.head, log.latest_ms)
         folds.insight.rewind(log.head, log.latest_ms)
         folds.incidents.rewind(log.latest_ms)
-    else:
+    # Only now: a finding that has closed since, and whose last event is older than the file, would be removed.
+    _trim_to_log(folds, log)
+    if position.seq == log.head.seq:
         folds.incidents.flush()
     return LoadedFile(log, folds, _file_info(log, content, exact=header.exact), stored_folds)
 
 
 def _find_stored_folds(content: FileContent) -> StoredFolds:
-    """Return the keyframe with the ``FOLD_PARTS``.
+    """Return the keyframe with the ``FOLD_PARTS``, and with the part of the storage if it has that.
 
     :raises ValueError: it is missing, lacks a part, or is older than the last window.
     """
     for position, parts in content.keyframes.items():
         has_all_parts = all(part in parts for part in FOLD_PARTS)
         if has_all_parts and position.seq >= content.log.head.seq:
-            return position, {part: parts[part] for part in FOLD_PARTS}
+            stored = {part: parts[part] for part in FOLD_PARTS}
+            if _is_complete(parts[STORAGE_PART]):
+                stored[STORAGE_PART] = parts[STORAGE_PART]
+            return position, stored
     raise ValueError("they are missing")
+
+
+def _storage_from_windows(log: FileLog, settings: Settings) -> Storage:
+    """Return the storage of a file that lacks this part. It is computed at the first request, to keep opening fast."""
+    folds = Folds(settings)
+
+    def fold_windows() -> Steps[None]:
+        work = 0
+        for window in log.windows(log.oldest, log.head):
+            for fold in (folds.coverage, folds.timeline, folds.cluster, folds.storage):
+                fold.fold(window)
+            work += len(window.kinds) + _EVENTS_PER_WINDOW
+            if work >= _EVENTS_PER_STEP:
+                work = 0
+                yield
+
+    folds.storage.pending_steps = fold_windows()
+    return folds.storage
 
 
 def _add_state_keyframes(content: FileContent) -> Steps[None]:

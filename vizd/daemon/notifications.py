@@ -3,6 +3,7 @@
 This module decides where the notifier records what it has sent, and when the heartbeat is withheld.
 """
 
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -10,6 +11,7 @@ from vizd.daemon.context import Context
 from vizd.folds import Folds
 from vizd.monitoring.health import DaemonStatus
 from vizd.staleness import StalenessMonitor
+from vizd.util.certificate_expiry import Expiry
 
 # These are imported only when they are used, so that a daemon without them starts sooner.
 if TYPE_CHECKING:
@@ -24,7 +26,11 @@ _FOLD_FAILURE_MS = 60_000
 
 
 def create_notifier(
-    context: Context, folds: Folds, staleness: StalenessMonitor, memory: "Memory | None"
+    context: Context,
+    folds: Folds,
+    staleness: StalenessMonitor,
+    expiries: Callable[[], Sequence[Expiry]],
+    memory: "Memory | None",
 ) -> "Notifier | None":
     """Return the service that sends messages about incidents; ``None`` if there are no receivers.
 
@@ -38,14 +44,16 @@ def create_notifier(
     from vizd.notify.stores import FileStore, Memory, RedisStore
 
     memory = memory or Memory()
-    # What has been sent is remembered where the log is. Only staleness is never shared: each daemon has its own.
+    # What has been sent is remembered where the log is. The problems of one daemon are never shared.
     store = memory.incidents
     stale_store = memory.staleness
+    certificate_store = memory.certificates
     if context.shared is not None:
         store = RedisStore(context.shared.log.command_connection, memory)
     elif config.data_dir is not None:
         store = FileStore(config.data_dir / "notifications.json", context.reactor)
         stale_store = FileStore(config.data_dir / "notifications-stale.json", context.reactor)
+        certificate_store = FileStore(config.data_dir / "notifications-certificate.json", context.reactor)
     settings = Settings(
         severity=config.notify_severity,
         repeat_s=config.notify_repeat_hours * 3_600,
@@ -59,6 +67,8 @@ def create_notifier(
         staleness=lambda: staleness.current,
         store=store,
         stale_store=stale_store,
+        expiries=expiries,
+        certificate_store=certificate_store,
         reactor=context.reactor,
         monotonic=context.monotonic,
         wall_ms=context.wall_ms,
@@ -85,9 +95,9 @@ def _find_problem(
         return staleness.current.reason
     if staleness.stored_count <= 0:
         return "nothing has been stored since the start"
-    _, health = status.health()
-    if health["status"] != "ok":
-        return str(health["reasons"][0])
+    impairments = status.impairments()
+    if impairments:
+        return impairments[0]
     failed_ms = folds.failed_ms
     now_ms = status.log.head.end_ms or 0
     if failed_ms is not None and now_ms - failed_ms < _FOLD_FAILURE_MS:

@@ -147,6 +147,7 @@ class _FileStatus:
             tick_failures=0,
             grpc_hosts=(),
             grpc_port=0,
+            http_port=0,
             inbox=Inbox(),
             totals=Totals(),
             streams=(),

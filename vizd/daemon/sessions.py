@@ -14,12 +14,12 @@ from vizd.monitoring.metrics import Exposition
 from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.source import ConflationSource
 from vizd.stream.frames import FrameCache
-from vizd.stream.history import ReadSlots
 from vizd.stream.present import Present
 from vizd.stream.updates import ClusterUpdates
 from vizd.web.admission import Admission
 from vizd.web.parts import DaemonParts
 from vizd.web.past_states import PastStates
+from vizd.web.read_slots import ReadSlots
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.websocket.clients import Clients
 from vizd.web.websocket.services import DaemonServices
@@ -56,6 +56,7 @@ def create_sessions(
     max_clients: int,
     reactor_limit: Callable[[], float] = lambda: math.inf,
     file: FileInfo | None = None,
+    allows_compression: bool = True,
 ) -> DaemonServices:
     """Return the WebSocket clients, of which there are none yet, and what they share.
 
@@ -88,6 +89,7 @@ def create_sessions(
         wall_ms=wall_ms,
         coalesce_ms=folds.settings.coalesce_ms,
         file=file,
+        allows_compression=allows_compression,
     )
 
 
@@ -106,6 +108,8 @@ def create_parts(sessions: DaemonServices, folds: Folds, status: Status, metrics
         coverage=folds.coverage,
         timeline=folds.timeline,
         statuses=folds.cluster.statuses,
+        status_history=folds.cluster.history,
+        storage=folds.storage,
         insight=folds.insight,
         incidents=folds.incidents,
         availability=folds.availability,

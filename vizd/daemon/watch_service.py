@@ -9,10 +9,26 @@ from twisted.internet.defer import Deferred, succeed
 from twisted.internet.threads import deferToThreadPool
 
 from vizd.access.tokens import TokenFile
+from vizd.daemon.context import Context
 from vizd.watch.address import NodeAddress
+from vizd.watch.last_addresses import AddressFile, LastAddresses
 from vizd.watch.watcher import Watcher
 
-__all__ = ["WatchService"]
+__all__ = ["WatchService", "create_last_addresses"]
+
+
+def create_last_addresses(context: Context) -> LastAddresses | None:
+    """Return what keeps the IP addresses of the watched names where the log is; ``None`` for a log in memory."""
+    config = context.config
+    if context.shared is not None:
+        # Only a daemon with Redis loads its library.
+        from vizd.daemon.redis_addresses import RedisAddresses
+
+        return RedisAddresses(context.shared.log.command_connection, context.reactor)
+    if config.data_dir is not None:
+        hosts = {entry.host for entry in config.watch or ()}
+        return AddressFile(config.data_dir / "watched-addresses.json", hosts)
+    return None
 
 
 class WatchService(Service):
@@ -21,7 +37,12 @@ class WatchService(Service):
     name = "watch"
 
     def __init__(
-        self, addresses: Sequence[NodeAddress], target: Callable[[], str], tokens: TokenFile | None, reactor: Any
+        self,
+        addresses: Sequence[NodeAddress],
+        target: Callable[[], str],
+        tokens: TokenFile | None,
+        reactor: Any,
+        last_addresses: LastAddresses | None,
     ) -> None:
         """
         :param target: returns a gRPC port of this daemon without TLS, such as ``127.0.0.1:9091``.
@@ -30,6 +51,7 @@ class WatchService(Service):
         self._addresses = addresses
         self._target = target
         self._tokens = tokens
+        self._last_addresses = last_addresses
         self._reactor = reactor
         self._watcher: Watcher | None = None
 
@@ -40,7 +62,7 @@ class WatchService(Service):
         # The watcher's trouble with a node becomes a finding, which the daemon logs anyway.
         logging.getLogger("vizd.watch.trouble").setLevel(logging.ERROR)
         token = self._tokens.issue_token() if self._tokens else None
-        self._watcher = Watcher(self._addresses, self._target(), token)
+        self._watcher = Watcher(self._addresses, self._target(), token, last_addresses=self._last_addresses)
         self._watcher.start()
 
     def stopService(self) -> Deferred[None]:

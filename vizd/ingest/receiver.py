@@ -29,6 +29,9 @@ MAX_MESSAGE_EVENTS = 10_000
 SKEW_STEP_MS = 250
 """The clock difference of a node is marked again when it has changed by this much, so that heartbeats alone create no
 windows."""
+_MAX_PIECE_BYTES = 120 << 10
+"""A piece of this size as protobuf fits in a window. As JSON, a text is up to six times as long, and the rest of an
+event has less than 500 bytes."""
 
 
 class EventReceiver:
@@ -189,14 +192,20 @@ def _has_skew_changed(marked_ms: int | None, measured_ms: int | None) -> bool:
 
 
 def _pieces_of(message: Events) -> Iterator[Events]:
-    """Yield the message as messages of at most ``PIECE_EVENTS``. If it is divided, they lack its ``sent_ms``."""
-    if len(message.events) <= PIECE_EVENTS:
+    """Yield the message in pieces that each fit in a turn and in a window. If it is divided, they lack ``sent_ms``."""
+    count = len(message.events)
+    if count > PIECE_EVENTS:
+        piece_events = PIECE_EVENTS
+    elif count > 1 and message.ByteSize() > _MAX_PIECE_BYTES:
+        piece_events = (count + 1) // 2
+    else:
         yield message
         return
-    for start in range(0, len(message.events), PIECE_EVENTS):
-        yield Events(
+    for start in range(0, count, piece_events):
+        piece = Events(
             first_seq=message.first_seq + start,
-            events=message.events[start : start + PIECE_EVENTS],
+            events=message.events[start : start + piece_events],
             restated=message.restated,
             dropped=message.dropped,
         )
+        yield from _pieces_of(piece)

@@ -21,6 +21,7 @@ class ServerTls:
 
     :ivar cert: the chain of certificates in use, which starts with the daemon's own.
     :ivar client_ca: nodes must send a certificate that one of these CAs has signed; ``None``: they need no certificate.
+        Other CAs can be assigned, and apply to later connections.
     """
 
     def __init__(self, cert: bytes, key: bytes, client_ca: bytes | None = None) -> None:
@@ -51,20 +52,25 @@ class ServerTls:
 
     def server_credentials(self) -> grpc.ServerCredentials:
         """Return credentials for one listening address. Each needs its own, to be told of a renewal."""
-        served = self._key_and_cert
+        served = (self._key_and_cert, self.client_ca)
 
         def fetch_renewed() -> grpc.ServerCertificateConfiguration | None:
             """gRPC calls this before each handshake. ``None`` tells it to keep its certificate."""
             nonlocal served
-            if served is self._key_and_cert:
+            current = (self._key_and_cert, self.client_ca)
+            if served == current:
                 return None
-            served = self._key_and_cert
-            return grpc.ssl_server_certificate_configuration([served], self.client_ca)
+            served = current
+            return _configuration(*served)
 
-        initial = grpc.ssl_server_certificate_configuration([served], self.client_ca)
+        initial = _configuration(*served)
         return grpc.dynamic_ssl_server_credentials(
             initial, fetch_renewed, require_client_authentication=self.client_ca is not None
         )
+
+
+def _configuration(key_and_cert: tuple[bytes, bytes], client_ca: bytes | None) -> grpc.ServerCertificateConfiguration:
+    return grpc.ssl_server_certificate_configuration([key_and_cert], client_ca)
 
 
 def check_certificate_name(auth_context: Mapping[str, Sequence[bytes]], node_name: str) -> None:

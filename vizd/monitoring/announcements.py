@@ -10,6 +10,7 @@ from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Window
 from vizd.incidents.incident import Incident
 from vizd.insight.finding import SEVERITIES, Finding
+from vizd.verdicts.phrases import exact_duration_text
 
 __all__ = ["FindingsLogger", "IncidentsLogger", "ShortHistoryWarning"]
 
@@ -37,11 +38,12 @@ class FindingsLogger:
                 about=finding.rule,
             )
         elif change == "closed":
-            lasted_s = (finding.last_ms - finding.first_ms) / 1_000
+            lasted_ms = finding.last_ms - finding.first_ms
             _findings_logger.info(
-                "{rule}: closed after {lasted_s:.1f} s: {detail}",
+                "{rule}: closed after {lasted}: {detail}",
                 rule=finding.rule,
-                lasted_s=lasted_s,
+                lasted=_lasted_text(lasted_ms),
+                lasted_s=lasted_ms / 1_000,
                 detail=finding.detail,
             )
 
@@ -82,9 +84,13 @@ class IncidentsLogger:
             _incidents_logger.info("{id}: is a part of {whole}", id=incident.id, whole=incident.part_of)
             return
         to_ms = incident.to_ms or incident.from_ms
-        lasted_s = (to_ms - incident.from_ms) / 1_000
+        lasted_ms = to_ms - incident.from_ms
         _incidents_logger.info(
-            "{id}: ended after {lasted_s:.1f} s: {text}", id=incident.id, lasted_s=lasted_s, text=_text(incident)
+            "{id}: ended after {lasted}: {text}",
+            id=incident.id,
+            lasted=_lasted_text(lasted_ms),
+            lasted_s=lasted_ms / 1_000,
+            text=_text(incident),
         )
 
 
@@ -117,3 +123,9 @@ class ShortHistoryWarning:
             )
         else:
             _retention_logger.info("the log keeps {minutes:.1f} minutes again", minutes=minutes)
+
+
+def _lasted_text(lasted_ms: int) -> str:
+    """Return a duration for a log line, which rounds to the nearest tenth of a second."""
+    half_tenth_ms = 50
+    return exact_duration_text(lasted_ms + half_tenth_ms)

@@ -1,7 +1,8 @@
 """The status of the daemon itself: the answers to ``/health``, ``/ready`` and ``/api/stats``.
 
 An unhealthy daemon should be restarted. One that is not ready should get no new clients. A degraded one has a problem
-that its operator should know of, but it still answers ``/health`` with 200.
+that its operator should know of, but it still answers ``/health`` with 200. Such a problem is a *warning* if the
+daemon would still notice an outage, and otherwise an *impairment*.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -21,6 +22,8 @@ from vizd.monitoring.log_time import LogTimeCheck
 from vizd.schema.daemon_stats import STATS, read_fields
 from vizd.stream.present import Present
 from vizd.stream.traffic import Traffic
+from vizd.util.certificate_expiry import Expiry
+from vizd.verdicts.phrases import duration_text
 from vizd.web.admission import Admission
 from vizd.web.websocket.clients import Clients
 
@@ -51,6 +54,7 @@ class StatsSource:
     tick_failures: int
     grpc_hosts: Sequence[str]
     grpc_port: int
+    http_port: int
     inbox: Inbox
     totals: Totals
     streams: Sequence[Stream]
@@ -66,11 +70,12 @@ class DaemonStatus:
     :ivar started_s: when the daemon started, by ``monotonic``.
     :ivar present: knows whether the daemon is stale, that is, has stored nothing for seconds.
     :ivar is_http_listening: whether the HTTP port is open; ``Vizd`` sets it.
+    :ivar http_port: its number, once it is open; ``Vizd`` sets it.
     :ivar is_draining: whether the daemon is stopping; ``Vizd`` sets it.
     :ivar archive: the archive of incidents; ``Vizd`` sets it if there is one.
     :ivar log_time: compares the time of the log with the clock; ``None``: they are not compared.
-    :ivar certificate_problem: returns a sentence if the daemon's certificate expires soon, or has expired.
-        ``Vizd`` sets it if there is a certificate.
+    :ivar expiries: returns when the daemon's certificates expire; ``Vizd`` sets it.
+    :ivar token_problems: returns what is wrong with the token files.
     """
 
     log: ILog
@@ -85,24 +90,32 @@ class DaemonStatus:
     started_s: float
     present: Present
     is_http_listening: bool = False
+    http_port: int = 0
     is_draining: bool = False
     archive: Archive | None = None
     cluster_name: str | None = None
     log_time: LogTimeCheck | None = None
-    certificate_problem: Callable[[], str | None] | None = None
+    expiries: Callable[[], Sequence[Expiry]] = tuple
+    token_problems: Callable[[], Sequence[str]] = tuple
 
     def health(self) -> tuple[int, dict[str, Any]]:
         """Return the HTTP status and the body of ``/health``."""
+        impairments = self.impairments()
+        if self.coalescer.late_s > MAX_LATE_S:
+            return 503, {"status": "unhealthy", "version": __version__, "reasons": impairments}
+        warnings = self._warnings()
+        if not impairments and not warnings:
+            return 200, {"status": "ok", "version": __version__}
+        body = {"status": "degraded", "version": __version__, "reasons": impairments + warnings}
+        if warnings:
+            body["warnings"] = warnings
+        return 200, body
+
+    def impairments(self) -> list[str]:
+        """Return the problems because of which the daemon may miss an outage."""
         late_s = self.coalescer.late_s
         if late_s > MAX_LATE_S:
-            reasons = [f"the tick, which stores events, is {late_s:.1f} s late"]
-            return 503, {"status": "unhealthy", "version": __version__, "reasons": reasons}
-        reasons = self._degraded_reasons()
-        if reasons:
-            return 200, {"status": "degraded", "version": __version__, "reasons": reasons}
-        return 200, {"status": "ok", "version": __version__}
-
-    def _degraded_reasons(self) -> list[str]:
+            return [f"the tick, which stores events, is {late_s:.1f} s late"]
         reasons = self._stall_reasons()
         tick_failure = self.coalescer.recent_failure
         if tick_failure:
@@ -111,13 +124,15 @@ class DaemonStatus:
             # This rule is about the daemon itself: it reads the messages of all nodes late.
             if finding.rule == DaemonLate.name:
                 reasons.append(finding.detail)
-        clock_problem = self.log_time.problem if self.log_time else None
-        if clock_problem:
-            reasons.append(clock_problem)
-        certificate_problem = self.certificate_problem() if self.certificate_problem else None
-        if certificate_problem:
-            reasons.append(certificate_problem)
+        reasons += [expiry.problem for expiry in self.expiries() if expiry.problem and expiry.blocks_nodes]
         return reasons
+
+    def _warnings(self) -> list[str]:
+        """Return the problems in spite of which the daemon would notice an outage."""
+        problems = [self.log_time.problem if self.log_time else None]
+        problems += [expiry.problem for expiry in self.expiries() if not expiry.blocks_nodes]
+        problems += self.token_problems()
+        return [problem for problem in problems if problem]
 
     @property
     def stall(self) -> Stall | None:
@@ -135,7 +150,7 @@ class DaemonStatus:
         stall = self.stall
         if stall is None:
             return []
-        return [f"nothing has been stored for {stall.duration_s:.0f} s: {stall.reason}"]
+        return [f"nothing has been stored for {duration_text(round(stall.duration_s) * 1_000)}: {stall.reason}"]
 
     def ready(self) -> tuple[int, dict[str, Any]]:
         """Return the HTTP status and the body of ``/ready``."""
@@ -162,6 +177,7 @@ class DaemonStatus:
             tick_failures=self.coalescer.failures,
             grpc_hosts=self.ingest.hosts,
             grpc_port=self.ingest.port,
+            http_port=self.http_port,
             inbox=self.inbox,
             totals=self.registry.totals,
             streams=self.registry.node_streams(),

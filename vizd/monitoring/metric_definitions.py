@@ -175,6 +175,17 @@ HEARTBEATS = _counter(
     " not store, judge or notify.",
     labels=("result",),
 )
+CERTIFICATE_REMAINING = _gauge(
+    "certificate_remaining_seconds",
+    "Time until the certificate in use, or a CA in its chain, expires; negative after that."
+    " Without TLS there is no series.",
+    labels=("option",),
+)
+CERTIFICATE_WARNING = _gauge(
+    "certificate_warning_seconds",
+    "The remaining time at which the daemon warns about this certificate.",
+    labels=("option",),
+)
 ARCHIVE_ERRORS = _counter("archive_errors", "Failures to write, read or delete a file of the archive of incidents.")
 RULE_HAS_DATA = _gauge(
     "rule_has_data", "1 if the rule has received input. With 0 it cannot detect anything.", labels=("rule",)

@@ -77,10 +77,19 @@ class DaemonCollector(Collector):
         yield from cluster.silence_metrics()
         yield series_by_labels(defined.NOTIFICATIONS, self.notifications)
         yield series_by_label(defined.HEARTBEATS, self.heartbeats)
+        yield from self._certificate_metrics()
         archive = self.status.archive
         archive_errors = archive.disk.error_count if archive else 0
         yield single_series(defined.ARCHIVE_ERRORS, archive_errors)
         yield series_by_label(defined.REFUSALS, _limit_reasons(self.status.admission.refusals))
+
+    def _certificate_metrics(self) -> Iterator[Family]:
+        # Of the certificates of one option, the one that expires first is last here, and replaces the others.
+        expiries = sorted(self.status.expiries(), key=lambda expiry: expiry.end, reverse=True)
+        remaining_s = {expiry.option: expiry.remaining.total_seconds() for expiry in expiries}
+        warning_s = {expiry.option: expiry.warning_time.total_seconds() for expiry in expiries}
+        yield series_by_label(defined.CERTIFICATE_REMAINING, remaining_s)
+        yield series_by_label(defined.CERTIFICATE_WARNING, warning_s)
 
     def _publisher_metrics(self) -> Iterator[Family]:
         totals = self.status.registry.totals

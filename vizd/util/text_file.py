@@ -1,8 +1,9 @@
 """Reads text files that users write, such as token files, in the encodings that editors and shells save them in."""
 
 import codecs
+import re
 
-__all__ = ["describe_read_error", "to_utf8"]
+__all__ = ["describe_read_error", "to_utf8", "without_comments"]
 
 
 def describe_read_error(error: OSError | ValueError) -> str:
@@ -30,3 +31,8 @@ def to_utf8(content: bytes) -> bytes:
         encoding = "utf-16-be" if content[0] == 0 else "utf-16-le"
         return content.decode(encoding, errors="replace").encode()
     return content
+
+
+def without_comments(content: bytes) -> bytes:
+    """Remove each ``#`` that begins a word, and the rest of its line. All lines keep their numbers."""
+    return re.sub(rb"(?<!\S)#[^\r\n]*", b"", content)

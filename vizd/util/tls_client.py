@@ -6,7 +6,7 @@ executable, and a hardened service may not have any.
 """
 
 import ipaddress
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from OpenSSL import SSL
 from OpenSSL.crypto import X509
@@ -16,7 +16,10 @@ from twisted.internet.interfaces import IOpenSSLClientConnectionCreator
 from twisted.protocols.tls import TLSMemoryBIOProtocol
 from zope.interface import implementer
 
-__all__ = ["TlsClient"]
+__all__ = ["AddCertificate", "TlsClient"]
+
+AddCertificate = Callable[[SSL.Context], None]
+"""Gives a context the certificate of the client."""
 
 
 @implementer(IOpenSSLClientConnectionCreator)
@@ -27,13 +30,17 @@ class TlsClient:
     ``check_host``, before it sends any data.
     """
 
-    def __init__(self, host: str, authorities: Sequence[X509] | None) -> None:
+    def __init__(
+        self, host: str, authorities: Sequence[X509] | None, add_certificate: AddCertificate | None = None
+    ) -> None:
         """
         :param host: the name or the IP address that the server's certificate must have.
         :param authorities: the trusted certificates; ``None``: those that the machine trusts.
         """
         self.host = host
         self._context = _verifying_context(authorities)
+        if add_certificate is not None:
+            add_certificate(self._context)
         self._connection: SSL.Connection | None = None
 
     def clientConnectionForTLS(self, protocol: TLSMemoryBIOProtocol) -> SSL.Connection:

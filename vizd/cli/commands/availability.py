@@ -11,6 +11,7 @@ from vizd.cli.output import Output, print_start_of_csv
 from vizd.cli.running import run_to_end
 from vizd.cli.times import DATE, TIME_TYPE, Time, two_units_text, with_span
 from vizd.client.timestamps import time_text
+from vizd.util.time_units import DAY_MS
 
 __all__ = ["availability"]
 
@@ -21,7 +22,7 @@ _DURATION_FIELDS = ("with_writes_ms", "no_writes_ms", "at_risk_ms", "not_known_m
 
 @click.command()
 @click.option("--from", "start", type=TIME_TYPE, metavar="TIME", help="default: -30d; without an archive, the history")
-@click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="default: now")
+@click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="a date means its start; default: now")
 @click.option("--csv", "is_csv", is_flag=True, help="print CSV for a spreadsheet")
 @with_common_options
 def availability(options: CommonOptions, start: Time | None, end: Time | None, is_csv: bool) -> None:
@@ -50,6 +51,10 @@ async def _print_availability(options: CommonOptions, start: Time | None, end: T
         output.print_json(answer)
     else:
         _print_days(output, answer)
+    if to_ms is not None and to_ms % DAY_MS == 0 and to_ms == answer["total"]["to_ms"]:
+        left_out = time_text(to_ms)[DATE]
+        next_day = time_text(to_ms + DAY_MS)[DATE]
+        output.print_message(f"{left_out} is left out. To include it, use --to {next_day}.")
 
 
 def _print_days(output: Output, answer: Mapping[str, Any]) -> None:

@@ -40,6 +40,7 @@ async def _print_findings(options: CommonOptions, output: Output) -> None:
     async with options.api() as api:
         answer = await api.insight()
         output.warn_if_stale(answer)
+        output.warn_if_incomplete(answer)
         # The age of an open finding is measured by the daemon's clock.
         output.clock.set(await daemon_now_ms(api))
     for finding in answer["findings"]:

@@ -4,7 +4,13 @@ from pathlib import Path
 
 import click
 
-from vizd.cli.grpc_options import operator_access, with_client_certificate, with_grpc_target, with_publish_token
+from vizd.cli.grpc_options import (
+    grpc_target,
+    operator_access,
+    with_client_certificate,
+    with_grpc_target,
+    with_publish_token,
+)
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import exit_with_error
@@ -35,7 +41,7 @@ def forget(
 
     try:
         token, credentials = operator_access(options, publish_token_file, tls_cert, tls_key)
-        forgotten = request_forget(target, node, token, credentials)
+        forgotten = request_forget(grpc_target(options, target), node, token, credentials)
     except (DaemonError, ValueError) as error:
         exit_with_error(str(error))
     output = Output(options.is_json)

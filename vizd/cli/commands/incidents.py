@@ -73,6 +73,7 @@ async def _print_incidents(
         from_ms, to_ms = await resolve_span(api, start, end)
         at_ms = await resolve_time(api, at)
         answer = await api.incidents(from_ms=from_ms, to_ms=to_ms, at_ms=at_ms)
+        output.warn_if_incomplete(answer)
         now_ms = await daemon_now_ms(api)
     # With --at, the duration of an open incident is counted up to that time, and not up to now.
     if at_ms is not None:

@@ -14,6 +14,7 @@ __all__ = ["notify_test"]
 
 _TITLE = "TEST: norikv-vizd can reach you."
 _BODY = "This is a sample from vizctl notify-test. A real message has the impact, what to do, and a link."
+_FILLER = " This sentence is repeated to test the length of the longest message."
 
 
 @click.command("notify-test")
@@ -24,7 +25,8 @@ def notify_test(options: CommonOptions, file: str) -> None:
 
     It is sent from this machine, and needs no daemon. A pager rings.
     """
-    from vizd.notify.message import Message  # Imported here because Apprise is slow to load.
+    # Imported here because Apprise is slow to load.
+    from vizd.notify.message import MAX_MESSAGE_CHARACTERS, Message
     from vizd.notify.receivers import read_receivers
 
     try:
@@ -34,7 +36,10 @@ def notify_test(options: CommonOptions, file: str) -> None:
         exit_with_error(f"FILE is wrong: {error}")
     # Each test is a new alert, because a pager does not ring again for an alert that is still open.
     alert_key = f"norikv-vizd-test-{secrets.token_hex(4)}"
-    sample = Message(_TITLE, _BODY, kind="failure", alert=alert_key)
+    body_length = MAX_MESSAGE_CHARACTERS - len(_TITLE)
+    filler_count = (body_length - len(_BODY)) // len(_FILLER)
+    body = (_BODY + _FILLER * filler_count).ljust(body_length, ".")
+    sample = Message(_TITLE, body, kind="failure", alert=alert_key)
     output = Output(options.is_json)
     has_failed = False
     for receiver in receivers:

@@ -98,6 +98,7 @@ async def _read_shards(output: Output, api: Api, at_ms: int | None) -> _Shards:
         statuses = [status for status in cluster["statuses"] if "shard" in status]
         return _Shards(statuses, measured_spans=None)
     output.warn_if_stale(answer)
+    output.warn_if_incomplete(answer)
     return _Shards(answer["shards"], measured_spans_text(answer))
 
 

@@ -1,20 +1,26 @@
 """The command ``silence``, with which an operator suppresses notifications during planned work."""
 
-import re
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
-from vizd.cli.grpc_options import operator_access, with_client_certificate, with_grpc_target, with_publish_token
+from vizd.cli.grpc_options import (
+    grpc_target,
+    operator_access,
+    with_client_certificate,
+    with_grpc_target,
+    with_publish_token,
+)
 from vizd.cli.incident_text import silence_text
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import exit_with_error
 from vizd.cli.text import escape_unprintable
-from vizd.cli.times import UNITS_MS
+from vizd.cli.times import UNITS_MS, parse_duration_ms
 from vizd.client.errors import DaemonError
 
 if TYPE_CHECKING:
@@ -24,8 +30,6 @@ __all__ = ["silence"]
 
 _OFF = "off"
 """In place of a duration, this word ends all silences."""
-_DURATION_PART = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,9})?)([smhd])")
-"""A number with its unit. ``1h30m`` has two parts."""
 _LONGEST_DAYS = 7
 _DURATIONS_MS = range(UNITS_MS["s"], _LONGEST_DAYS * UNITS_MS["d"] + 1)
 """The durations that the daemon accepts."""
@@ -67,16 +71,31 @@ def silence(
             )
         with _exit_on_errors():
             token, credentials = operator_access(options, publish_token_file, tls_cert, tls_key)
-            ended_count = request_end_of_silences(target, token, credentials)
+            ended_count = request_end_of_silences(grpc_target(options, target), token, credentials)
         _print_ended(output, ended_count)
     else:
         duration_ms = _parse_duration(duration)
         with _exit_on_errors():
             token, credentials = operator_access(options, publish_token_file, tls_cert, tls_key)
-            started = request_silence(
-                target, duration_ms=duration_ms, nodes=nodes, reason=reason, token=token, credentials=credentials
+            target = grpc_target(options, target)
+            request = partial(
+                request_silence, target, duration_ms=duration_ms, reason=reason, token=token, credentials=credentials
             )
+            try:
+                started = request(nodes=nodes)
+            except DaemonError:
+                # A name may contain a comma. So an argument is a list only if the daemon has no such node.
+                if not any("," in each for each in nodes):
+                    raise
+                started = request(nodes=_split_lists(nodes))
         _print_started(output, started, reason)
+
+
+def _split_lists(arguments: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the nodes of arguments such as ``db-1,db-2``."""
+    nodes = tuple(part.strip() for argument in arguments for part in argument.split(",") if part.strip())
+    # No node at all would mean the whole cluster.
+    return nodes or arguments
 
 
 def _parse_duration(text: str) -> int:
@@ -85,13 +104,11 @@ def _parse_duration(text: str) -> int:
     :raises click.UsageError: it has another form, or is too short or too long.
     """
     quote = repr(text[:_MAX_QUOTE_LENGTH])
-    unparsed = _DURATION_PART.sub("", text)
-    if unparsed or not text:
+    duration_ms = parse_duration_ms(text)
+    if duration_ms is None:
         raise click.UsageError(
             f"{quote} is not a duration: begin with one such as 30m, 2h or 1h30m (s, m, h, d), or off"
         )
-    parts_ms = [float(number) * UNITS_MS[unit] for number, unit in _DURATION_PART.findall(text)]
-    duration_ms = round(sum(parts_ms))
     if duration_ms not in _DURATIONS_MS:
         raise click.UsageError(f"{quote}: a silence lasts from 1s to {_LONGEST_DAYS}d")
     return duration_ms

@@ -101,7 +101,7 @@ async def _read_older_daemon(api: Api, model: Model) -> None:
 
 
 async def _read_verdict(api: Api, model: Model) -> Verdict:
-    """Return the verdict of ``top``. If that is ``well`` but the daemon is not healthy, return ``unknown`` instead."""
+    """Return the verdict of ``top``. If that is ``well`` but the daemon is not healthy, return one about that."""
     verdict = verdict_of(model)
     if verdict.severity != "well":
         return verdict
@@ -109,6 +109,9 @@ async def _read_verdict(api: Api, model: Model) -> Verdict:
     if health["status"] == "ok":
         return verdict
     reasons = "; ".join(health["reasons"])
+    # With only warnings, the daemon does know that the cluster is well.
+    if health["reasons"] == health.get("warnings"):
+        return Verdict("warning", join_sentences(verdict.text, f"The daemon is degraded: {reasons}"))
     return Verdict("unknown", f"The daemon is {health['status']}: {reasons}")
 
 

@@ -3,14 +3,17 @@
 import logging
 import os
 import signal
+from collections.abc import Sequence
 from pathlib import Path
+from zlib import crc32
 
 import click
 
-from vizd.cli.grpc_options import check_grpc_host, grpc_credentials, grpc_token, with_grpc_target, with_publish_token
+from vizd.cli.grpc_options import grpc_credentials, grpc_target, grpc_token, with_grpc_target, with_publish_token
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.running import exit_with_error
-from vizd.watch.address import parse_addresses
+from vizd.watch.address import NodeAddress, parse_addresses
+from vizd.watch.last_addresses import AddressFile
 
 __all__ = ["watch"]
 
@@ -29,15 +32,17 @@ def watch(options: CommonOptions, addresses: tuple[str, ...], target: str, publi
     os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
     from vizd.watch.watcher import Watcher  # Imported here because it loads gRPC, which is slow.
 
-    check_grpc_host(options)
+    logging.basicConfig(format="%(asctime)s %(message)s", datefmt="%H:%M:%S")
+    logging.getLogger("vizd.watch").setLevel(logging.INFO)
+    target = grpc_target(options, target)
     try:
         entries = parse_addresses(",".join(addresses))
         token = grpc_token(options, publish_token_file)
-        watcher = Watcher(entries, target, token=token, credentials=grpc_credentials(options))
+        watcher = Watcher(
+            entries, target, token=token, credentials=grpc_credentials(options), last_addresses=_address_file(entries)
+        )
     except ValueError as error:
         exit_with_error(str(error), click.UsageError.exit_code)
-    logging.basicConfig(format="%(asctime)s %(message)s", datefmt="%H:%M:%S")
-    logging.getLogger("vizd.watch").setLevel(logging.INFO)
     # SIGTERM ends the command as Ctrl-C does.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
@@ -51,3 +56,15 @@ def watch(options: CommonOptions, addresses: tuple[str, ...], target: str, publi
         exit_with_error(f"--grpc: {error}", click.UsageError.exit_code)
     finally:
         watcher.stop()
+
+
+def _address_file(entries: Sequence[NodeAddress]) -> AddressFile | None:
+    """Return what keeps the IP addresses of the entries for the next start; ``None`` if the user has no home."""
+    try:
+        state_home = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state")
+    except RuntimeError:
+        return None
+    hosts = sorted({entry.host for entry in entries})
+    # Commands that watch other hosts must not replace this file.
+    checksum = crc32(ascii(hosts).encode())
+    return AddressFile(state_home / "norikv-vizd" / f"watched-addresses-{checksum:08x}.json", hosts)

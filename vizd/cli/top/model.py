@@ -192,13 +192,16 @@ class Model:
         """Process an answer of ``/api/timeline`` for the last ``node_row.TIMELINE_MS``."""
         arrays_by_node = {arrays["node"]: arrays for arrays in timeline["nodes"]}
         for node in self.nodes.values():
-            node.measures = current_measures(arrays_by_node.get(node.number, {}))
+            arrays = arrays_by_node.get(node.number, {})
+            node.measures = current_measures(arrays)
+            node.had_fsyncs |= any(value is not None for value in arrays.get("fsync_p99", ()))
 
     def update_statuses(self, cluster: Mapping[str, Any]) -> None:
         """Process an answer of ``/api/cluster``. A status that is newer than the summary waits for a later call."""
         statuses = cluster["statuses"]
-        if self.change is None:
-            # The first answer of a connection is shown at once, because it replaces all earlier statuses.
+        if self.change is None or cluster.get("truncated"):
+            # The first answer of a connection is shown at once, because it replaces all earlier statuses. So does one
+            # that has skipped changes: it does not name the nodes and shards that were forgotten meanwhile.
             self._forget_statuses()
         else:
             statuses = self._waiting_statuses.add(statuses, shown=self.summary)

@@ -48,6 +48,7 @@ class NodeRow:
     :ivar is_watched: whether a watcher publishes for it, so that it has no measurements of its storage.
     :ivar compactions: the shard and the level of each running compaction. The shard is ``None`` if it is not reported.
     :ivar lost: the number of its events that were lost.
+    :ivar had_fsyncs: its timeline has had an fsync.
     """
 
     number: int
@@ -62,6 +63,7 @@ class NodeRow:
     is_watched: bool = False
     compactions: set[tuple[int | None, int]] = field(default_factory=set)
     lost: int = 0
+    had_fsyncs: bool = False
 
     @property
     def is_disconnected(self) -> bool:
@@ -89,6 +91,11 @@ class NodeRow:
         if self.is_connected is not None:
             connection = "connected" if self.is_connected else "disconnected"
         return state_word(self.verdict or self.state or connection)
+
+    @property
+    def has_no_writes(self) -> bool:
+        """Whether it is up and has reported fsyncs, but none in the last seconds."""
+        return self.is_healthy and self.had_fsyncs and "fsync_p99" not in self.measures
 
     def measure(self, name: str) -> float | None:
         """Return one of ``measures``; ``None`` if it is not known, or the node sends no data."""

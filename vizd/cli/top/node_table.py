@@ -119,6 +119,8 @@ def _state_cell(node: NodeRow, now_ms: int) -> str:
 def _measurement_cells(node: NodeRow) -> dict[str, str]:
     """Return the cells from ``fsync`` to ``lost``, by column."""
     fsync = "not available" if node.is_watched else ms_text(node.measure("fsync_p99"))
+    if node.has_no_writes and not node.is_watched:
+        fsync = "no writes"
     reports_compactions = node.sends_data and not node.is_watched
     compactions = count_text(len(node.compactions)) if reports_compactions else UNKNOWN
     return {

@@ -53,7 +53,7 @@ def _are_all_nodes_up(summary: Summary) -> bool:
 def _are_all_shards_well(summary: Summary) -> bool:
     shards = summary.shards
     # Older daemons count only the shards with a leader.
-    working_count = shards.get("with_writes", shards["led"])
+    working_count = shards.get("with_writes", shards["led"]) + shards.get("pausing", 0)
     # A cluster without any shard is well, but not one in which no shard works.
     if working_count == 0:
         return shards["total"] == 0

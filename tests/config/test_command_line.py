@@ -1,0 +1,49 @@
+"""What users type on the daemon's command line: an option twice, and a path that the shell has not expanded."""
+
+import os
+from contextlib import chdir
+from pathlib import Path
+from unittest import mock
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from vizd.config.options import Config
+from vizd.notify.receivers import read_all_receivers
+from vizd.tap import Options
+
+
+def parsed(*arguments: str) -> Config:
+    options = Options()
+    options.parseOptions(list(arguments))
+    return options.config
+
+
+class CommandLineTests(SynchronousTestCase):
+    def setUp(self) -> None:
+        self.folder = Path(self.mktemp()).absolute()
+        self.folder.mkdir()
+        self.enterContext(chdir(self.folder))
+        self.enterContext(mock.patch.dict(os.environ, {"HOME": str(self.folder / "home")}, clear=True))
+
+    def test_watched_addresses_add_up(self) -> None:
+        config = parsed("--watch=a,b", "--watch", "b,c")
+        self.assertEqual(([address.host for address in config.watch], config.warnings()), (["a", "b", "c"], []))
+
+    def test_files_of_receivers_add_up_and_a_url_counts_once(self) -> None:
+        Path("one").write_text("json://a.example/")
+        Path("two").write_text("json://b.example/\njson://a.example/")
+        receivers = read_all_receivers(parsed("--notify-file=one", "--notify-file=two").notify_files)
+        self.assertEqual(list(map(str, receivers)), ["line 1 of file 1 (JSON)", "line 1 of file 2 (JSON)"])
+
+    def test_another_option_and_an_invalid_earlier_value_are_warnings(self) -> None:
+        config = parsed("--port=1", "--port=2", "--watch=a:b", "--watch=c")
+        self.assertEqual((config.port, len(config.watch)), (2, 1))
+        about_port, about_watch = config.warnings()
+        self.assertEqual(about_port, "--port is given 2 times, and only the last one counts")
+        self.assertIn("only the last --watch counts, because an earlier one is wrong: 'a:b'", about_watch)
+
+    def test_a_tilde_is_the_home_directory_unless_a_folder_of_that_name_has_data(self) -> None:
+        Path("~/vizd").mkdir(parents=True)
+        self.assertEqual(parsed("--data-dir=~/vizd").data_dir, self.folder / "home/vizd")
+        Path("~/vizd/log").touch()
+        self.assertEqual(parsed("--data-dir=~/vizd").data_dir, self.folder / "~/vizd")

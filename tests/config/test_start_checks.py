@@ -1,0 +1,30 @@
+"""Tests of ``vizd.config.start_checks``."""
+
+from pathlib import Path
+
+from cryptography.hazmat.primitives.asymmetric import rsa
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.certificates import Authority
+from vizd.config.options import Config
+from vizd.config.start_checks import directory_warnings, start_problem
+
+
+class StartTests(SynchronousTestCase):
+    def test_a_key_that_openssl_refuses_is_a_problem(self) -> None:
+        short_key = rsa.generate_private_key(public_exponent=65_537, key_size=1_024)
+        cert, key = Authority(Path(self.mktemp())).signed("localhost", key=short_key)
+        for use in ("tls", "redis"):
+            config = Config.read({f"{use}-cert": str(cert), f"{use}-key": str(key), "redis-url": "rediss://h"}, {})
+            self.assertIn("at least 2048 bits", start_problem(config))
+
+    def test_a_data_directory_may_be_missing_but_not_below_a_file(self) -> None:
+        parent = Path(self.mktemp())
+        config = Config.read({"data-dir": str(parent / "data")}, {})
+        self.assertIsNone(start_problem(config))
+        parent.touch()
+        self.assertIn("is no directory", start_problem(config))
+
+    def test_an_unusable_archive_causes_a_warning(self) -> None:
+        [warning] = directory_warnings(Config.read({"incident-dir": f"{__file__}/archive"}, {}))
+        self.assertIn("--incident-dir: this user cannot create files", warning)

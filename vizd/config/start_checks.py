@@ -1,0 +1,43 @@
+"""For ``--check``: finds what the start would refuse although each option is valid. It writes nothing."""
+
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+from vizd.config.options import Config
+
+__all__ = ["directory_warnings", "start_problem"]
+
+
+def start_problem(config: Config) -> str | None:
+    """Return why the daemon would not start, or nodes could not connect; otherwise ``None``."""
+    problem = config.grpc_problem()
+    if problem is not None:
+        return f"--tls-cert: {problem}"
+    if config.data_dir is not None:
+        existing = _nearest_existing(config.data_dir)
+        if not existing.is_dir():
+            return f"--data-dir: {config.data_dir} can't be used: {existing} is no directory; use a writable directory"
+    if config.tls_cert or config.redis_cert:
+        # It loads gRPC, for which other checks should not wait.
+        from vizd.config.credentials import Credentials
+
+        try:
+            Credentials.read(config)
+        except ValueError as error:
+            return str(error)
+    return None
+
+
+def directory_warnings(config: Config) -> Iterator[str]:
+    """Yield a line for each directory that this user can't write. The daemon may run as another one."""
+    for option, path in (("--data-dir", config.data_dir), ("--incident-dir", config.incident_dir)):
+        if path is None:
+            continue
+        existing = _nearest_existing(path)
+        if not existing.is_dir() or not os.access(existing, os.W_OK | os.X_OK):
+            yield f"{option}: this user cannot create files in {existing}; the daemon has to write {path}"
+
+
+def _nearest_existing(path: Path) -> Path:
+    return next(each for each in (path, *path.parents) if os.path.lexists(each))
