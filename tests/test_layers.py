@@ -25,27 +25,28 @@ ALLOWED_PACKAGES = {
     "eventlog": ("events",),
     "eventlog/disk": ("events", "eventlog"),
     "eventlog/redis": ("events", "eventlog", "util"),
-    "state": ("events", "eventlog.marks", "eventlog.window"),
+    "state": ("events", "eventlog.marks", "eventlog.window", "eventlog.zstd"),
     "verdicts": ("events", "messages", "eventlog.marks", "eventlog.window", "state"),
+    "storage": ("events", "eventlog.window", "state", "verdicts"),
     "insight": ("events", "messages", "eventlog.marks", "eventlog.window", "state", "verdicts"),
     "incidents": ("events", "messages", "eventlog.marks", "eventlog.window", "state", "verdicts", "insight"),
-    "availability": ("messages", "eventlog.window", "state.codec", "verdicts.status", "incidents.incident",
+    "availability": ("messages", "eventlog.window", "state.codec", "verdicts.status", "incidents",
                      "util.time_units"),
     "legacy": ("eventlog.window", "state", "verdicts", "insight", "incidents", "client", "incident_file.chunks",
                "incident_file.content", "incident_file.writer", "notify.message", "notify.notice", "notify.stake"),
     "stream": ("events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "util.bounded"),
-    "schema": ("events", "messages", "state", "verdicts", "insight", "stream"),
+    "schema": ("events", "messages", "state", "verdicts", "insight", "storage", "stream"),
     "access": ("util",),
     "ingest": ("access", "events", "wire", "eventlog.marks", "eventlog.window", "eventlog.window_builder",
                "state.silences", "util"),
     "archive": ("availability", "eventlog", "incidents", "util.time_units"),
     "web": ("access", "archive", "stream", "incidents", "insight", "verdicts", "state", "eventlog", "events",
             "incident_file.chunks", "incident_file.stored", "incident_file.writer", "messages", "schema",
-            "availability", "folds", "util.time_units"),
+            "availability", "storage", "folds", "util.time_units"),
     "config": ("access", "eventlog.redis.url", "incident_file", "ingest", "insight.thresholds", "util",
                "notify.receivers", "watch.address", "web"),
     "notify": ("folds", "incidents", "insight.finding", "legacy.notifications_v1", "staleness", "state.silences",
-               "util.text_file", "verdicts.phrases"),
+               "util.certificate_expiry", "util.text_file", "verdicts.phrases"),
     "monitoring": ("archive", "events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "stream",
                    "schema", "ingest", "web", "config", "coalescer", "staleness", "folds", "util"),
     "client": ("wire", "messages", "events", "util.text_file"),
@@ -69,13 +70,14 @@ ALLOWED_DEPENDENCIES = {
     "eventlog/redis": ("zope.interface", "msgspec", "twisted", "txredisapi", "OpenSSL"),
     "state": ("msgspec",),
     "insight": ("msgspec",),
+    "storage": ("msgspec",),
     "verdicts": ("msgspec",),
     "incidents": ("msgspec",),
     "availability": ("msgspec",),
     "legacy": ("msgspec",),
     "stream": ("zope.interface", "msgpack", "msgspec"),
     "schema": ("msgspec",),
-    "access": ("cryptography", "twisted"),
+    "access": ("cryptography", "OpenSSL", "twisted"),
     "ingest": ("google.protobuf", "grpc", "grpc_health", "grpc_reflection", "twisted"),
     "archive": ("msgspec", "twisted"),
     "web": ("zope.interface", "twisted", "autobahn", "OpenSSL", "msgspec"),
@@ -92,6 +94,7 @@ ALLOWED_DEPENDENCIES = {
 """What each package may import besides ``vizd`` and the standard library."""
 
 PURE = (
+    "storage",
     "events",
     "messages",
     "eventlog",
@@ -105,8 +108,12 @@ PURE = (
 )
 FORBIDDEN_IN_PURE = {"asyncio", "datetime", "selectors", "socket", "sqlite3", "subprocess", "threading", "time"}
 """Modules of the standard library. Clocks, threads and sockets are passed to pure packages as arguments."""
-EXCEPTIONS = {"vizd.eventlog.zstd": {"threading"}, "vizd.incidents.text.report": {"datetime"}}
-"""The first module starts no thread, but several threads use it. The second one only formats times."""
+EXCEPTIONS = {
+    "vizd.eventlog.zstd": {"threading"},
+    "vizd.incidents.text.report": {"datetime"},
+    "vizd.availability.days": {"datetime"},
+}
+"""The first module starts no thread, but several threads use it. The others use the calendar, and read no clock."""
 NOT_LOADED_WITH_PURE = ("autobahn", "grpc", "sqlite3", "twisted", "txaio", "vizd.client", "vizd.ingest", "vizd.web")
 
 WITH_OWN_SUPPORT = ("tests.bench", "tests.docs", "tests.parallel", "tests.recipes", "tests.released")

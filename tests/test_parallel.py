@@ -7,7 +7,7 @@ from pathlib import Path
 from twisted.python.modules import getModule
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.parallel import module_groups
+from tests.parallel import groups_of, module_groups
 
 _TESTS = """
 import unittest
@@ -81,3 +81,10 @@ class ParallelTests(SynchronousTestCase):
         self.assertEqual((ran.returncode, ran.stdout.splitlines()[-1]), (1, "1 passed, 2 failed"))
         self.assertIn("1 != 2", ran.stdout)
         self.assertIn("what_is_missing", ran.stdout)
+
+
+class NameTests(SynchronousTestCase):
+    def test_a_package_includes_its_subpackages(self) -> None:
+        modules = [module.name for module in getModule("tests.web").walkModules() if ".test_" in module.name]
+        self.assertIn("tests.web.endpoints.test_state", modules)
+        self.assertCountEqual([name for group in groups_of("tests.web") for name in group], modules)

@@ -27,7 +27,7 @@ from vizd.state.stored_publishers import StoredPublishers
 from vizd.state.timeline import keyframe as timeline_keyframe
 from vizd.verdicts.nodes.members import Members
 from vizd.verdicts.shards.shard_store import ShardStore
-from vizd.verdicts.status import Statuses
+from vizd.verdicts.status_history import StatusHistory
 
 
 class AnyLogTests(SynchronousTestCase):
@@ -93,7 +93,7 @@ class AnyLogTests(SynchronousTestCase):
         for owner, name, bound in (
             (Cases, "MAX_OPEN", 2), (Cases, "MAX_SUBJECTS", 3), (FindingStore, "MAX_CLOSED", 4), (Subjects, "MAX", 3),
             (Members, "MAX_MEMBERS", 2), (StoredPublishers, "MAX_KNOWN", 3),
-            (ShardStore, "MAX_SHARDS", 2), (Statuses, "MAX_CHANGES", 3),
+            (ShardStore, "MAX_SHARDS", 2), (StatusHistory, "SEGMENT_CHANGES", 3), (StatusHistory, "MAX_BYTES", 1_000),
         ):  # fmt: skip
             self.patch(owner, name, bound)
         self.check(spiced(WindowWriter().windows(log), spices), kept_ms, seed)

@@ -20,7 +20,7 @@ __all__ = ["TABLES", "markdown"]
 Rows = Iterator[Sequence[object]]
 """The first row has the headings."""
 
-_EXAMPLE_VALUES = {
+_EXAMPLE_VALUES = {"free": "less than 4 GiB",
     "outcome": "get no answer",
     "percent": "at least 30 %", "address": "10.0.1.10:7447", "trouble": "refuses connections",
     "leaders": "nodes 1 and 4", "count": "6", "time": "25 s", "p99": "197 ms", "reason": "no compaction runs",
@@ -94,6 +94,9 @@ def _sentences() -> Rows:
     labels = Labels()
     for rule in CAUSES:
         wording, problem = RULES_BY_NAME[rule].wording, Problem(rule, "", 2, 7, 0, START, values=_EXAMPLE_VALUES)
+        # Its values only select the sentence for a node with a probe, and most nodes have none.
+        if rule == "fsync-stopped":
+            problem.values = {}
         clauses = (problem_clause(each, [problem], labels) for each in (wording.title, wording.rest, wording.ended))
         yield f"`{rule}`", *(("see below", "", "") if problem.traits.is_absence else map(labels.sentence, clauses))
 

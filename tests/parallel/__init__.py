@@ -52,6 +52,7 @@ SLOW_GROUPS = (
     ),
     ("tests.verdicts.test_real_clusters",),
     ("tests.watch.test_recordings",),
+    ("tests.watch.test_both_sources", "tests.test_past"),
     ("tests.test_packaging",),
     ("tests.web.websocket.test_snapshot_flow",),
     ("tests.sim.test_scenarios",),
@@ -61,10 +62,17 @@ SLOW_GROUPS = (
     ("tests.bench.test_durability", "tests.eventlog.redis.test_log", "tests.system.test_paused"),
     ("tests.incident_file.test_recorded", "tests.web.endpoints.test_schemathesis", "tests.eventlog.disk.test_log"),
     ("tests.recipes.test_new_event",),
-    ("tests.page.test_firefox", "tests.page.test_unit", "tests.test_parallel", "tests.test_tap"),
+    (
+        "tests.page.test_firefox",
+        "tests.system.test_clients",
+        "tests.page.test_unit",
+        "tests.test_parallel",
+        "tests.test_tap",
+    ),
 )
 """These take longest, so they start first, and ``--quick`` leaves them out. The modules of a group share a process, and
 with it a browser and the scenarios that are already simulated."""
+_SLOW_MODULES = frozenset(name for group in SLOW_GROUPS for name in group)
 TEST_TIMEOUT_S = 600
 """If a test or an import hangs for this time, the stacks of its process are printed and the run fails."""
 _STARTS_A_PROGRAM = frozenset({"subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn", "os.system"})
@@ -94,8 +102,13 @@ def module_groups() -> list[tuple[str, ...]]:
     """Return all test modules: ``SLOW_GROUPS``, then each other one alone, the largest first."""
     files = sorted(ROOT.glob("tests/**/test_*.py"), key=lambda file: (-file.stat().st_size, file))
     names = [".".join(file.relative_to(ROOT).with_suffix("").parts) for file in files]
-    slow_names = {name for group in SLOW_GROUPS for name in group}
-    return [*SLOW_GROUPS, *((name,) for name in names if name not in slow_names)]
+    return [*SLOW_GROUPS, *((name,) for name in names if name not in _SLOW_MODULES)]
+
+
+def groups_of(name: str) -> list[tuple[str, ...]]:
+    """Return the groups for a name on the command line. Those of a package include the modules of its subpackages."""
+    groups = [tuple(module for module in group if module.startswith(f"{name}.")) for group in module_groups()]
+    return [group for group in groups if group] or [(name,)]
 
 
 def _skip_if_program_starts(event: str, _arguments: object) -> None:
@@ -139,7 +152,7 @@ def _run_trial(names: Sequence[str], directory: str, report: io.StringIO) -> Rep
         runner = TrialRunner(WatchedReporter, stream=report, workingDirectory=f"{directory}/{names[0]}")
         faulthandler.dump_traceback_later(TEST_TIMEOUT_S, file=terminal, exit=True)
         os.dup2(errors.fileno(), 2)  # gRPC prints a line for each connection that a test breaks.
-        reporter = runner.run(TestLoader().loadByNames(names))
+        reporter = runner.run(TestLoader().loadByNames(names, recurse=True))
         os.dup2(terminal.fileno(), 2)
         faulthandler.cancel_dump_traceback_later()
         errors.seek(0)
@@ -195,15 +208,15 @@ def _run_groups(groups: Sequence[Sequence[str]], *, is_quick: bool) -> list[Resu
 def main(arguments: Sequence[str]) -> int:
     """Run the tests, and return the exit status."""
     parser = argparse.ArgumentParser(prog="python -m tests.parallel", description="Run tests in several processes.")
-    parser.add_argument("names", nargs="*", metavar="MODULE", help="default: all modules")
+    parser.add_argument("names", nargs="*", metavar="NAME", help="a package, a module or a test; default: all modules")
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--require-programs", action="store_true", help="fail if a test needs a missing program")
     choice.add_argument("--quick", action="store_true", help="skip the slowest modules, and tests that start a program")
     options = parser.parse_args(arguments)
 
-    groups = [(name,) for name in options.names] or module_groups()
+    groups = [group for name in options.names for group in groups_of(name)] or module_groups()
     if options.quick:
-        groups = [group for group in groups if group not in SLOW_GROUPS]
+        groups = [group for group in groups if _SLOW_MODULES.isdisjoint(group)]
     results = _run_groups(groups, is_quick=options.quick)
 
     passed = sum(result.passed for result in results)

@@ -5,6 +5,7 @@ import threading
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Any
 from unittest import mock
@@ -12,6 +13,7 @@ from unittest import mock
 from twisted.internet.task import Clock
 
 from vizd.incidents.incident import Headline, Impact, Incident
+from vizd.util.certificate_expiry import Expiry
 
 
 class ThreadsClock(Clock):
@@ -83,3 +85,9 @@ def recovered(name: str) -> Incident:
 
 def ended(name: str, part_of: str | None = None) -> Incident:
     return replace(recovered(name), open=False, to_ms=5_000, part_of=part_of)
+
+
+def expiry_in(*, days: int) -> Expiry:
+    """Return the expiry of a certificate for the year 2025, of which so many days are left."""
+    end = datetime(2026, 1, 1, tzinfo=UTC)
+    return Expiry("--tls-cert", start=end.replace(year=2025), end=end, now=end - timedelta(days=days))

@@ -52,6 +52,7 @@ class GuardedTests(SynchronousTestCase):
             "heartbeat-url": "http://127.0.0.1:7/not-contacted",
             "incident-dir": str(thresholds.with_name("incidents")),
             "redis-url": "rediss://not-contacted:7", "redis-ca": self.options["tls-client-ca"],
+            "redis-cert": self.options["tls-cert"], "redis-key": self.options["tls-key"],
         }  # fmt: skip
         # These cannot be combined with --tls-client-ca and --redis-url.
         self.assertEqual(

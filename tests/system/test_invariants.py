@@ -31,7 +31,10 @@ class InvariantTests(SynchronousTestCase):
         with patch.dict(os.environ, environment(), clear=True), redirect_stdout(io.StringIO()) as output:
             status = main(options)
         report: dict[str, Any] = json.loads(output.getvalue())
-        self.assertEqual((report["violations"], status), ([], 0))
+        # ``assertEqual`` would shorten the violations.
+        if report["violations"]:
+            self.fail("\n".join(report["violations"]))
+        self.assertEqual(status, 0)
         return report
 
     def test_a_daemon_that_is_killed_and_restarted_with_its_directory(self) -> None:
@@ -62,11 +65,13 @@ class InvariantTests(SynchronousTestCase):
         self.assertGreater(report["stalled_looks"], 0)
 
     def test_windows_and_gaps_are_the_whole_log_in_order_and_once(self) -> None:
-        report = self.check("--retention-s=2.4", budgets=True)
+        # Clients come too late only if the retention is less than half of the run. But it must be longer than a
+        # stall of a busy machine, or the reference client loses events too.
+        report = self.check("--retention-s=5.9", "--seconds=12", budgets=True)
         # All these cases have occurred in the run.
         for kind in report["clients"]:
             self.assertGreater(kind["events"], 0, kind)
-        self.assertEqual(report["clients"][0]["events"], 6_000)
+        self.assertEqual(report["clients"][0]["events"], 14_400)
         without_budget = [kind for kind in report["clients"] if not kind["kind"].startswith("budget")]
         self.assertGreater(sum(kind["reconnects"] for kind in without_budget), 0)
         self.assertGreater(report["publishers"]["kills"], 0)

@@ -74,6 +74,8 @@ class SameTests(SharedCase):
             answers = [self.settled(daemon, path) for daemon in (one, two, late)]
             self.assertEqual(answers[0], answers[1], path)
             self.assertEqual(answers[0], answers[2], path)
+        marks = [daemon.get("/api/storage")[1]["marks"] for daemon in (one, two, late)]
+        self.assertEqual((marks[0][0]["term"], marks), (9, [marks[0]] * 3))
         self.assertEqual(self.stored(late), list(range(155)))
         self.assertIn("LeaderElected", json.dumps(self.settled(late, "/api/state")))
 
@@ -400,6 +402,14 @@ class RecreatedTests(SharedCase):
         trust = ssl.create_default_context(cafile=str(authority.path))
         daemon.wait_until(lambda: self.status(daemon, trust, "/ready") == 200)
         self.assertEqual(self.status(daemon, trust, "/api/stats"), 200)
+        connection = http.client.HTTPSConnection("localhost", daemon.http_port, timeout=TIMEOUT_S, context=trust)
+        self.addCleanup(connection.close)
+
+        def health() -> bytes:
+            connection.request("GET", "/health")
+            return connection.getresponse().read()
+
+        daemon.wait_until(lambda: b"the file of --token-file is rejected" in health())
         self.assertEqual(daemon.end(), 0)
 
     def status(self, daemon: Daemon, trust: ssl.SSLContext, path: str) -> int:

@@ -4,6 +4,7 @@ import contextlib
 import signal
 import sqlite3
 import tempfile
+import time
 from itertools import count
 from typing import Any
 
@@ -142,6 +143,18 @@ class WatchTests(SharedCase):
         own.close(0)
         node.describe({0: True}, 3)
         wait_for_stream(daemon, "talking")
+
+    def test_a_node_that_has_published_may_reconnect_before_its_epoch_is_believed(self) -> None:
+        node, place = self.node(), self.enterContext(tempfile.TemporaryDirectory())
+        node.describe({0: True}, 0)
+        daemon = self.alone(f"--data-dir={place}")
+        self.client(daemon, DB_1, "db-1")
+        wait_for_stream(daemon, "talking", watched=False)
+        daemon.end()
+        started_ms = time.time_ns() // 1_000_000
+        daemon = self.alone(f"--data-dir={place}", f"--watch={node}")
+        wait_for_stream(daemon, "talking")
+        self.assertGreater(statuses(daemon, "node")[DB_1]["changed_ms"] - started_ms, 7_000)
 
     def test_a_node_with_a_number_of_its_own_is_not_shown_twice(self) -> None:
         node = self.node()

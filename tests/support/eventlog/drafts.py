@@ -6,10 +6,17 @@ from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.eventlog.window import WindowDraft
 from vizd.eventlog.window_builder import ReceivedMessage
 from vizd.events.catalogue import KINDS
-from vizd.events.facet import Facets
+from vizd.events.facet import Facet, FacetRow, Facets
 
 PUBLISHER = PublisherId(1, "one", 0xABCD)
 _FACETS = Facets()
+
+
+class NewerFacet(Facet):
+    """Is stored with a kind that this version does not know."""
+
+    def to_row(self) -> FacetRow:
+        return "Wal.Newer", self.nodes, self.shard
 
 
 def draft(

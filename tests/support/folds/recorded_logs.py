@@ -18,6 +18,8 @@ from vizd.insight.finding import Finding
 from vizd.verdicts.status import NodeStatus
 
 HOUR_MS = 3_600_000
+_FLUSH_WITHOUT_END_TS = 1_797_542_585_411
+"""``events.ndjson`` is only a sample. It has the start of this flush; only ``heavy-events`` also has its end."""
 
 
 class RecordedLog:
@@ -110,6 +112,7 @@ def three_nodes() -> RecordedLog:
 def killed_nodes() -> RecordedLog:
     """Return the log of ``events.ndjson``. All tests share it."""
     events = [json.loads(line) for line in (REAL / "events.ndjson").read_text().splitlines()]
+    events = [event for event in events if event["ts"] != _FLUSH_WITHOUT_END_TS]
     events.sort(key=lambda event: int(event["ts"]))
     nodes = sorted({event["node"] for event in events})
     recording = RecordedLog({node: f"node{index}" for index, node in enumerate(nodes)})

@@ -9,6 +9,7 @@ from tests.support.folds.state_model import view_contents
 from vizd.eventlog.window import START, Position, Window
 from vizd.folds import PART_RETENTION_MS, Folds, Settings
 from vizd.insight.thresholds import Thresholds
+from vizd.state.packed_history import ALL_TIME
 from vizd.state.timeline.answer import timeline_json
 
 MAX_AGE_MS = 3_000
@@ -90,6 +91,7 @@ def answers(folds: Folds) -> dict[str, Any]:
     """Return the results of all queries."""
     coverage, timeline, insight = folds.coverage, folds.timeline, folds.insight
     statuses = folds.cluster.statuses
+    history = folds.cluster.history
     charts = [b"".join(timeline_json(timeline, timeline.steps(None, None, step_ms))) for step_ms in _STEPS_MS]
     edges = [(coverage.oldest_ms or 0) + moved_ms for moved_ms in (0, 700, 30_000, 10**7)]
     ranges = [(begin, end) for begin in edges for end in edges]
@@ -98,10 +100,12 @@ def answers(folds: Folds) -> dict[str, Any]:
         "nodes": list(coverage.describe_nodes()),
         "covered": [(node, coverage.range_coverage(node, *each)) for node in coverage for each in ranges],
         "charts": charts,
+        "spans": (msgspec.to_builtins(folds.cluster.spans.rows()), folds.storage.history.copy(ALL_TIME)),
+        "activity": list(folds.storage.activity.read(ALL_TIME, step_ms=5_000)),
         "findings": insight.findings(),
         "changed": list(insight.changed_since(0)),
         "insight": (insight.change_count, insight.no_data, insight.truncated),
-        "statuses": (statuses.change_count, statuses.newest(), statuses.between(0, 2**63)),
-        "truncated": (coverage.truncated, timeline.truncated),
+        "statuses": (history.change_count, statuses.newest(), list(history.between(0, 2**63))),
+        "truncated": (coverage.truncated, timeline.truncated, history.complete_from_ms, insight.complete_from_ms),
         "positions": [(publisher, msgspec.structs.astuple(place)) for publisher, place in folds.publishers],
     }

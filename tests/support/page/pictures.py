@@ -97,6 +97,9 @@ LOOKS = (
 FAULT_LOOKS = (
     Shot("dark", path="?window=1", act=_wait_for_fault),
     Shot("light", path="?window=1", scheme="light", act=_wait_for_fault),
+    Shot("node", path="?node=1"),
+    Shot("shard", path="?shard=0"),
+    Shot("heat", path="?view=heat"),
 )
 USUAL = ("--nodes=5", "--shards=24", "--rate=500")
 SCENES = [

@@ -110,6 +110,7 @@ class SimulatedDaemon:
         for each in (self.folds.coverage, self.folds.timeline, self.folds.cluster, self.insight, self.incidents):
             each.fold(window)
         self.folds.availability.fold(window)
+        self.folds.storage.fold(window)
         self.calls.acknowledge_marks(window.marks)
 
 

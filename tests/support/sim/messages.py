@@ -3,9 +3,10 @@
 from dataclasses import dataclass
 
 from vizd.folds import Folds
-from vizd.notify.inputs import Settings, Situation
+from vizd.notify.inputs import Settings
 from vizd.notify.message import Message
 from vizd.notify.schedule import Schedule
+from vizd.notify.sources import cluster_situation
 
 
 @dataclass
@@ -23,14 +24,14 @@ class Messages:
 
     def __init__(self, folds: Folds) -> None:
         self.received: list[tuple[int, Message]] = []
-        self._statuses = folds.cluster.statuses
+        self._folds = folds
         self._receiver = _Receiver()
         self._schedule = Schedule(Settings(), [self._receiver], b"", (), 0)
         folds.incidents.listen(lambda incident, _: self._schedule.observe(incident))
 
     def deliver(self, at_ms: int) -> None:
         """Send what is due. The daemon does this twice a second."""
-        self._schedule.advance(at_ms / 1_000, Situation(count_unseen=self._statuses.count_unknown))
+        self._schedule.advance(at_ms / 1_000, cluster_situation(self._folds))
         if message := self._schedule.take(self._receiver.key):
             self.received.append((at_ms, message))
             self._schedule.finish(self._receiver.key, is_sent=True)

@@ -23,14 +23,20 @@ from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest
 
 NAMES = sorted(
     f"{each.parent.name}/{each.name.partition('.')[0]}"
-    for kind in ("busy", "doubt", "norikv", "raft", "random")
+    for kind in ("busy", "doubt", "norikv", "probed", "raft", "random", "traffic")
     for each in (REAL / kind).glob("*.ndjson.gz")
 )
 
 
 def _with_numbers(fields: dict[str, Any]) -> dict[str, Any]:
     """Return the arguments for a protobuf message. Its JSON has 64-bit numbers as text, and ``ParseDict`` is slow."""
-    return {name: int(value) if isinstance(value, str) and value.isdigit() else value for name, value in fields.items()}
+    return {name: _number(value) if isinstance(value, str) else value for name, value in fields.items()}
+
+
+def _number(text: str) -> float | str:
+    if text == "Infinity":
+        return float(text)
+    return int(text) if text.isdigit() else text
 
 
 def read_recording(name: str) -> tuple[dict[str, Any], deque[dict[str, Any]]]:
@@ -38,6 +44,50 @@ def read_recording(name: str) -> tuple[dict[str, Any], deque[dict[str, Any]]]:
     path = Path(name) if name.endswith(".gz") else REAL / f"{name}.ndjson.gz"
     with gzip.open(path, "rt") as file:
         return json.loads(next(file)), deque(map(json.JSONDecoder(object_hook=_with_numbers).decode, file))
+
+
+class RecordedPublishers:
+    """The streams of the nodes of a recording.
+
+    :ivar messages_ms: when each node has sent messages.
+    """
+
+    def __init__(self, daemon: SimulatedDaemon, lines: deque[dict[str, Any]]) -> None:
+        self.messages_ms: dict[int, list[int]] = {}
+        self._daemon = daemon
+        self._lines = lines
+        self._streams: dict[int, Stream] = {}
+        self._next_seqs: dict[tuple[int, int], int] = {}
+        self._incarnations: dict[int, int] = {}
+
+    def has_unread(self) -> bool:
+        return any(each.unread for each in self._streams.values())
+
+    def publish(self) -> None:
+        """Send the lines that are due."""
+        daemon = self._daemon
+        while self._lines and daemon.start_ms + self._lines[0]["t_ms"] <= daemon.now_ms:
+            line = self._lines.popleft()
+            node = line["node"]
+            if "connect" in line:
+                daemon.loop.settle(self.has_unread)
+                incarnation = self._incarnations[node] = line["connect"]["incarnation"]
+                next_seq = self._next_seqs.setdefault((node, incarnation), 1)
+                hello = Hello(node=node, node_name=line["connect"]["name"], incarnation=incarnation, next_seq=next_seq)
+                stream = self._streams[node] = Stream()
+                stream.task = daemon.loop.create_task(stream.converse(daemon.calls))
+                stream.send(PublishRequest(hello=hello).SerializeToString())
+            elif "disconnect" in line:
+                self._streams[node].send(None)
+            else:
+                events = [each | {"ts_ms": daemon.start_ms + each["ts_ms"]} for each in line["events"]]
+                process = node, self._incarnations[node]
+                message = Events(
+                    first_seq=self._next_seqs[process], sent_ms=daemon.start_ms + line["sent_ms"], events=events
+                )
+                self._next_seqs[process] += len(events)
+                self._streams[node].send(PublishRequest(events=message).SerializeToString())
+                self.messages_ms.setdefault(node, []).append(line["t_ms"])
 
 
 class Recording(SimulatedDaemon):
@@ -49,20 +99,18 @@ class Recording(SimulatedDaemon):
 
     def __init__(self, name: str) -> None:
         super().__init__()
-        self.truth, self._lines = read_recording(name)
+        self.truth, lines = read_recording(name)
         self.samples: list[Sample] = []
         self.score = Score()
         self.messages = Messages(self.folds)
-        self._streams: dict[int, Stream] = {}
-        self._next_seqs: dict[tuple[int, int], int] = {}
-        self._incarnations: dict[int, int] = {}
-        self._messages_ms: dict[int, list[int]] = {}
+        self._publishers = RecordedPublishers(self, lines)
         no_writes = {int(shard): spans for shard, spans in self.truth["no_writes"].items()}
         while (at_ms := self.now_ms - self.start_ms + SAMPLE_MS) < self.truth["length_ms"] - 1_000:
             self.run(SAMPLE_MS / 1_000)
             self.messages.deliver(at_ms)
             self.samples.append(Sample(self.folds, at_ms))
-            self.score.add(self.samples[-1], no_writes, [node for node in self._streams if self._sends(node, at_ms)])
+            sending = [node for node in self._publishers.messages_ms if self._sends(node, at_ms)]
+            self.score.add(self.samples[-1], no_writes, sending)
         self.end()
         if not self.truth.get("planned"):
             incidents = self.incidents.between(None, None)
@@ -72,35 +120,14 @@ class Recording(SimulatedDaemon):
         """Return whether a node has run, and sent messages, throughout the last 4 s."""
         if not any(begin <= at_ms - 4_000 and at_ms <= end for begin, end in self.truth["running"].get(str(node), ())):
             return False
-        recent = [each for each in self._messages_ms.get(node, ())[-100:] if each > at_ms - 4_000]
+        recent = [each for each in self._publishers.messages_ms[node][-100:] if each > at_ms - 4_000]
         return bool(recent) and recent[0] < at_ms - 2_500 and recent[-1] > at_ms - 1_500
 
     def has_unread(self) -> bool:
-        return any(each.unread for each in self._streams.values())
+        return self._publishers.has_unread()
 
     def publish(self) -> None:
-        while self._lines and self.start_ms + self._lines[0]["t_ms"] <= self.now_ms:
-            line = self._lines.popleft()
-            node = line["node"]
-            if "connect" in line:
-                self.loop.settle(self.has_unread)
-                incarnation = self._incarnations[node] = line["connect"]["incarnation"]
-                next_seq = self._next_seqs.setdefault((node, incarnation), 1)
-                hello = Hello(node=node, node_name=line["connect"]["name"], incarnation=incarnation, next_seq=next_seq)
-                stream = self._streams[node] = Stream()
-                stream.task = self.loop.create_task(stream.converse(self.calls))
-                stream.send(PublishRequest(hello=hello).SerializeToString())
-            elif "disconnect" in line:
-                self._streams[node].send(None)
-            else:
-                events = [each | {"ts_ms": self.start_ms + each["ts_ms"]} for each in line["events"]]
-                process = node, self._incarnations[node]
-                message = Events(
-                    first_seq=self._next_seqs[process], sent_ms=self.start_ms + line["sent_ms"], events=events
-                )
-                self._next_seqs[process] += len(events)
-                self._streams[node].send(PublishRequest(events=message).SerializeToString())
-                self._messages_ms.setdefault(node, []).append(line["t_ms"])
+        self._publishers.publish()
 
     def said(self) -> list[tuple[int, str]]:
         """Return each summary that differs from the one before in more than its durations, with its time."""

@@ -250,6 +250,7 @@ STORIES = {
         lambda evidence, subject: any(fsync["ms"] > 100 for fsync in evidence.of("Fsync", subject)),
         rate=500,
     ),
+    "write-errors": Story(340, rate=30, tick_ms=1_000),
     "fsync-stopped": Story(
         35,
         lambda story: {"node": story.record.of("Raft.StepDown", from_s=5)[0].node},
@@ -265,6 +266,7 @@ STORIES = {
         rate=50,
         tick_ms=250,
     ),
+    "flush-unfinished": Story(rate=50, tick_ms=500),
     "compaction-unfinished": Story(
         700,
         _compaction_that_hangs,

@@ -1,6 +1,7 @@
 """A session and its client, without a socket and with a clock that is a number."""
 
 import json
+from collections.abc import Callable
 from typing import Any
 
 import msgpack
@@ -18,7 +19,7 @@ from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache
 from vizd.stream.groups import ClientGroups
-from vizd.stream.history import PageRequest, ReadSlots
+from vizd.stream.history import PageRequest
 from vizd.stream.live import MAX_LAG_MS, LiveCursor
 from vizd.stream.session import Session
 from vizd.stream.snapshot import ScanStep, StateRequest, ViewRequest
@@ -43,7 +44,7 @@ class Conversation:
         self,
         log: MemoryLog,
         encoder: Any = JSON,
-        slots: ReadSlots | None = None,
+        history_refusal: Callable[[], str | None] = lambda: None,
         by: Filter | None = None,
         position: str | None = None,
         max_lag_ms: int = MAX_LAG_MS,
@@ -70,7 +71,7 @@ class Conversation:
             if streams is None:  # Without readers, ``streams`` is empty and therefore false.
                 streams = ConflatedStreams(ConflationSource(log, frames, projection.view, projection.are_newest))
             self.cursor = BudgetCursor(log, streams, encoder, by, max_kbps, state, interval_ms)
-        self.session = Session(log, frames, slots or ReadSlots(), encoder, self.cursor)
+        self.session = Session(log, frames, encoder, self.cursor, history_refusal=history_refusal)
         self.now_ms = now_ms
         self._loads = json.loads if encoder is JSON else msgpack.unpackb
         self.session.start_stream(Connected(version="test"), position, now_ms)

@@ -1,6 +1,7 @@
 """Plays the recordings in ``tests/real/outside/`` from servers with real gRPC and HTTP, in simulated time.
 
 ``python -m tests.support.watch.recordings [NAME]...`` prints what happened, and each sentence that the daemon said.
+With ``+published`` after a name, the nodes also publish the events of that name in ``tests/real/published/``.
 """
 
 import asyncio
@@ -13,7 +14,9 @@ from functools import cache
 from typing import Any
 
 from tests.support.paths import REAL
+from tests.support.sim import recordings as published
 from tests.support.sim.daemon import SimulatedDaemon
+from tests.support.sim.messages import Messages
 from tests.support.sim.node_process import Stream
 from tests.support.sim.score import Sample
 from tests.support.watch.server import NodeServer, encode_view
@@ -27,6 +30,8 @@ from vizd.watch.restarts import Process
 from vizd.wire.vizd_pb2 import Events, Hello, NodeEnded, PublishRequest, VizEvent, WatchEvt
 
 NAMES = sorted(each.name.partition(".")[0] for each in (REAL / "outside").glob("*.ndjson.gz"))
+PAIRS = [name for name in NAMES if (REAL / "published" / f"{name}.ndjson.gz").exists()]
+"""The recordings whose nodes have also published. Their clients have written only now and then."""
 
 
 def read_recording(name: str) -> list[dict[str, Any]]:
@@ -157,6 +162,12 @@ class _WatchedNode:
             self._process = Process(view, now_ms)
             self._processes += 1
             self.stand_in.end_node()
+        if self._daemon.is_published:
+            if is_restart:
+                self._requests = RequestCounter(node)
+            self.has_answered = True
+            self.own.send(self._requests.advance(await self.probe.requests(), now_ms))
+            return
         events = []
         if is_restart or not self.has_answered:
             self.stand_in.open(STAND_IN | self._processes)
@@ -182,7 +193,12 @@ class WatchedRecording(SimulatedDaemon):
     """
 
     def __init__(self, name: str) -> None:
-        super().__init__(tick_ms=500)
+        self.is_published = name.endswith("+published")
+        super().__init__(tick_ms=100 if self.is_published else 500)
+        name = name.removesuffix("+published")
+        published_lines = published.read_recording(f"published/{name}")[1] if self.is_published else deque()
+        self._publishers = published.RecordedPublishers(self, published_lines)
+        self.messages = Messages(self.folds)
         self._lines = deque(read_recording(name))
         self.truth = [each for each in self._lines if each["source"] in ("truth", "writes")]
         self.refusing: set[str] = set()
@@ -194,6 +210,7 @@ class WatchedRecording(SimulatedDaemon):
             try:
                 while self._lines:
                     self.run(1)
+                    self.messages.deliver(self.now_ms - self.start_ms)
                     self.samples.append(Sample(self.folds, self.now_ms - self.start_ms))
             finally:
                 for node in self.nodes.values():
@@ -202,7 +219,8 @@ class WatchedRecording(SimulatedDaemon):
         self.end()
 
     def has_unread(self) -> bool:
-        return any(each.stand_in.unread or each.own.unread for each in self.nodes.values())
+        watchers = self.nodes.values()
+        return self._publishers.has_unread() or any(each.stand_in.unread or each.own.unread for each in watchers)
 
     @property
     def has_started_nodes(self) -> bool:
@@ -210,6 +228,7 @@ class WatchedRecording(SimulatedDaemon):
         return self.now_ms - self.start_ms > 10_000
 
     def publish(self) -> None:
+        self._publishers.publish()
         while self._lines and self.start_ms + self._lines[0]["t_ms"] <= self.now_ms:
             line = self._lines.popleft()
             if line.get("node") in self.nodes:
@@ -218,7 +237,7 @@ class WatchedRecording(SimulatedDaemon):
                 self._is_watching = line["body"].startswith("daemon started")
                 for node in self.nodes.values():
                     node.stop_watching()
-        if self._is_watching and self.now_ms % 1_000:
+        if self._is_watching and self.now_ms % 1_000 == 500:
             for node in self.nodes.values():
                 self._runner.run(node.ask())
 

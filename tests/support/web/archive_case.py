@@ -101,8 +101,7 @@ class ArchiveCase(SynchronousTestCase):
         """Let node 2 be dead for a long time, and node 3 for 15 s in the middle. Return the path of the incident."""
         self.cluster.connect(3)
         for node in (1, 2, 3):
-            replica = window_event("Lsm.WritePressureUpdate", node, owner=0, node=node)
-            self.cluster.happen([replica], mark(node, events=1))
+            self._report_replica(node, process=1)
         self.cluster.happen([window_event("Raft.LeaderElected", 1, shard=0, term=1, node=1)])
         path = self.outage(None)
         self.pass_time(130)
@@ -110,11 +109,18 @@ class ArchiveCase(SynchronousTestCase):
         self.cluster.kill(3)
         self.pass_time(15)
         self.cluster.restart(3)
+        self._report_replica(3, process=2)
         self.cluster.happen([window_event("Raft.LeaderElected", 1, shard=0, term=2, node=1)])
         self.pass_time(130)
         self.cluster.restart(2)
+        self._report_replica(2, process=2)
         self.pass_time(50)
         return path
+
+    def _report_replica(self, node: int, process: int) -> None:
+        """Let a node show that it has opened shard 0."""
+        replica = window_event("Lsm.WritePressureUpdate", node, owner=0, node=node)
+        self.cluster.happen([replica], mark(node, process, events=1))
 
     def files_on_disk(self) -> list[Path]:
         return [each for each in self.path.iterdir() if each.name not in (".lock", "availability.json.gz")]

@@ -15,9 +15,9 @@ from vizd.stream.budget.source import ConflationSource
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache
-from vizd.stream.history import ReadSlots
 from vizd.stream.snapshot import StateRequest
 from vizd.web.past_states import PastStates
+from vizd.web.read_slots import ReadSlots
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.websocket.clients import Clients
 from vizd.web.websocket.dashboard import Dashboard

@@ -8,6 +8,7 @@ from vizd.folds import Folds, Settings
 from vizd.stream.present import Present
 from vizd.web.admission import Admission
 from vizd.web.parts import DaemonParts
+from vizd.web.read_slots import ReadSlots
 
 __all__ = ["some_parts"]
 
@@ -21,4 +22,5 @@ def some_parts(admission: Admission, **parts: Any) -> DaemonParts:
     log.append(draft(0))
     folds = Folds(Settings(3_600_000))
     parts = {"log": log, "wall_ms": lambda: 2**64, "present": Present(folds.silences, folds.cluster)} | parts
+    parts.setdefault("file_slots", ReadSlots())
     return DaemonParts(**{each.name: None for each in fields(DaemonParts)} | {"admission": admission} | parts)

@@ -21,10 +21,10 @@ from vizd.state.newest.projection import Projection
 from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.source import ConflationSource
 from vizd.stream.frames import FrameCache
-from vizd.stream.history import ReadSlots
 from vizd.web.admission import Admission
 from vizd.web.http_channel import SPARE_CONNECTIONS
 from vizd.web.past_states import PastStates
+from vizd.web.read_slots import ReadSlots
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.service import BACKLOG
 from vizd.web.site import Root, make_site
@@ -47,7 +47,7 @@ class PortCase(TestCase):
         self.clock = Clock()
         self.log = memory_log()
         self.projection = followed(self.log)
-        turns = ReadScheduler(reactor)
+        turns = self.turns = ReadScheduler(reactor)
         frames = FrameCache(self.log.epoch)
         updates = updates_of(self.log, frames)
         self.clients = Clients(
@@ -108,6 +108,7 @@ class PortCase(TestCase):
     def client(self, query: str = "", **options: Any) -> Any:
         options = {
             "max_size": None,
+            "compression": None,
             "open_timeout": TIMEOUT_S,
             "close_timeout": TIMEOUT_S,
             "ping_interval": None,

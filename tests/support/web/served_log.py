@@ -53,6 +53,7 @@ def serve_log(log: ILog, folds: Folds, wall_ms: int = 0, cluster_name: str | Non
     parts = some_parts(
         _ADMISSION, log=log, read_scheduler=sessions.read_scheduler, read_slots=sessions.read_slots,
         past_states=sessions.past_states, position_text=sessions.frames.position_text, wall_ms=sessions.wall_ms,
+        status_history=folds.cluster.history, storage=folds.storage,
         coverage=folds.coverage, timeline=folds.timeline, statuses=folds.cluster.statuses, insight=folds.insight,
         incidents=folds.incidents, sessions=sessions, settings=folds.settings, cluster_name=cluster_name,
         present=sessions.updates.present, availability=folds.availability,

@@ -17,6 +17,7 @@ class Webhook:
 
     :ivar status: that of its answers; ``None``: it does not answer until it is closed.
     :ivar headers: those of its answers to a POST.
+    :ivar page: the body of its answers to a GET.
     :ivar gets: the path of each GET.
     :ivar url: for a file of receivers.
     """
@@ -24,6 +25,7 @@ class Webhook:
     def __init__(self, status: int | None = 200, tls: ssl.SSLContext | None = None) -> None:
         self.status = status
         self.headers: dict[str, str] = {}
+        self.page = b"OK"
         self.gets: list[str] = []
         self.posts: list[dict[str, Any]] = []
         self._changed, self._closed = threading.Condition(), threading.Event()
@@ -48,6 +50,7 @@ class Webhook:
                 webhook.gets.append(self.path)
                 self.send_response(webhook.status or 200)
                 self.end_headers()
+                self.wfile.write(webhook.page)
 
             def log_message(self, *_: Any) -> None:
                 pass

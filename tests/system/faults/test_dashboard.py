@@ -44,7 +44,8 @@ class Following:
     def _connect(self) -> None:
         url = f"ws://127.0.0.1:{self._port}/ws/events?json=true&state=false&types=wal&max_lag_ms=0"
         url += f"&position={self._position}" if self._position else ""
-        with connect(url, open_timeout=TIMEOUT_S, max_size=None, close_timeout=1) as socket:
+        # Compressed, the events could end before a cut, or fit into the buffers of a stalled connection.
+        with connect(url, open_timeout=TIMEOUT_S, max_size=None, close_timeout=1, compression=None) as socket:
             self.connections += 1
             while not self._is_over:
                 self._take(hear(socket))

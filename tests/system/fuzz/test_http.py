@@ -13,7 +13,7 @@ from tests.support.processes.daemon import TIMEOUT_S, Daemon, hear
 PATHS = (
     "/", "/health", "/ready", "/metrics", "/api/stats", "/api/history", "/api/state", "/api/coverage", "/api/timeline",
     "/api/insight", "/api/incidents", "/api/reachability", "/api/copies", "/api/shards",
-    "/api/openapi.json", "/api/asyncapi.json",
+    "/api/storage", "/api/storage/fsyncs", "/api/storage/heat", "/api/openapi.json", "/api/asyncapi.json",
     "/ws/events", "/nowhere", "/../etc/passwd", "*", "",
 )  # fmt: skip
 METHODS = ("GET", "GET", "GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "TRACE", "CONNECT", "NONSENSE", "get")
