@@ -1,6 +1,6 @@
 """Measure how soon the built-in page shows data, and what it costs the browser.
 
-    python -m bench.page [--rates 1000,10000,36000] [--seconds 15] [--heap-minutes 10]
+    python -m bench.page [--rates 1000,10000,36000] [--seconds 15] [--heap-minutes 10] [--query node=1]
 
 Each row has its own daemon, simulated cluster and headless Chromium on this machine. ``--heap-minutes 0`` skips the
 heap measurement, which takes the longest time.
@@ -59,7 +59,7 @@ class Row:
 
 
 @contextlib.contextmanager
-def shown(rate: int, nodes: int, shards: int) -> Iterator[tuple[Daemon, Page]]:
+def shown(rate: int, nodes: int, shards: int, query: str = "") -> Iterator[tuple[Daemon, Page]]:
     """Open the page of a daemon whose cluster is publishing."""
     with tempfile.TemporaryDirectory() as directory, contextlib.ExitStack() as stack:
         daemon = Daemon(Path(directory))
@@ -68,7 +68,7 @@ def shown(rate: int, nodes: int, shards: int) -> Iterator[tuple[Daemon, Page]]:
         stack.callback(cluster.stop)
         while not daemon.stats()["total_events_received"] > rate:
             time.sleep(0.1)
-        page = open_page(f"http://127.0.0.1:{daemon.http_port}/")
+        page = open_page(f"http://127.0.0.1:{daemon.http_port}/?{query}")
         stack.callback(page.close)
         page.first_data_ms()
         time.sleep(SETTLE_S)
@@ -86,9 +86,9 @@ def spent_s(page: Page) -> dict[str, float]:
     return {each["name"]: each["value"] for each in page.command("Performance.getMetrics")["metrics"]}
 
 
-def row(rate: int, seconds: float, nodes: int, shards: int) -> Row:
+def row(rate: int, seconds: float, nodes: int, shards: int, query: str) -> Row:
     """Measure one rate."""
-    with shown(rate, nodes, shards) as (daemon, page):
+    with shown(rate, nodes, shards, query) as (daemon, page):
         page.command("Performance.enable", timeDomain="timeTicks")
         page.run(_COUNT_FRAMES)
         began, stored, began_s = spent_s(page), daemon.stats()["total_events_received"], time.monotonic()
@@ -137,13 +137,14 @@ def main() -> int:
     parser.add_argument("--heap-minutes", type=float, default=10, help="0 skips this part (%(default)s)")
     parser.add_argument("--nodes", type=int, default=5)
     parser.add_argument("--shards", type=int, default=24)
+    parser.add_argument("--query", default="", help="of the page's URL, such as node=1, shard=7 or view=heat")
     options = parser.parse_args()
     files = sent()
     print(f"sent: {len(files)} files, {sum(files):,} bytes compressed\n")
     print(f"{options.nodes} nodes, {options.shards} shards, {options.seconds:g} s a row; shares of the main thread")
     print("   rate  stored/s  first data    fps  longest frame   busy  script  layout  heap")
     for rate in map(int, options.rates.split(",")):
-        found = row(rate, options.seconds, options.nodes, options.shards)
+        found = row(rate, options.seconds, options.nodes, options.shards, options.query)
         print(
             f"{found.rate:>7,}  {found.published:>8,.0f}  {found.first_data_ms:>7,.0f} ms  {found.fps:>5.1f}"
             f"  {found.longest_frame_ms:>10,.0f} ms  {found.busy:>5.1%}  {found.script:>6.1%}  {found.layout:>6.1%}"

@@ -140,7 +140,7 @@ def _delays_ms() -> Spread | None:
         publisher = Publisher(f"127.0.0.1:{running.grpc_port}", 1, "node-1")
         publisher.start()
         stack.callback(publisher.close, 0)
-        with connect(url) as client:
+        with connect(url, compression=None) as client:
             for _ in range(1 + DELAY_EVENTS):
                 time.sleep(chance.expovariate(EVENTS_PER_S))
                 emitted_s = time.monotonic()

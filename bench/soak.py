@@ -41,8 +41,8 @@ histories cause a difference of this size. A leak of one kilobyte per connection
 SPARE_DESCRIPTORS = 5
 """Additional descriptors that may be open after all clients have disconnected, because gRPC keeps a few of its own."""
 CALM_TIMEOUT_S = 20.0
-TOKEN = "soak-viewer"
-PUBLISH_TOKEN = "soak-node"
+TOKEN = "soak-viewer-0123456789abcdef"
+PUBLISH_TOKEN = "soak-node-0123456789abcdef"
 
 
 PATHS = (

@@ -37,18 +37,16 @@ def _parsed(arguments: Sequence[str] | None) -> argparse.Namespace:
     return parser.parse_args(arguments)
 
 
-def _of_killed(found: Killed) -> Iterator[str]:
-    yield f"| acked events lost over {found.rounds} SIGKILL | {found.lost} of {found.acked:,}; {found.twice} twice |"
+def _of_killed(found: Killed) -> str:
+    return f"Kills with SIGKILL: {found.rounds}. Lost: {found.lost} of {found.acked:,}. Duplicated: {found.twice}."
 
 
 def _of_writing(found: Writing) -> Iterator[str]:
     memory_us, disk_us = median(found.memory_us), median(found.disk_us)
     p50_ms, p99_ms = found.commit_p50_p99_ms
-    yield (
-        f"| CPU of a window of 500 events, in memory and on disk | {memory_us:,.0f} us, {disk_us:,.0f} us:"
-        f" {disk_us / memory_us:.1f} times |"
-    )
-    yield f"| a commit, p50 and p99 | {p50_ms:.1f} ms, {p99_ms:.1f} ms |"
+    yield f"| CPU of a window of 500 events | {memory_us:,.0f} us | {disk_us:,.0f} us |"
+    yield f"| a commit, p50 | | {p50_ms:.1f} ms |"
+    yield f"| a commit, p99 | | {p99_ms:.1f} ms |"
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -59,6 +57,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         print(text, file=sys.stderr, flush=True)
 
     print(f"{datetime.now(UTC).date().isoformat()}, {machine()}", flush=True)
+    print("| measurement | in memory | on disk |", flush=True)
     status, rounds = 0, min(MAX_ROUNDS, options.rounds)
     with TemporaryDirectory(prefix="vizd-durability-", dir=options.directory) as place:
         directory = Path(place)
@@ -68,7 +67,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             _print(late_with(options.seconds, directory))
         if "killed" in options.only:
             killed = kill_rounds(options.rounds, directory, tell)
-            _print(_of_killed(killed))
+            print(_of_killed(killed), flush=True)
             status = int(killed.lost > 0 or killed.twice > 0)
     return status
 

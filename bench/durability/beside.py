@@ -12,7 +12,7 @@ import websockets
 
 from bench.durability.writing import RATE
 from bench.harness.daemon import Daemon
-from bench.harness.figures import spread
+from bench.harness.figures import Spread, spread
 
 __all__ = ["late_with"]
 
@@ -21,26 +21,35 @@ KEYS = ('"window_start":', '"window_end":')
 
 
 def late_with(seconds: float, directory: Path) -> Iterator[str]:
-    """Yield the rows of the table, each measured with its own daemon, simulated cluster and live client."""
-    for name, options in (("in memory", []), ("on disk", [f"--data-dir={directory / 'beside'}"])):
-        daemon = Daemon(directory, *options)
-        cluster = subprocess.Popen(
-            [sys.executable, "-m", "vizd.sim", "--grpc", f"127.0.0.1:{daemon.grpc_port}", "--rate", str(RATE)],
-            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-        )  # fmt: skip
-        try:
-            asyncio.run(lateness(daemon.http_port, WARM_UP_S))
-            late, too_long = (spread(each) for each in asyncio.run(lateness(daemon.http_port, seconds)))
-        finally:
-            cluster.terminate()
-            cluster.wait()
-            daemon.kill()
-        if late is None or too_long is None:
-            raise RuntimeError("no window arrived")
-        yield (
-            f"| live at 10,000 events/s, {name}: reactor's lag p99; a window late p50, p99 | {too_long.p99:.1f} ms;"
-            f" {late.p50:.1f} ms, {late.p99:.1f} ms |"
-        )
+    """Yield the rows of the table. Each column is measured with its own daemon, simulated cluster and live client."""
+    late_in_memory, lag_in_memory = _measure(seconds, directory)
+    late_on_disk, lag_on_disk = _measure(seconds, directory, f"--data-dir={directory / 'beside'}")
+    rows = (
+        ("the reactor's lag, p99", lag_in_memory.p99, lag_on_disk.p99),
+        ("lateness of a window, p50", late_in_memory.p50, late_on_disk.p50),
+        ("lateness of a window, p99", late_in_memory.p99, late_on_disk.p99),
+    )
+    for name, in_memory_ms, on_disk_ms in rows:
+        yield f"| at {RATE:,} events/s: {name} | {in_memory_ms:.1f} ms | {on_disk_ms:.1f} ms |"
+
+
+def _measure(seconds: float, directory: Path, *options: str) -> tuple[Spread, Spread]:
+    """Return the lateness and the excess length of the windows of a daemon with these options, in milliseconds."""
+    daemon = Daemon(directory, *options)
+    cluster = subprocess.Popen(
+        [sys.executable, "-m", "vizd.sim", "--grpc", f"127.0.0.1:{daemon.grpc_port}", "--rate", str(RATE)],
+        stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+    )  # fmt: skip
+    try:
+        asyncio.run(lateness(daemon.http_port, WARM_UP_S))
+        late, too_long = (spread(each) for each in asyncio.run(lateness(daemon.http_port, seconds)))
+    finally:
+        cluster.terminate()
+        cluster.wait()
+        daemon.kill()
+    if late is None or too_long is None:
+        raise RuntimeError("no window arrived")
+    return late, too_long
 
 
 async def lateness(port: int, seconds: float) -> tuple[list[float], list[float]]:

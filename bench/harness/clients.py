@@ -5,14 +5,16 @@ import socket
 __all__ = ["connected", "upgrade"]
 
 
-def upgrade(port: int, query: str) -> bytes:
+def upgrade(port: int, query: str, *, deflates: bool = False) -> bytes:
     """Return the request that opens a WebSocket.
 
     :param query: the query for ``/ws/events``, without the question mark.
+    :param deflates: offer compression.
     """
+    offer = "Sec-WebSocket-Extensions: permessage-deflate\r\n" if deflates else ""
     return (
         f"GET /ws/events?{query} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
-        "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n\r\n"
+        f"{offer}Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n\r\n"
     ).encode()
 
 

@@ -38,12 +38,12 @@ def _stretches(walk: Walk) -> Iterator[_Stretch]:
         connect = step.note("connect")
         if connect is not None and connect.get("position") is None:
             counted_through = None
-        message = step.note("connected", "position", "budgeted")
+        message = step.gap or step.note("connected", "position", "budgeted")
         if message is None or message.get("position") is None:
             continue
         place = step.under.first_at(_events_before(message["position"]))
-        if counted_through is None:
-            # The first position of a new stream is where the counting starts.
+        if counted_through is None or step.gap is not None:
+            # The counting starts at the first position of a new stream, and again after a gap.
             counted_through = place
         elif step.note("budgeted") is not None and not message["is_state"]:
             yield _Stretch(message, step.under.ids_between(counted_through, place))
@@ -63,15 +63,22 @@ def _transitions(walk: Walk, ids: list[int]) -> list[int]:
 
 
 def all_transitions(walk: Walk) -> Iterator[str]:
-    """Each transition is in the batch that counts it, in the order of the log. No gap skips any."""
+    """Each transition is in the batch that counts it, in the order of the log.
+
+    A gap may skip only windows that the log has deleted. On a busy machine, any client can lag that far.
+    """
     for batch, ids in _stretches(walk):
         received = _transitions(walk, batch["ids"])
         expected = _transitions(walk, ids)
         if received != expected:
             yield f"batch to {batch['end_ms']}: its {len(received)} transitions are not the {len(expected)} of the log"
     for step in walk.steps:
-        if step.gap is not None:
-            yield f"gap {step.gap}"
+        gap = step.gap
+        if gap is None:
+            continue
+        is_deleted = gap["reason"] == "budget" and walk.log.was_trimmed(gap["to_ms"] - 1, step.record.at_us)
+        if not is_deleted:
+            yield f"gap {gap}"
 
 
 def complete_counts(walk: Walk) -> Iterator[str]:
@@ -88,7 +95,7 @@ def complete_counts(walk: Walk) -> Iterator[str]:
 
 
 def newest_values(walk: Walk) -> Iterator[str]:
-    """At the end, the client has the newest event of each phase and gauge that passes its filter."""
+    """At the end, the client has the newest event of each phase and gauge that has passed its filter since a gap."""
     if walk.steps[-1].note("finished") is None:
         yield "the client did not reach the end of the log in time"
         return
@@ -97,7 +104,10 @@ def newest_values(walk: Walk) -> Iterator[str]:
     for batch in _batches(walk):
         if not batch["is_provisional"]:
             received.update((keys[slot_of(event_id)], event_id) for event_id in batch["ids"])
-    expected = {keys[slot_of(event_id)]: event_id for event_id in walk.under.ids_between(0, len(walk.under))}
+    # A gauge leaves the state together with its window, so the state after a gap does not make up for it.
+    gap_ends = [_events_before(step.gap["position"]) for step in walk.steps if step.gap and "position" in step.gap]
+    first = walk.under.first_at(max(gap_ends, default=0))
+    expected = {keys[slot_of(event_id)]: event_id for event_id in walk.under.ids_between(first, len(walk.under))}
     expected.pop(None, None)
     stale = [key for key, event_id in expected.items() if received.get(key) != event_id]
     if stale:

@@ -64,12 +64,13 @@ class Crowd(Driven):
         """Start the process without any connection."""
         super().__init__(_main)
 
-    def connect(self, port: int, queries: Sequence[str]) -> None:
+    def connect(self, port: int, queries: Sequence[str], *, deflates: bool = False) -> None:
         """Open a connection for each query, in addition to the existing ones.
 
+        :param deflates: offer compression.
         :raises RuntimeError: if the server refuses a connection.
         """
-        self._ask("connect", port, list(queries))
+        self._ask("connect", port, list(queries), deflates)
 
     def counts(self) -> Counts:
         """Return the counts since the previous call."""
@@ -167,12 +168,12 @@ class _Clients:
         del self._streams[sock.fileno()]
         sock.close()
 
-    def _connect(self, port: int, queries: Sequence[str]) -> None:
+    def _connect(self, port: int, queries: Sequence[str], deflates: bool) -> None:
         for first in range(0, len(queries), SHAKING_HANDS):
             some = []
             for query in queries[first : first + SHAKING_HANDS]:
                 sock = socket.create_connection(("127.0.0.1", port), timeout=ANSWER_TIMEOUT_S)
-                sock.sendall(upgrade(port, query))
+                sock.sendall(upgrade(port, query, deflates=deflates))
                 some.append(sock)
             for sock in some:
                 self._shake(sock)

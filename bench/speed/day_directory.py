@@ -28,7 +28,7 @@ from vizd.eventlog.window import START, Position, Window, WindowDraft
 from vizd.eventlog.zstd import compress, decompress
 from vizd.folds import PART_RETENTION_MS, Folds, Settings
 
-__all__ = ["DAY_MS", "MAX_MB", "RATE", "REAL_MINUTES", "write_directory"]
+__all__ = ["DAY_MS", "MAX_MB", "RATE", "REAL_MINUTES", "append_minutes", "write_directory"]
 
 RATE = 1_000
 DAY_MS = 86_400_000
@@ -46,6 +46,11 @@ def write_directory(directory: Path, begin_ms: int, minutes: int) -> int:
     """Write ``minutes`` of history, more than ``REAL_MINUTES``. Return the number of events."""
     repeated_s = (minutes - REAL_MINUTES) * 60
     _write_repeated(directory, begin_ms, repeated_s)
+    return append_minutes(directory, begin_ms + repeated_s * 1_000, REAL_MINUTES, RATE)
+
+
+def append_minutes(directory: Path, begin_ms: int, minutes: float, rate: int) -> int:
+    """Append ``rate`` events per second with the daemon's own code. Return the number of events in the log."""
     folds = Folds(Settings(DAY_MS))
     log = DiskLog(directory, "bench", DAY_MS, MAX_MB << 20, Clock(), folds.keyframe_parts, PART_RETENTION_MS)
     with log.open_restored_history() as restored:
@@ -55,7 +60,7 @@ def write_directory(directory: Path, begin_ms: int, minutes: int) -> int:
     folds.subscribe_to(log)
     log._start(Inline(), [Inline()])
     log._log_writer._connection.execute("PRAGMA synchronous = OFF")
-    Filler(log, RATE, begin_ms + repeated_s * 1_000, is_real_mix=True).fill(REAL_MINUTES)
+    Filler(log, rate, begin_ms, is_real_mix=True).fill(minutes)
     log._log_writer.close()
     log._store.close()
     return log.head.total_events

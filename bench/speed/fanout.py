@@ -9,7 +9,7 @@ affect all of them.
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from statistics import mean, median
@@ -25,7 +25,19 @@ from bench.speed.references.centrifugo import centrifugo
 from bench.speed.servers import Server, Unavailable, daemon, node_reference, reference
 from bench.speed.table import Row
 
-__all__ = ["DAEMON", "PACKED", "RAW", "SIZES", "Cost", "Fanout", "Servers", "measure", "rows", "serving"]
+__all__ = [
+    "DAEMON",
+    "PACKED",
+    "RAW",
+    "SIZES",
+    "Cost",
+    "Fanout",
+    "Servers",
+    "compression_rows",
+    "measure",
+    "rows",
+    "serving",
+]
 
 FRAME_BYTES = 10_240
 WINDOWS_PER_S = 20
@@ -196,7 +208,7 @@ class _Load:
 
 def _at(server: Server, crowd: Crowd, clients: int, seconds: float) -> _Load:
     with server.publishing():
-        crowd.connect(server.port, [server.query] * clients)
+        crowd.connect(server.port, [server.query] * clients, deflates=server.deflates)
         time.sleep(min(SETTLE_S, seconds / 2))
         began_s, used_s = time.monotonic(), server.cpu_s
         counts = crowd.over(seconds * (2 if clients < LONGER_BELOW else 1))
@@ -259,3 +271,19 @@ def rows(fanout: Fanout, checked: Checked) -> list[Row]:
         )
         found.append(Row("delivery", p99, raw_p99, fanout.p99_ratio(DAEMON, RAW, largest), note, faults))
     return found
+
+
+def compression_rows(rounds: int, seconds: float, tell: Callable[[str], None]) -> list[Row]:
+    """Measure the daemon with the most clients, with and without compression, and return the rows."""
+    clients = max(SIZES)
+    with serving(peers=False) as servers:
+        plain = servers.all[0]
+        deflated = replace(plain, name=f"{DAEMON}, compressed", deflates=True)
+        fanout = measure(Servers([plain, deflated], {}), [clients], rounds, seconds, tell)
+    names = deflated.name, plain.name
+    our_us, plain_us = (fanout.us(name, clients) for name in names)
+    our_bytes, plain_bytes = (median(fanout.costs[name, clients].frame_bytes) for name in names)
+    return [
+        Row("deflate-cpu", f"{our_us:.1f} us", f"{plain_us:.1f} us", fanout.us_ratio(*names, clients)),
+        Row("deflate-bytes", f"{our_bytes:,.0f} B", f"{plain_bytes:,.0f} B", our_bytes / plain_bytes),
+    ]

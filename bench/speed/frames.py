@@ -5,7 +5,9 @@ first bytes of each frame.
 """
 
 import struct
+import zlib
 from array import array
+from functools import lru_cache
 from typing import Literal
 
 __all__ = ["HEAD_BYTES", "PONG", "Stream"]
@@ -14,6 +16,9 @@ HEAD_BYTES = 128
 """The first bytes of a frame. They contain its header, its type and the end of its window, in both encodings."""
 PONG = b"\x8a\x80\0\0\0\0"
 """An empty pong, masked with zeros."""
+_DEFLATED_HEAD_BYTES = 512
+"""So much of a compressed frame contains its code tables and ``HEAD_BYTES`` of its message."""
+_RSV1 = 0x40
 _PING = 9
 _U16, _U64 = struct.Struct(">H"), struct.Struct(">Q")
 _JSON_NUMBER, _PACKED_U64 = ord('"'), 0xCF
@@ -92,24 +97,38 @@ class Stream:
             if end < begins:
                 return None
             size = length.unpack_from(buffer, at + 2)[0]
-        if end < min(begins + size, at + HEAD_BYTES):
+        is_deflated = buffer[at] & _RSV1
+        head_end = min(begins + size, at + (_DEFLATED_HEAD_BYTES if is_deflated else HEAD_BYTES))
+        if end < head_end:
             return None
         self._left = size
         self.size_bytes += size
         self._end_ms = None
         if opcode == _PING:
             self.wants_pong = True
-            return begins
-        head_end = min(begins + size, at + HEAD_BYTES)
+        elif is_deflated:
+            head = _inflate_head(bytes(buffer[begins:head_end]))
+            self._read_head(bytearray(head), 0, len(head))
+        else:
+            self._read_head(buffer, begins, head_end)
+        return begins
+
+    def _read_head(self, buffer: bytearray, begins: int, head_end: int) -> None:
+        """Record what the first bytes of a message say."""
         self._end_ms = _bound(buffer, begins, head_end, b"window_end")
         if self._end_ms is None:
             self.gaps += buffer.find(b"gap", begins, begins + 16) >= 0
-            return begins
+            return
         start_ms = _bound(buffer, begins, head_end, b"window_start") or 0
         self._is_state = start_ms == self._end_ms
         if self.windows is not None:
             self.windows.append((start_ms, self._end_ms))
-        return begins
+
+
+@lru_cache(maxsize=64)
+def _inflate_head(deflated: bytes) -> bytes:
+    """Return the first bytes of a message. All clients receive the same frames, so each is inflated once."""
+    return zlib.decompressobj(-zlib.MAX_WBITS).decompress(deflated, HEAD_BYTES)
 
 
 def _bound(buffer: bytearray, begins: int, end: int, name: Literal[b"window_start", b"window_end"]) -> int | None:

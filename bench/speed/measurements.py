@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from bench import quiet
-from bench.speed import dashboards, day, fanout, history, ingest, memory, overload, past
+from bench.speed import dashboards, day, failures, fanout, history, ingest, memory, overload, past, playback, storage
 from bench.speed.checked import check
 from bench.speed.table import Row
 
@@ -41,6 +41,10 @@ def _fanout(extent: Extent, tell: Tell) -> Iterator[Row]:
     yield from fanout.rows(measured, checked)
 
 
+def _compression(extent: Extent, tell: Tell) -> Iterator[Row]:
+    yield from fanout.compression_rows(extent.rounds, extent.seconds, tell)
+
+
 def _ingest(extent: Extent, tell: Tell) -> Iterator[Row]:
     yield ingest.cost_row(ingest.events_cost(EVENT_RATE, extent.rounds, extent.seconds, tell))
     yield ingest.saturated_row(ingest.saturate(extent.rounds, extent.seconds, tell))
@@ -61,6 +65,18 @@ def _history(extent: Extent, tell: Tell) -> Iterator[Row]:
 
 def _past(extent: Extent, tell: Tell) -> Iterator[Row]:
     yield from past.rows(past.measure(extent.rounds, tell))
+
+
+def _playback(extent: Extent, tell: Tell) -> Iterator[Row]:
+    yield from playback.measure(extent.rounds, tell)
+
+
+def _storage(extent: Extent, tell: Tell) -> Iterator[Row]:
+    yield from storage.measure(extent.rounds, tell)
+
+
+def _failures(extent: Extent, tell: Tell) -> Iterator[Row]:
+    yield from failures.measure(extent.rounds, tell)
 
 
 def _dashboards(_: Extent, tell: Tell) -> Iterator[Row]:
@@ -84,11 +100,15 @@ def _day(extent: Extent, tell: Tell) -> Iterator[Row]:
 
 MEASUREMENTS: dict[str, Callable[[Extent, Tell], Iterator[Row]]] = {
     "fanout": _fanout,
+    "compression": _compression,
     "ingest": _ingest,
     "quiet": _quiet,
     "memory": _memory,
     "history": _history,
     "past": _past,
+    "playback": _playback,
+    "storage": _storage,
+    "failures": _failures,
     "dashboards": _dashboards,
     **{f"flood-{crowd}": _flood(crowd) for crowd in overload.CROWDS},
     "flood-curve": _flood_curve,

@@ -67,13 +67,15 @@ def _dict_bytes(events: int) -> float:
 
 
 def row(buffered: list[Buffered]) -> Row:
-    """Return the row of the table for the first log. Its note has the others."""
-    first, *others = buffered
+    """Return the row of the table for the first log. Its details have all logs."""
+    first = buffered[0]
     dicts = in_fresh_process(_dict_bytes, DICTS)
-    note = [f"at {first.rate:,} events/s, counted as {first.own:.1f} B for `--buffer-mb`"]
-    note += [
-        f"{'real mix ' * each.is_real_mix}at {each.rate:,}: {each.rss:.1f} B, counted as {each.own:.1f} B"
-        for each in others
-    ]
-    reference = f"{RUST_STRUCT_BYTES} B; dicts {dicts:,.0f} B"
-    return Row("memory", f"{first.rss:.1f} B", reference, first.rss / RUST_STRUCT_BYTES, "; ".join(note))
+    details = [("one event as Python dicts", f"{dicts:,.0f} B")]
+    for each in buffered:
+        events = f"{'real mix' if each.is_real_mix else 'simulator'} at {each.rate:,} events/s"
+        if each is not first:
+            details.append((f"{events}: RSS per event", f"{each.rss:.1f} B"))
+        details.append((f"{events}: counted for `--buffer-mb`", f"{each.own:.1f} B"))
+    ratio = first.rss / RUST_STRUCT_BYTES
+    note = f"simulator at {first.rate:,} events/s"
+    return Row("memory", f"{first.rss:.1f} B", f"{RUST_STRUCT_BYTES} B", ratio, note, details=tuple(details))

@@ -181,17 +181,20 @@ def flood_row(crowd: str) -> Row:
         "no finding `daemon-late`": "daemon-late" in rules,
         f"false findings: {', '.join(sorted(rules & FALSE_RULES))}": not rules & FALSE_RULES,
     }
-    note = (
-        f"{after.events_per_s(before):,.0f} events/s accepted; a tick every {tick_ms:.0f} ms;"
-        f" `/api/cluster` in {answer_ms:,.0f} ms; an election behind its node's fsyncs within {backed_up_ms:,} ms;"
-        f" live {recovery_s:.1f} s after the flood; at most {peak_mib:.0f} MiB"
+    details = (
+        ("accepted events per second", f"{after.events_per_s(before):,.0f}"),
+        ("time between ticks", f"{tick_ms:.0f} ms"),
+        ("answer of `/api/cluster`", f"{answer_ms:,.0f} ms"),
+        ("slowest election behind its node's fsyncs", f"{backed_up_ms:,} ms"),
+        ("live again after the flood", f"{recovery_s:.1f} s"),
+        ("highest memory", f"{peak_mib:.0f} MiB"),
     )
     return Row(
         key=f"flood-{crowd}",
         measured=f"{election_ms} ms",
         reference=f"{calm_ms} ms",
         ratio=election_ms / calm_ms,
-        note=note,
+        details=details,
         faults=tuple(fault for fault, holds in conditions.items() if not holds),
         score=election_ms / MAX_ELECTION_MS,
     )

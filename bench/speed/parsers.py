@@ -116,7 +116,8 @@ def _http_inputs(port: int) -> Iterator[Input]:
 
 def _websocket_inputs(port: int) -> Iterator[Input]:
     def send(make: Callable[[int], str | bytes], size: int) -> None:
-        with connect(f"ws://127.0.0.1:{port}/ws/events?json=true&state=false", proxy=None) as client:
+        url = f"ws://127.0.0.1:{port}/ws/events?json=true&state=false"
+        with connect(url, proxy=None, compression=None) as client:
             client.send(make(size))
             client.send('{"type":"ping"}')
             while "pong" not in client.recv(TIMEOUT_S):

@@ -30,6 +30,7 @@ class Server:
 
     :ivar query: the query for ``/ws/events`` that its clients use.
     :ivar publishing: returns a context in which the server receives data for its clients.
+    :ivar deflates: its clients offer compression.
     """
 
     name: str
@@ -37,6 +38,7 @@ class Server:
     port: int
     query: str = ""
     publishing: Callable[[], AbstractContextManager[None]] = nullcontext
+    deflates: bool = False
 
     @property
     def cpu_s(self) -> float:

@@ -53,6 +53,7 @@ class Row:
     :ivar faults: other conditions of this row that were violated.
     :ivar score: the result divided by its limit, if the target does not depend on the reference.
     :ivar points: of the curve that the row summarizes.
+    :ivar details: further figures, each after its name. The manual shows them as a table of their own.
     """
 
     key: str
@@ -63,6 +64,7 @@ class Row:
     faults: tuple[str, ...] = ()
     score: float | None = None
     points: tuple[tuple[int, int], ...] = ()
+    details: tuple[tuple[str, str], ...] = ()
 
     @property
     def target(self) -> Target:
@@ -82,10 +84,16 @@ class Row:
             return "not measured"
         return "met" if self.is_met else "not met"
 
+    @property
+    def remarks(self) -> str:
+        """Its note, details and faults as one text."""
+        details = (f"{name}: {value}" for name, value in self.details)
+        return "; ".join(filter(None, (self.note, *details, *self.faults)))
+
     def __str__(self) -> str:
         ratio = "-" if self.ratio is None else f"{self.ratio:.2f}"
         text = f"{self.target.what} | {self.measured} | {self.target.reference}: {self.reference} | {ratio}"
-        more = "; ".join(filter(None, (self.note, *self.faults)))
+        more = self.remarks
         return f"{text} (target {self.target.words}) | {self.verdict}" + (f" ({more})" if more else "")
 
 
@@ -110,6 +118,8 @@ TARGETS = {
             for clients in (100, 200, 1_000)
         ),
         Target("delivery", "fanout", "delivery p99 beyond the window, 1,000 clients", "raw loop", 1.5),
+        Target("deflate-cpu", "compression", f"{_FRAME}, 1,000 clients with compression", "without it", 1.1),
+        Target("deflate-bytes", "compression", "the same: bytes per frame", "without it", 0.25),
         Target("event-cpu", "ingest", "CPU per event at 50,000 events/s", "gRPC handler that drops", 2.0,
                guard=4.5),
         Target("quiet", "quiet", "CPU with 3 nodes and 25 events/s", "gRPC handler that drops", 2.0, guard=2.6),
@@ -123,6 +133,24 @@ TARGETS = {
                is_documented=False),
         Target("past-memory", "past", "`/api/history` of an hour: additional RSS", "limit", 1.0, exactly="64 MiB"),
         Target("past-lateness", "past", "the same: p99 lateness of live windows meanwhile", "without the read", 1.3),
+        Target("playback-shard", "playback", "CPU for 90 s of 10,000 events/s on disk: the history of 1 shard of 1,024",
+               "decompress and search", 3.0),
+        # The next two are a half of 9.7 and a third of 11.1: the ratios of version 1.0.0 in its best of five rounds.
+        Target("playback-all", "playback", "the same: the history of all shards", "decompress and search", 4.8),
+        Target("playback-state", "playback", "the same: the state at an instant, the slowest of 8",
+               "decompress and search", 3.7),
+        Target("storage-event", "storage", "CPU per event without gRPC: 30 nodes, 1,024 shards, 10,000 events/s",
+               "without the data of `/api/storage`", 1.05),
+        Target("storage-lanes", "storage", "the same: CPU for the spans and fsyncs of one node in an hour",
+               "60 times the history of a minute", 0.02),
+        Target("storage-heat", "storage", "the same: CPU for the heat map of an hour",
+               "60 times the history of a minute", 0.02),
+        Target("storage-memory", "storage", "the same: memory of these data", "limit", 1.0, exactly="64 MiB"),
+        Target("failure-split", "failures", "CPU of the folds for 20 s, 1,024 shards: 100 nodes split in halves",
+               "9 nodes", 2.0),
+        # It must not grow. The slowest windows of two cycles differ by about a quarter.
+        Target("failure-loop", "failures", "the slowest window of a restart loop, 1,024 shards: cycles 26 to 30",
+               "cycles 1 to 5", 1.25),
         Target("dashboards", "dashboards",
                "1,000 dashboards at 150 kbit/s, 20 filters, 100,000 events/s, one core: p99 beyond the window",
                "raw loop", 1.0, exactly="50 ms", is_documented=False),

@@ -11,6 +11,7 @@ from tests.support.processes.daemon import environment
 
 TIMEOUT_S = 400
 ROOT = Path(__file__).parents[2]
+FIRST_CELL = re.compile(r"^\| ([^|]+) \|", re.MULTILINE)
 
 
 class DurabilityTests(SynchronousTestCase):
@@ -20,7 +21,7 @@ class DurabilityTests(SynchronousTestCase):
             cwd=ROOT, env=environment(), capture_output=True, text=True, timeout=TIMEOUT_S, check=False,
         )  # fmt: skip
         self.assertEqual(ran.returncode, 0, ran.stderr)
-        self.assertRegex(ran.stdout, r"acked events lost over 1 SIGKILL \| 0 of [1-9][\d,]*; 0 twice")
+        self.assertRegex(ran.stdout, r"Kills with SIGKILL: 1\. Lost: 0 of [1-9][\d,]*\. Duplicated: 0\.")
         page = (ROOT / "docs/reference/performance.md").read_text()
-        for row in re.findall(r"^\| ([a-z]+ [a-z]+)", ran.stdout, re.MULTILINE):
-            self.assertIn(f"| {row}", page)
+        section = page.partition("### The log on disk")[2].partition("###")[0]
+        self.assertEqual(FIRST_CELL.findall(ran.stdout), FIRST_CELL.findall(section))

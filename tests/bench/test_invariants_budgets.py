@@ -2,6 +2,7 @@
 
 import base64
 import struct
+from collections.abc import Sequence
 
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -47,9 +48,9 @@ class BudgetTests(SynchronousTestCase):
             self.batches.append(Note(end_ms * 1000, "budgeted", fields))
         self.end = [note("finished")]
 
-    def broken(self) -> set[str]:
+    def broken(self, oldest: Sequence[tuple[int, int]] = ()) -> set[str]:
         start = [note("connect", max_kbps=MAX_KBPS), note("connected", position=position(0))]
-        walk = Walk("reader", [*start, *self.batches, *self.end], log())
+        walk = Walk("reader", [*start, *self.batches, *self.end], log(oldest))
         return {promise for promise, validator in BUDGET_VALIDATORS if list(validator(walk))}
 
     def send_only(self, batch: Note, ids: list[int]) -> None:
@@ -72,6 +73,20 @@ class BudgetTests(SynchronousTestCase):
     def test_a_gap(self) -> None:
         self.end.insert(0, note("gap", reason="restart", events=None, to_ms=0))
         self.assertEqual(self.broken(), {"all transitions"})
+
+    def test_a_gap_may_skip_only_windows_that_the_log_has_deleted(self) -> None:
+        skipped = self.batches[3].fields
+        end_ms = skipped["end_ms"]
+        self.batches[3] = note(
+            "gap",
+            reason="budget",
+            from_ms=end_ms - 50,
+            to_ms=end_ms,
+            events=skipped["of"],
+            position=skipped["position"],
+        )
+        self.assertEqual(self.broken(oldest=[(2**62, end_ms)]), set())
+        self.assertEqual(self.broken(oldest=[(2**62, end_ms - 50)]), {"all transitions"})
 
     def test_an_event_is_not_counted(self) -> None:
         self.batches[3].fields["of"] -= 1

@@ -48,6 +48,20 @@ class DocumentTests(SynchronousTestCase):
         self.assertNotIn(hidden.target.what, second)
         self.assertNotRegex(first + second, "≤|met")
 
+    def test_the_manual_has_each_figure_once_and_in_a_cell_of_its_own(self) -> None:
+        rows = [Row(f"frame-{name}-1000", "14 us", "20 us", 0.7) for name in ("raw", "ws")]
+        rows += [
+            Row(f"flood-{count}", "9 ms", "5 ms", 1.8, details=(("memory", f"{count} MiB"),)) for count in (1, 200)
+        ]
+        text = manual_text({"fanout": Measured("2026-01-04", "a machine", "Python 3.11", 1.0, rows)})
+        self.assertEqual(text.count("14 us"), 1)
+        self.assertIn("|  | 1 dashboard | 200 dashboards |\n|---|---|---|\n| memory | 1 MiB | 200 MiB |\n", text)
+
+    def test_each_row_for_users_has_a_place_in_the_manual(self) -> None:
+        for key, target in TARGETS.items():
+            measured = Measured("2026-01-04", "a machine", "Python 3.11", 1.0, [Row(key, "14 us", "20 us", 0.7)])
+            self.assertEqual("14 us" in manual_text({target.group: measured}), target.is_documented, key)
+
     def test_the_plot_rises_with_the_accepted_events(self) -> None:
         picture = draw_curve([(50_000, 50_000), (100_000, 50_000)])
         self.assertIn('points="80,270 345,30 610,30"', picture)
