@@ -25,6 +25,15 @@ groups:
           description: No other alert of norikv-vizd can fire. The daemon has left the service discovery, or the job has another name.
           runbook: docs/howto/alerts.md#norikvvizdmissing
 
+      - alert: NorikvVizdWrongTarget
+        expr: up{job="norikv-vizd"} == 1 unless on (job, instance) norikv_vizd_build_info
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} answers scrapes without the metrics of norikv-vizd"
+          description: No alert about the cluster can fire for this target. It may be Prometheus itself, which also uses port 9090.
+          runbook: docs/howto/alerts.md#norikvvizdwrongtarget
+
       - alert: NorikvVizdTickLate
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(norikv_vizd_tick_lateness_seconds_bucket[5m]))) > 0.25
         for: 5m
@@ -71,14 +80,27 @@ groups:
           description: These events are missing from dashboards and findings. /api/coverage reports the time ranges.
           runbook: docs/howto/alerts.md#norikvvizdeventslost
 
+      # Nodes move between daemons that share a log, so the first part adds them up. Two scrapes can both count a node that
+      # moves; min_over_time leaves that out. The second part is for a single daemon, whose log can change at a restart.
       - alert: NorikvVizdPublisherMissing
         expr: >-
-          last_over_time(norikv_vizd_publishers{state="connected"}[5m])
+          sum by (job, log) (
+            last_over_time(norikv_vizd_log_info[5m])
+            * on (job, instance) group_left () last_over_time(norikv_vizd_publishers{state="connected"}[5m])
+          ) < max_over_time(sum by (job, log) (
+            norikv_vizd_log_info * on (job, instance) group_left () min_over_time(norikv_vizd_publishers{state="connected"}[2m])
+          )[1h:1m])
+          and count by (job, log) (last_over_time(norikv_vizd_log_info[1h])) > 1
+          or last_over_time(norikv_vizd_publishers{state="connected"}[5m])
           < max_over_time(norikv_vizd_publishers{state="connected"}[1h])
+          unless on (job, instance) (
+            last_over_time(norikv_vizd_log_info[1h])
+            and on (job, log) count by (job, log) (last_over_time(norikv_vizd_log_info[1h])) > 1
+          )
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: Only {{ $value }} nodes publish to {{ $labels.instance }}, fewer than within the last hour
+          summary: Only {{ $value }} nodes publish to {{ or $labels.instance "the daemons of a shared log" }}, fewer than within the last hour
           description: A node is down, cannot reach the daemon, or was removed from the cluster. The alert ends by itself after an hour.
           runbook: docs/howto/alerts.md#norikvvizdpublishermissing
 
@@ -190,6 +212,17 @@ groups:
           summary: The archive of {{ $labels.instance }} could not write, read or delete a file
           description: The events of an incident may be lost when the log deletes them. /api/stats has the last error.
           runbook: docs/howto/alerts.md#norikvvizdarchivefails
+
+      - alert: NorikvVizdCertificateExpires
+        expr: >-
+          last_over_time(norikv_vizd_certificate_remaining_seconds[5m])
+          <= last_over_time(norikv_vizd_certificate_warning_seconds[5m])
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate of {{ $labels.option }} on {{ $labels.instance }} has {{ $value | humanizeDuration }} left
+          description: From its expiry on, new connections that verify it fail.
+          runbook: docs/howto/alerts.md#norikvvizdcertificateexpires
 
       - alert: NorikvVizdLogAhead
         expr: last_over_time(norikv_vizd_log_ahead_seconds[5m]) > 60

@@ -6,6 +6,7 @@ tests:
     name: a healthy daemon raises no alert
     input_series:
       - {series: 'up{job="norikv-vizd", instance="a"}', values: 1x240}
+      - {series: 'norikv_vizd_build_info{job="norikv-vizd", instance="a"}', values: 1x240}
       - {series: 'norikv_vizd_tick_lateness_seconds_bucket{job="norikv-vizd", instance="a", le="0.001"}', values: 0+300x240}
       - {series: 'norikv_vizd_tick_lateness_seconds_bucket{job="norikv-vizd", instance="a", le="+Inf"}', values: 0+300x240}
       - {series: 'norikv_vizd_tick_failures_total{job="norikv-vizd", instance="a"}', values: 0x240}
@@ -51,6 +52,7 @@ tests:
     name: each problem raises its own alert
     input_series:
       - {series: 'up{job="norikv-vizd", instance="a"}', values: 1x20 0x100}
+      - {series: 'norikv_vizd_build_info{job="norikv-vizd", instance="a"}', values: 1x20 stale}
       - {series: 'norikv_vizd_tick_lateness_seconds_bucket{job="norikv-vizd", instance="a", le="0.25"}', values: 0+200x120}
       - {series: 'norikv_vizd_tick_lateness_seconds_bucket{job="norikv-vizd", instance="a", le="0.5"}', values: 0+300x120}
       - {series: 'norikv_vizd_tick_lateness_seconds_bucket{job="norikv-vizd", instance="a", le="+Inf"}', values: 0+300x120}
@@ -101,6 +103,7 @@ tests:
     name: the first value of a counter counts only if the series is new
     input_series:
       - {series: 'up{job="norikv-vizd", instance="running"}', values: 1x47}
+      - {series: 'norikv_vizd_build_info{job="norikv-vizd", instance="running"}', values: 1x47}
       # The daemon is down from minute 6 to 16.
       - {series: 'process_start_time_seconds{job="norikv-vizd", instance="restarted"}', values: 0x5 stale _x10 1010x30}
       - {series: 'norikv_vizd_events_lost_total{job="norikv-vizd", instance="restarted", node="one"}', values: 0x5 stale _x10 900x30}
@@ -126,6 +129,7 @@ tests:
     name: the memory alert fires before a process that grows by 32 MiB a minute reaches the recommended limit of 1 GiB
     input_series:
       - {series: 'up{job="norikv-vizd", instance="a"}', values: 1x40}
+      - {series: 'norikv_vizd_build_info{job="norikv-vizd", instance="a"}', values: 1x40}
       - {series: 'process_resident_memory_bytes{job="norikv-vizd", instance="a"}', values: 805306368+8388608x32}
       - {series: 'norikv_vizd_log_limit_bytes{job="norikv-vizd", instance="a"}', values: 536870912x32}
     promql_expr_test:
@@ -152,6 +156,7 @@ tests:
     name: shards without writes raise one alert, but not after an orderly shutdown or while the verdict is unknown
     input_series:
       - {series: 'up{job="norikv-vizd", instance="a"}', values: 1x40}
+      - {series: 'norikv_vizd_build_info{job="norikv-vizd", instance="a"}', values: 1x40}
       - {series: 'norikv_vizd_shards{job="norikv-vizd", instance="a", writes="no", reason="left"}', values: 5x40}
       - {series: 'norikv_vizd_shards{job="norikv-vizd", instance="a", writes="unknown", reason="electing"}', values: 7x40}
       - {series: 'norikv_vizd_shards{job="norikv-vizd", instance="a", writes="no", reason="no-majority"}', values: 0x19 4x9 0x10}
@@ -172,6 +177,7 @@ tests:
     name: a target that leaves the discovery raises an alert
     input_series:
       - {series: 'up{job="norikv-vizd", instance="a"}', values: 1x20 stale}
+      - {series: 'norikv_vizd_build_info{job="norikv-vizd", instance="a"}', values: 1x20 stale}
     promql_expr_test:
       - {expr: 'count(ALERTS)', eval_time: 5m, exp_samples: []}
       - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
@@ -221,6 +227,7 @@ tests:
     name: only a receiver that keeps failing raises an alert, until it gets its message
     input_series:
       - {series: 'up{job="norikv-vizd", instance="a"}', values: 1x60}
+      - {series: 'norikv_vizd_build_info{job="norikv-vizd", instance="a"}', values: 1x60}
       - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="1", service="Slack", result="failed"}', values: 0x3 1x3 2x3 3x3 4x3 5x3 6x3 7x3 8x28}
       - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="1", service="Slack", result="sent"}', values: 0x35 1x24}
       - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="2", service="ntfy", result="failed"}', values: 0x3 1x56}
@@ -234,3 +241,45 @@ tests:
         exp_samples: [{labels: '{alertname="NorikvVizdNotificationsFail", line="1"}', value: 1}, {labels: '{alertname="NorikvVizdNotificationsFail", line="3"}', value: 1}]
       - {expr: 'count(ALERTS{line="1"})', eval_time: 9m, exp_samples: []}
       - {expr: 'count(ALERTS)', eval_time: 11m15s, exp_samples: []}
+
+  - interval: 1m
+    name: a short-lived certificate raises an alert only when its renewal is overdue
+    input_series:
+      - {series: 'norikv_vizd_certificate_remaining_seconds{job="norikv-vizd", instance="a", option="--tls-cert"}', values: 1000-60x10}
+      - {series: 'norikv_vizd_certificate_warning_seconds{job="norikv-vizd", instance="a", option="--tls-cert"}', values: 720x10}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: NorikvVizdCertificateExpires, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="NorikvVizdCertificateExpires", alertstate="firing"})', eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}
+
+  - interval: 1m
+    name: a target without the metrics of the daemon raises an alert
+    input_series:
+      - {series: 'up{job="norikv-vizd", instance="a"}', values: 1x5}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: NorikvVizdWrongTarget, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="NorikvVizdWrongTarget", alertstate="firing"})', eval_time: 2m, exp_samples: [{labels: '{}', value: 1}]}
+
+  - interval: 1m
+    name: nodes may move between the daemons of a log, but none may be missing afterwards
+    input_series:
+      - {series: 'norikv_vizd_publishers{job="norikv-vizd", instance="a", state="connected"}', values: 3x6 0x23}
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="a", log="moved"}', values: 1x30}
+      - {series: 'norikv_vizd_publishers{job="norikv-vizd", instance="b", state="connected"}', values: 0x5 3x24}
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="b", log="moved"}', values: 1x30}
+      - {series: 'norikv_vizd_publishers{job="norikv-vizd", instance="c", state="connected"}', values: 3x6 stale}
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="c", log="stopped"}', values: 1x6 stale}
+      - {series: 'norikv_vizd_publishers{job="norikv-vizd", instance="d", state="connected"}', values: 0x5 3x24}
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="d", log="stopped"}', values: 1x30}
+      - {series: 'norikv_vizd_publishers{job="norikv-vizd", instance="e", state="connected"}', values: 3x5 stale}
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="e", log="lost"}', values: 1x5 stale}
+      - {series: 'norikv_vizd_publishers{job="norikv-vizd", instance="f", state="connected"}', values: 0x5 2x24}
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="f", log="lost"}', values: 1x30}
+      - {series: 'norikv_vizd_publishers{job="norikv-vizd", instance="g", state="connected"}', values: 3x5 2x24}
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="g", log="old"}', values: 1x5 stale}
+      - {series: 'norikv_vizd_log_info{job="norikv-vizd", instance="g", log="new"}', values: _x6 1x24}
+    promql_expr_test:
+      - expr: 'count by (log, instance) (count_over_time(ALERTS{alertname="NorikvVizdPublisherMissing", alertstate="firing"}[20m]))'
+        eval_time: 20m
+        exp_samples: [{labels: '{log="lost"}', value: 1}, {labels: '{instance="g"}', value: 1}]

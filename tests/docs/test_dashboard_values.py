@@ -198,6 +198,10 @@ PANELS = {
         Truth("node_silence_remaining_seconds", by="log node number"),
     ],
     "Time of the log ahead of the clock": [Truth("log_ahead_seconds", by="job instance")],
+    "Time until a certificate expires": [
+        Truth("certificate_remaining_seconds", by="job instance option"),
+        Truth("certificate_warning_seconds", by="job instance option"),
+    ],
     "Memory": [Truth("process_resident_memory_bytes", by="job instance")],
     "CPU": [Truth("process_cpu_seconds_total", by="job instance")],
     "Open files and garbage collections": [

@@ -4,6 +4,7 @@ Ports, times and the id of the incident are replaced, as a reader would replace 
 tests of packaging.
 """
 
+import json
 import os
 import re
 import shlex
@@ -17,6 +18,8 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.docs import DOCS
 from tests.support.processes import preloaded
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, environment
+from tests.support.sim.daemon import Simulation
+from tests.support.web.served_log import serve_log
 from vizd.client.timestamps import clock
 
 PAGE = (DOCS / "tutorial.md").read_text()
@@ -69,7 +72,7 @@ class Tutorial(SynchronousTestCase):
         return int(stats["connected_clients"])
 
     def test_a_reader_sees_the_crash_in_each_step(self) -> None:
-        _install, twistd, simulate, incidents, findings, history, state, curl, export, watch = blocks("sh")
+        _install, twistd, simulate, incidents, findings, history, state, curl, export, watch, _ = blocks("sh")
         [shown] = blocks("text")
         [program] = blocks("python")
         self.assertEqual(twistd, "twistd -n vizd", "Daemon runs this command")
@@ -104,3 +107,14 @@ class Tutorial(SynchronousTestCase):
         self.assertEqual(re.findall(INCIDENT_ID, export), re.findall(INCIDENT_ID, shown))
         self.output_of(re.sub(INCIDENT_ID, first["id"], export))
         self.assertGreater((self.directory / "incident.vizd").stat().st_size, 0)
+
+
+class Stall(SynchronousTestCase):
+    def test_one_replica_stalls_until_its_long_compaction_has_ended(self) -> None:
+        scenario, rate, seed = shlex.split(blocks("sh")[-1])[3::2]
+        simulation = Simulation(scenario, int(rate), seed=int(seed), tick_ms=1_000).run(100).end()
+        spans = json.loads(serve_log(simulation.log, simulation.folds).get("/api/storage?shards=4").body)["spans"]
+        [stall] = (span for span in spans if span["kind"] == "stall")
+        [compaction] = (span for span in spans if span["level"] == 0 and span["until_ms"] - span["from_ms"] > 60_000)
+        self.assertEqual((stall["node"], stall["reason"], compaction["node"]), (5, "L0Files", 5))
+        self.assertIn(stall["to_ms"] - compaction["to_ms"], range(5_000))
