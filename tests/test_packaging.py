@@ -87,6 +87,17 @@ def built() -> tuple[Path, Path]:
     return wheel, sdist
 
 
+def built_after_an_update() -> Path:
+    """Return a wheel from a tree whose last build had a module that is gone now."""
+    obsolete = copy() / "build/lib/vizd/obsolete.py"
+    obsolete.parent.mkdir(parents=True)
+    obsolete.touch()
+    out = Path(SCRATCH.name, "updated")
+    run(UV, "build", "--quiet", "--wheel", "--python", sys.executable, "--out-dir", out, copy())
+    [wheel] = out.glob("*.whl")
+    return wheel
+
+
 class PackageTests(TestCase):
     """One test, because tests can run in several processes, and each would build the packages again."""
 
@@ -100,6 +111,7 @@ class PackageTests(TestCase):
         wheel, sdist = built()
         self.check_wheel(wheel)
         self.check_sdist(sdist)
+        self.check_wheel(built_after_an_update())
         run(UV, "venv", "--quiet", "--python", sys.executable, self.directory)
         for what in ([wheel], ["--no-deps", sdist], ["--no-deps", "--editable", copy()]):
             run(UV, "pip", "install", "--quiet", "--reinstall-package", "norikv-vizd", "--python", self.python, *what)
@@ -129,6 +141,7 @@ class PackageTests(TestCase):
     def check_installation(self) -> None:
         """``twistd`` lists the plugin, all modules can be imported, and ``twisted`` is the installed package."""
         self.assertTrue(self.twistd_lists_it())
+        self.assertIn("--buffer-minutes", run(self.directory / "bin" / "vizd", "--help"))
         version, has_messages, *paths = run(self.python, "-c", IMPORT_ALL).split()
         self.assertEqual((version, has_messages), (__version__, "True"))
         for path in paths:
