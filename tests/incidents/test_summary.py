@@ -69,6 +69,28 @@ class SummaryTests(ScriptedTests):
         cluster.close(1)
         self.assertEqual(cluster.incidents.summary().title, "No node sends data.")
 
+    def test_a_cluster_that_starts_again_is_a_warning_until_a_shard_has_a_leader(self) -> None:
+        cluster = self.cluster
+        cluster.leave(1, 2, 3)
+        cluster.wait(30)
+        cluster.start(1, 2, 3)
+        cluster.open_shards(1, 2, 3)
+        cluster.wait(2)
+        doubt = "It is not known whether 12 of 12 shards take writes."
+        self.assertEqual(cluster.said(), f"[warning] All 3 nodes are up. {doubt}")
+        cluster.send(cluster.election(1, 0, 2))
+        cluster.wait(1)
+        self.assertIsNone(cluster.incidents.summary().severity)
+
+    def test_a_cluster_that_starts_again_without_clients_is_no_warning_for_long(self) -> None:
+        cluster = self.cluster
+        cluster.leave(1, 2, 3)
+        cluster.wait(30)
+        cluster.start(1, 2, 3)
+        cluster.wait(12)
+        self.assertIsNone(cluster.incidents.summary().severity)
+        self.assertEqual(cluster.all_incidents(), [])
+
     def test_a_node_that_has_left_is_not_counted(self) -> None:
         cluster = ScriptedCluster(leaders=[1])
         cluster.leave(3)

@@ -33,6 +33,8 @@ _SEVERITY_BY_STAKE = {STOPPED: "critical", AT_RISK: "warning"}
 """The severity of shards without writes until their rules have waited long enough, or if these are disabled."""
 _ORDINARY_ELECTION_MS = 3_000
 """Clients wait for an election of this length, so it does not change the summary."""
+_STARTING_MS = 10_000
+"""After a restart of the cluster, its shards have this time to elect leaders. Later, they may only lack clients."""
 
 
 def summarize(cluster: Cluster, topics: Sequence[Topic], last: Incident | None) -> Summary:
@@ -141,6 +143,8 @@ def _overview(cluster: Cluster) -> Summary:
         rest = []
     else:
         severity = _SEVERITY_BY_STAKE.get(_cluster_stake(statuses))
+        if severity is None and not working and _is_starting(cluster):
+            severity = "warning"
         short = _up_clause(cluster, nodes["up"], nodes["total"])
         rest = [*_stake_clauses(statuses), *_doubt_clauses(statuses, working), *_node_clauses(cluster)]
 
@@ -156,6 +160,14 @@ def _overview(cluster: Cluster) -> Summary:
         nodes=nodes,
         shards=shards,
     )
+
+
+def _is_starting(cluster: Cluster) -> bool:
+    """Return whether the leader of a shard has only just restarted, and no other one has been elected."""
+    recent_ms = cluster.time.now_ms - _STARTING_MS
+    restarted = {status.last_leader for status in cluster.statuses.shards.values() if status.reason == "restarted"}
+    returns_ms = cluster.members.talking_since_ms(node for node in restarted if node is not None)
+    return any(return_ms > recent_ms for return_ms in returns_ms)
 
 
 def _last_incident_text(last: Incident) -> str:
