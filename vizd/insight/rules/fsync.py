@@ -65,7 +65,7 @@ class FsyncStopped(NodeRule):
             if self._has_stopped(node, do_others_write=do_others_write):
                 detail = f"{cluster.node_text(node)} reports no fsyncs, while other nodes do."
                 # The time in which the node was not up does not count.
-                since_ms = max(cluster.shards.disks.missed_since_ms(node), cluster.statuses.nodes[node].changed_ms)
+                since_ms = max(disk.fsync_ms, cluster.statuses.nodes[node].changed_ms)
                 # Neither does the time in which its disk is known to have hung. It has to catch up first.
                 probe = cluster.shards.disks.probes.evidence.get(node)
                 if probe is not None:

@@ -66,7 +66,7 @@ class Shards:
         self.evidence = self._store.evidence
         self.disks = Disks(time, members)
         self.quorums = Quorums(members, self.disks, replication_factor)
-        self._fsyncs = ReplicaFsyncs(time, statuses, members, self.disks, self._store, timeline)
+        self._fsyncs = ReplicaFsyncs(time, statuses, members, self.disks, self._store)
         self.events = ShardEvents(time, statuses, members, self._store, self._fsyncs)
         self._departures = Departures(time, statuses, members)
         self._pause_judge = PauseJudge(time, members, self.disks, timeline)
@@ -284,7 +284,6 @@ class Shards:
     def _process_second(self) -> None:
         # In an oversized group, time alone can show which replica was replaced.
         self._store.to_judge |= self._store.index.oversized
-        self._fsyncs.judge_expected_writes()
         for node in self._pause_judge.judge_pauses(self._outages_ms):
             self.reconsider_node(node)
         if self._is_new_interval(_REFRESH_S):

@@ -15,7 +15,7 @@ from vizd.verdicts.event import LogTime
 from vizd.verdicts.nodes.members import Members
 from vizd.verdicts.storage.disk_probes import FAILING, FULL, HANGING, DiskProbes
 
-__all__ = ["BLOCKED", "IDLE", "QUIET", "SAME_WRITE_MS", "Disks", "ExpectedWrite", "NodeFsyncs"]
+__all__ = ["BLOCKED", "IDLE", "QUIET", "Disks", "NodeFsyncs"]
 
 # The states of a node whose steady fsyncs have ended.
 QUIET = "quiet"
@@ -28,9 +28,6 @@ IDLE = "idle"
 _NODE_MISSED_SECONDS = 6
 """The fsyncs of a node have stopped if it has none in this many seconds in which its leaders have some. A node that
 sends nothing at all is marked as silent sooner, so its disk is not blamed."""
-SAME_WRITE_MS = 3_000
-"""A follower may have reported a write this long before its leader began to sync it. This includes a second by which
-``NodeFsyncs.fsync_ms`` can be too old."""
 _MAX_INTERVAL_MS = 4_000
 """Fsyncs that follow each other within this time are one run."""
 _IN_USE_MS = 20_000
@@ -43,18 +40,6 @@ _CURRENT_AFTER_MS = 2_000
 within a second."""
 
 
-class ExpectedWrite(msgspec.Struct, array_like=True, frozen=True):
-    """A write that a leader has stored, and that an idle follower has not stored yet.
-
-    :ivar at_ms: when the leader's fsync arrived.
-    :ivar is_missed: the follower's fsync is overdue.
-    """
-
-    leader: int
-    at_ms: int
-    is_missed: bool = False
-
-
 class NodeFsyncs(msgspec.Struct, array_like=True):
     """The fsyncs of one node.
 
@@ -64,7 +49,6 @@ class NodeFsyncs(msgspec.Struct, array_like=True):
     :ivar run_ms: when its last run of fsyncs started; ``None`` if the node has gone away or restarted since.
     :ivar rate: the fsyncs per second in that run; ``None`` until the run has ended.
     :ivar pause: ``QUIET``, ``BLOCKED`` or ``IDLE``; empty while its fsyncs are as usual.
-    :ivar expected: the first write since its last fsync that it surely has to store; ``None`` if there is none.
     """
 
     fsync_ms: int
@@ -73,7 +57,6 @@ class NodeFsyncs(msgspec.Struct, array_like=True):
     run_ms: int | None = None
     rate: float | None = None
     pause: str = ""
-    expected: ExpectedWrite | None = None
 
 
 class Disks:
@@ -114,16 +97,7 @@ class Disks:
     def has_missed_writes(self, node: int) -> bool:
         """Return whether the writes of other nodes show that a node should have stored some, too."""
         disk = self.evidence.get(node)
-        if disk is None:
-            return False
-        return disk.missed >= _NODE_MISSED_SECONDS or (disk.expected is not None and disk.expected.is_missed)
-
-    def missed_since_ms(self, node: int) -> int:
-        """Return since when a node without fsyncs is known to store nothing. An idle one may have worked for long."""
-        disk = self.evidence[node]
-        if disk.expected is not None and disk.missed < _NODE_MISSED_SECONDS and disk.pause != BLOCKED:
-            return disk.expected.at_ms
-        return disk.fsync_ms
+        return disk is not None and disk.missed >= _NODE_MISSED_SECONDS
 
     def is_quiet(self, node: int, fsync_s: int) -> bool:
         """Return whether a node is ``QUIET`` or ``BLOCKED``, and one of its replicas had writes until then.
@@ -201,14 +175,6 @@ class Disks:
                     stopped.append(node)
         return stopped
 
-    def expect_write(self, nodes: Iterable[int], leader: int) -> None:
-        """Remember the write that a leader has just stored, for those of its followers that were idle before it."""
-        now_ms = self._time.now_ms
-        for node in nodes:
-            disk = self.evidence[node]
-            if disk.expected is None and now_ms - disk.fsync_ms > SAME_WRITE_MS:
-                disk.expected = ExpectedWrite(leader, now_ms)
-
     def process_node(self, node: int) -> None:
         """Drop what no longer says anything about the disk of a node, after the evidence about the node has changed."""
         disk = self.evidence.get(node)
@@ -219,7 +185,6 @@ class Disks:
         # A node that is away or partitioned may not get the writes of its leaders, so its disk is not to blame.
         if not self._members.is_up(node):
             disk.missed = 0
-            disk.expected = None
         # Its run has ended with its stream or its process, which says nothing about its disk.
         has_restarted = member.process_ms > disk.fsync_ms
         if member.is_away or has_restarted:
