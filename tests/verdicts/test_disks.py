@@ -160,6 +160,58 @@ class HangingDiskTests(ScriptedTests):
         self.assertNotIn("fsync-stopped", cluster.rules())
 
 
+class IgnoredElectionTests(ScriptedTests):
+    """A leader that a candidate reaches, and that does not step down, is blocked."""
+
+    def setUp(self) -> None:
+        self.cluster = ScriptedCluster(leaders=[1])
+        self.cluster.report("Alive", (1, 2, 3), by=(1, 2, 3))
+        self.cluster.wait(30)
+
+    def request_votes(self, term: int = 2) -> None:
+        """Let node 2 begin an election in shard 0."""
+        self.cluster.send(self.cluster.event("Raft.VoteReq", 2, shard=0, term=term, **{"from": 2}))
+
+    def assert_never_stalled(self) -> None:
+        for _ in range(20):
+            self.cluster.wait(1)
+            self.assertNotIn("stalled", self.cluster.reasons())
+
+    def test_the_shard_is_stalled_until_the_next_leader(self) -> None:
+        cluster = self.cluster
+        self.request_votes()
+        cluster.wait(2)
+        self.assertEqual(cluster.reasons(), {"majority": 12})
+        cluster.wait(2)
+        self.assertEqual(cluster.statuses.shards_at_risk, {0})
+        detail = cluster.statuses.shards[0].writes_detail
+        self.assertEqual(detail, "Its leader, node 1, does not react to a new election.")
+        cluster.send(cluster.election(2, 0, 2))
+        self.assertEqual(cluster.reasons(), {"majority": 12})
+
+    def test_a_leader_that_stores_a_write_works(self) -> None:
+        self.request_votes()
+        self.cluster.write(1, 1, 2, 3, shards=[0])
+        self.assert_never_stalled()
+
+    def test_a_candidate_that_is_cut_off_proves_nothing_even_after_it_is_back(self) -> None:
+        self.request_votes()
+        self.cluster.wait(1)
+        self.cluster.report("Suspect", [2], by=[1])
+        self.assert_never_stalled()
+        self.cluster.report("Alive", [2], by=[1])
+        self.assert_never_stalled()
+
+    def test_a_late_request_of_the_leaders_own_term_proves_nothing(self) -> None:
+        self.request_votes(term=1)
+        self.assert_never_stalled()
+
+    def test_without_swim_the_candidate_may_be_cut_off(self) -> None:
+        self.cluster = ScriptedCluster(leaders=[1])
+        self.request_votes()
+        self.assert_never_stalled()
+
+
 class OverloadTests(ScriptedTests):
     """Fsyncs that wait or are dropped at a node say nothing about its disk."""
 

@@ -50,6 +50,7 @@ CRITICAL_TITLES = {
     "busy/each-alone": ["The cluster was partitioned: nodes 1, 2, 3, 4 and 5 could not reach each other."],
     "busy/two-crash-loops": ["Nodes 3 and 4 are in a restart loop."],
     "busy/two-frozen": ["Nodes 2 and 3 did not answer."],
+    "doubt/all-disks-hang": ["11 shards probably took no writes."],
     "random/1": ["Nodes 1 and 2 did not answer."],
     "random/2": ["Nodes 3 and 4 died; nodes 1 and 5 did not answer; fsyncs had stopped on node 2."],
     "random/3": [
@@ -193,11 +194,13 @@ class RecordingTests(SynchronousTestCase):
         for name in ("raft/hung-disks", "traffic/night-204"):
             self.assertEqual(len(played(name).messages.alarms_ms), 1, name)
 
+    def test_leaders_that_ignore_elections_show_hanging_disks_without_a_probe(self) -> None:
+        self.assertEqual(summary_at("doubt/all-disks-hang", 40), "11 shards probably take no writes. ")
+        self.assertEqual(len(played("doubt/all-disks-hang").messages.alarms_ms), 1)
+
     def test_what_cannot_be_decided_is_not_claimed_and_wakes_nobody(self) -> None:
-        self.assertEqual(summary_at("doubt/all-disks-hang", 40), "All 5 nodes are up, all 12 shards have a leader. ")
         self.assertEqual(summary_at("doubt/half-a-start", 40), "Both nodes are up, all 5 known shards take writes. ")
-        for name in ("doubt/all-disks-hang", "doubt/half-a-start"):
-            self.assertEqual(played(name).messages.received, [], name)
+        self.assertEqual(played("doubt/half-a-start").messages.received, [])
 
     def test_doubt_says_in_which_direction_it_points(self) -> None:
         self.assertEqual(
