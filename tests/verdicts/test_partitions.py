@@ -3,6 +3,7 @@
 A pair such as ``(1, 3)`` is a report: node 1 can't reach node 3.
 """
 
+from collections.abc import Iterable
 from itertools import permutations, product
 
 from twisted.trial.unittest import SynchronousTestCase
@@ -35,13 +36,21 @@ class FindSidesTests(SynchronousTestCase):
         self.assertEqual(find_sides((), []), ())
 
 
+def isolated(links: Iterable[tuple[int, int]], node_count: int) -> set[int]:
+    """Return the isolated nodes, given pairs of a reporter and the node that it can't reach."""
+    reporters: dict[int, set[int]] = {node: set() for node in range(1, node_count + 1)}
+    for reporter, node in links:
+        reporters[node].add(reporter)
+    return find_isolated(reporters)
+
+
 class FindIsolatedTests(SynchronousTestCase):
     def test_the_smaller_side_is_isolated_whoever_reports(self) -> None:
         for links in (product((1, 4), (2, 3, 5)), product((2, 3, 5), (1, 4))):
-            self.assertEqual(find_isolated(list(links), 5), {1, 4})
+            self.assertEqual(isolated(links, 5), {1, 4})
 
     def test_of_one_broken_link_the_reported_node_is_isolated(self) -> None:
-        self.assertEqual([find_isolated([(1, 2)], 3), find_isolated([(2, 1)], 3)], [{2}, {1}])
+        self.assertEqual([isolated([(1, 2)], 3), isolated([(2, 1)], 3)], [{2}, {1}])
 
     def test_without_a_majority_all_reported_nodes_are_isolated(self) -> None:
-        self.assertEqual(find_isolated([*product((1, 2), (3, 4)), *product((3, 4), (1, 2))], 4), {1, 2, 3, 4})
+        self.assertEqual(isolated([*product((1, 2), (3, 4)), *product((3, 4), (1, 2))], 4), {1, 2, 3, 4})

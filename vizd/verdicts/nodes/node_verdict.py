@@ -78,8 +78,7 @@ class NodeJudge:
         # The search visits thousands of links, and a confirmation of a suspicion changes none of them.
         if reporters != self._reporters:
             self._reporters = reporters
-            links = [(reporter, node) for node in talking for reporter in reporters[node]]
-            self._smaller_side = find_isolated(links, len(talking))
+            self._smaller_side = find_isolated(reporters)
         # When a confirmed node is back, the reports contradict each other for some seconds. They isolate nobody new.
         is_healing = any(self._members[node].healed_ms is not None for node in talking)
         if is_healing:

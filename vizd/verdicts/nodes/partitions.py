@@ -1,7 +1,6 @@
 """Finds the sides of a partition, given the pairs of nodes that can't reach each other."""
 
-from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping, Set
 
 __all__ = ["Link", "Sides", "find_isolated", "find_sides"]
 
@@ -11,22 +10,21 @@ Sides = tuple[tuple[int, ...], ...]
 """The sides of a partition, each with its nodes in ascending order. The side with the lowest node is the first."""
 
 
-def find_isolated(links: Collection[Link], node_count: int) -> set[int]:
+def find_isolated(reporters: Mapping[int, Set[int]]) -> set[int]:
     """Return the smaller side of a partition: a small set of nodes without which no link is broken.
 
     If the remaining nodes are no majority, there is no larger side, and every reported node is in the result.
 
-    :param node_count: the number of all nodes, including those without a broken link.
+    :param reporters: for each node, those of the others that can't reach it.
     """
-    unreachable: dict[int, set[int]] = defaultdict(set)
-    for reporter, node in links:
-        unreachable[reporter].add(node)
-        unreachable[node].add(reporter)
-    report_counts = Counter([node for _, node in links])
+    unreachable = {node: set(others) for node, others in reporters.items()}
+    for node, others in reporters.items():
+        for reporter in others:
+            unreachable[reporter].add(node)
 
     # Take out the node with the most broken links, until no link is broken. In a tie, ``max`` takes the first, which is
     # the most reported node.
-    most_reported = sorted(unreachable, key=lambda node: (report_counts[node], node), reverse=True)
+    most_reported = sorted(unreachable, key=lambda node: (len(reporters[node]), node), reverse=True)
     link_counts = {node: len(unreachable[node]) for node in most_reported}
     isolated: set[int] = set()
     while any(link_counts.values()):
@@ -36,9 +34,9 @@ def find_isolated(links: Collection[Link], node_count: int) -> set[int]:
         for other in unreachable[worst] - isolated:
             link_counts[other] -= 1
 
-    is_rest_a_majority = 2 * len(isolated) < node_count
+    is_rest_a_majority = 2 * len(isolated) < len(reporters)
     if not is_rest_a_majority:
-        isolated.update(report_counts)
+        isolated.update(node for node, others in reporters.items() if others)
     return isolated
 
 
