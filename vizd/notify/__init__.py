@@ -16,4 +16,5 @@ These modules send the messages.
 - ``attempt`` and ``connection_errors`` find out why a message has failed.
 
 Three more modules report problems of the daemon itself: ``stale_alarm``, ``certificate_alarm`` and ``heartbeat``.
+The two alarms build on ``local_alarm``.
 """

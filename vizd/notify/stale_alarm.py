@@ -5,7 +5,8 @@ The log can't have this incident. So only notifications know it, and the page an
 
 from dataclasses import replace
 
-from vizd.incidents.incident import Advice, Headline, Incident
+from vizd.incidents.incident import Advice, Incident
+from vizd.notify.local_alarm import LocalAlarm
 from vizd.staleness import Staleness
 
 __all__ = ["StaleAlarm"]
@@ -19,25 +20,13 @@ A restarted daemon needs less to notice that its log still stores nothing, so a 
 """
 
 
-class StaleAlarm:
+class StaleAlarm(LocalAlarm):
     """Turns the staleness of one daemon into versions of an incident."""
 
     def __init__(self, host: str) -> None:
-        self._host = host
-        self._incident: Incident | None = None
+        super().__init__(host)
         self._storing_since_ms: int | None = None
         """While the incident waits for its end: since when the log stores events again."""
-
-    def resume(self, incident_id: str) -> None:
-        """Continue the incident that an earlier daemon has left open. Its id ends with the time of its start."""
-        _, _, since_ms = incident_id.rpartition(".")
-        # The id is kept, although the host may have had another name.
-        self._incident = replace(self._new_incident(int(since_ms)), id=incident_id)
-
-    @property
-    def incidents(self) -> list[Incident]:
-        """A list with the open incident; empty if there is none."""
-        return [] if self._incident is None else [self._incident]
 
     def check(self, staleness: Staleness | None, now_ms: int) -> Incident | None:
         """Open, update or end the incident. Return its new version; ``None`` if there is none.
@@ -63,17 +52,11 @@ class StaleAlarm:
             self._storing_since_ms = now_ms
         if now_ms - self._storing_since_ms < _ENDS_AFTER_MS:
             return None
-        ended = replace(
-            self._incident,
+        return self._end(
+            self._storing_since_ms,
             title=f"The daemon on {self._host} stores events again.",
             rest="Incidents of the time between may be missing.",
-            open=False,
-            to_ms=max(self._storing_since_ms, self._incident.from_ms),
-            headline=Headline(ended_ms=self._storing_since_ms),
-            advice=(),
         )
-        self._incident = None
-        return ended
 
     def _new_incident(self, since_ms: int) -> Incident:
         return Incident(
