@@ -90,7 +90,7 @@ class Notifier(Service):
             settings=replace(settings, public_url=None, severity="warning"),
             source=CertificateSource(folds, staleness, certificate_alarm, expiries=expiries, wall_ms=wall_ms),
             store=certificate_store,
-            # A pager with one alert for everything would not ring for an outage while the warning keeps that open.
+            # These receivers use one alert for all incidents. If this warning kept it open, an outage would not page.
             receivers=[receiver for receiver in receivers if not receiver.fixed_alert],
             transport=transport,
             clocks=self._clocks,
