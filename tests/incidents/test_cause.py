@@ -71,6 +71,19 @@ class NameTests(ScriptedTests):
             [("critical", "Nodes 2 and 3 died.", True), ("warning", "fsync is slow on node 1.", True)],
         )
 
+    def test_a_warning_that_is_over_does_not_date_the_next_outage(self) -> None:
+        cluster = self.cluster
+        cluster.write(20, 1, 2, 3, ms=300)
+        cluster.write(15, 1, 2, 3)
+        killed_ms = cluster.now_ms
+        cluster.kill(2, 3)
+        cluster.write(5, 1)
+        self.assertEqual(
+            titles(cluster),
+            [("critical", "Nodes 2 and 3 died.", True), ("warning", "fsync was slow on nodes 1, 2 and 3.", True)],
+        )
+        self.assertApproximates(cluster.all_incidents()[0].from_ms, killed_ms, 200)
+
     def test_the_incident_keeps_its_name_while_the_shards_recover(self) -> None:
         cluster = self.cluster
         cluster.write(5, 1, 2, 3)

@@ -26,6 +26,7 @@ class RecordedTests(SynchronousTestCase):
                 "Shards 0 and 1 have had repeated elections.": "election-storm",
                 outage: "node-dead",
                 "Fsyncs have stopped on node 0.": "fsync-stopped",
+                "fsync was slow on node 0.": "fsync-slow",  # It was over 17 s before the outage.
             },
         )
         with (REAL / "three-nodes.viz").open("rb") as file:

@@ -146,22 +146,31 @@ def _fitting(related: Sequence[Record], problem: Problem, absences: Sequence[Abs
     An incident keeps its start, and may keep its name. So a new outage must not disappear in an old warning.
     """
     related = [record for record in related if _can_continue(record, problem, absences)]
-    oldest_ms = problem.from_ms - _LONG_WARNING_MS
-    long_warnings = [record for record in related if record.severity != CRITICAL and record.from_ms < oldest_ms]
+    old_warnings = [record for record in related if _is_old_warning(record, problem)]
     if problem.rule_class.severity == CRITICAL or any(record.severity == CRITICAL for record in related):
         # The warning about a node that is away becomes critical with it, however long it has lasted.
         getting_worse = {absence.incident for absence in absences}
         left_out = [
             record
-            for record in long_warnings
+            for record in old_warnings
             if record.id not in getting_worse and not _is_part_of_loop(record, problem)
         ]
     elif problem.traits.is_absence:
-        # It may be the first sign of an outage, which a long warning about something else must not name.
-        left_out = [record for record in long_warnings if not record.absences]
+        # It may be the first sign of an outage, which an old warning about something else must not name.
+        left_out = [record for record in old_warnings if not record.absences]
     else:
         left_out = []
     return [record for record in related if record not in left_out]
+
+
+def _is_old_warning(record: Record, problem: Problem) -> bool:
+    """Return whether an incident is a warning that started long before a problem, or was over when that started."""
+    if record.severity == CRITICAL:
+        return False
+    is_long = record.from_ms < problem.from_ms - _LONG_WARNING_MS
+    was_over = record.quiet_ms is not None and record.quiet_ms < problem.from_ms
+    # The nodes of a rolling restart go away one after another, and an outage can be its next step.
+    return is_long or (was_over and not record.absences)
 
 
 def _can_continue(record: Record, problem: Problem, absences: Sequence[Absence]) -> bool:
