@@ -137,6 +137,15 @@ class HangingDiskTests(ScriptedTests):
         write(cluster, 4, replicas)
         self.assertEqual(cluster.reasons(), {"majority": 3})
 
+    def test_a_pause_is_compared_with_the_loss_of_a_leader_and_not_with_the_end_of_the_wait(self) -> None:
+        replicas = {0: (1, 2, 3), 1: (4, 1, 2)}
+        cluster = placed(4, replicas)
+        write(cluster, 20, {0: replicas[0]})
+        cluster.wait(5)
+        cluster.send(cluster.event("Raft.StepDown", 4, shard=1, term=1))
+        cluster.wait(10)
+        self.assertEqual(cluster.reasons(), {"stalled": 1, "no-leader": 1})
+
     def test_followers_that_store_other_shards_but_not_this_one_are_no_majority(self) -> None:
         replicas = {0: (1, 2, 3), 1: (1, 2, 3)}
         cluster = placed(3, replicas)

@@ -304,8 +304,13 @@ class Shards:
         outages_ms = set()
         for number, status in statuses.shards.items():
             lacks_majority = status.at_risk and 2 * len(reported.intersection(status.replicas)) >= len(status.replicas)
-            if status.is_stopped or lacks_majority:
-                outages_ms.add(self.evidence[number].trouble_ms or status.changed_ms)
+            if not (status.is_stopped or lacks_majority):
+                continue
+            outage_ms = self.evidence[number].trouble_ms or status.changed_ms
+            # A shard counts as stopped only after the wait for an election, but it has had no leader since before.
+            if status.state == "none":
+                outage_ms = min(outage_ms, status.since_ms)
+            outages_ms.add(outage_ms)
         return outages_ms
 
     def _is_new_interval(self, interval_s: int) -> bool:
