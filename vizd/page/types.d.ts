@@ -39,6 +39,8 @@ type PictureRow = {
   tracks?: number;
   /** The item that the name points at. */
   named?: any;
+  /** Whether the legend has to explain merged bars. */
+  hasFaintBars?: boolean;
   describe?: (item: any) => string;
   /** Only `paintGround` can paint beside the plot. */
   paintGround?: (context: CanvasRenderingContext2D, area: Plot) => void;

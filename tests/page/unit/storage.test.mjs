@@ -5,6 +5,7 @@ import { barsOf, lanesOf } from "../../../vizd/page/storage/bars.js";
 import { carriedOver, itemAt, moved } from "../../../vizd/page/storage/cursor.js";
 import { fsyncColumns } from "../../../vizd/page/storage/fsyncs.js";
 import { heatBands, hottestAt, labelsOf, shadeOf, shadedRuns, stoppedRuns } from "../../../vizd/page/storage/heat.js";
+import { barRow } from "../../../vizd/page/storage/lane-rows.js";
 import { barText, hottestText, laneName, totalTexts } from "../../../vizd/page/storage/words.js";
 import { zone } from "../../../vizd/page/text/clocks.js";
 
@@ -31,6 +32,16 @@ test("only spans of the same time are on different tracks", () => {
     bars([span(0, 100), span(50, 90), span(100, 200)]).map((bar) => bar.track),
     [0, 1, 0],
   );
+});
+
+test("the legend explains merged bars only if they can be seen beside the longest", () => {
+  const plot = { from: 0, to: 1_000, until: 1_000, width: 1_000, scale: (at) => at };
+  const hasFaintBars = (spans) => {
+    const [lane] = lanesOf({ totals: [{ ...LANE, count: spans.length }], spans, marks: [], merged: [] }, 1);
+    return barRow(lane, 8, plot, false).hasFaintBars;
+  };
+  assert.equal(hasFaintBars([span(0, 100), span(20, 50)]), false);
+  assert.equal(hasFaintBars([span(0, 100), span(80, 150)]), true);
 });
 
 test("many spans merge, each is counted, and the longest keeps its bar", () => {

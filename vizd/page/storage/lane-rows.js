@@ -112,7 +112,8 @@ export function fsyncRow(columns, height, { bounds, buckets, most, slow }) {
 }
 
 /** A lane of `lanesOf`. With `namesShards`, each bar that has room shows its shard. */
-export function barRow(lane, height, /** @type {Plot} */ { from, to, width }, namesShards) {
+export function barRow(lane, height, /** @type {Plot} */ plot, namesShards) {
+  const { from, to, width } = plot;
   const mostTracks = Math.min(MAX_TRACKS, Math.floor(height / LEAST_TRACK));
   const bars = barsOf(lane.pieces, mostTracks, (LEAST_SPAN * (to - from)) / width);
   const tracks = 1 + Math.max(0, ...bars.map((bar) => bar.track));
@@ -124,7 +125,7 @@ export function barRow(lane, height, /** @type {Plot} */ { from, to, width }, na
     const topOf = (bar) => area.y + Math.ceil((height - tracks * pitch) / 2) + bar.track * pitch + 1;
     for (const bar of bars) {
       const [left, wide] = boxOf(area, bar);
-      if (isNarrowed || (bar.count > 1 && wide > LEAST_SPAN))
+      if (isNarrowed || looksMerged(bar, area))
         faintly(context, FAINT, () => fill(context, colour, left, topOf(bar), wide, pitch - 1));
     }
     for (const bar of bars) {
@@ -145,10 +146,18 @@ export function barRow(lane, height, /** @type {Plot} */ { from, to, width }, na
     tracks,
     items: bars,
     named,
+    hasFaintBars: bars.some((bar) => looksMerged(bar, plot)),
     paintGround,
     paint,
     describe: barText,
   };
+}
+
+/** Whether the bars that were merged into a bar reach beyond its longest one, which is painted over them. */
+function looksMerged(bar, /** @type {Plot} */ plot) {
+  const [, whole] = boxOf(plot, bar);
+  const [, longest] = boxOf(plot, bar.own);
+  return bar.count > 1 && whole > longest;
 }
 
 /** A dot for a mark, a full bar for a span that has ended, and otherwise an outline that is open at its end. */

@@ -138,7 +138,7 @@ function legendOf(groups, rows, { bounds, used, slow }) {
   const keys = [];
   if (used) keys.push(["shades", "few to many fsyncs"]);
   if (used > slow) keys.push(["slow", `≥ ${formatMs(bounds[slow])}`]);
-  if (rows.some((row) => row.items.some((item) => item.count > 1))) keys.push(["merged", "merged"]);
+  if (rows.some((row) => row.hasFaintBars)) keys.push(["merged", "merged"]);
   if (total("unfinished") > total("failed")) keys.push(["open", "no end seen"]);
   if (total("failed")) keys.push(["open.failed", "failed"]);
   return keys;
