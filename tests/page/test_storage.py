@@ -64,3 +64,5 @@ class StorageTests(PageTestCase):
         page.press(Keys.END)
         self.tell(self.connect(), event_json("Lsm.FlushStart", 1, 7, node=1))
         page.wait_for("the live lanes have the flush", lambda: "no end seen" in page.text("#shards-legend"))
+        # The node had no stream between the start of the daemon and this flush.
+        page.wait_for("the hatching is explained", lambda: "events missing" in page.text("#shards-legend"))

@@ -6,7 +6,14 @@ import { carriedOver, itemAt, moved } from "../../../vizd/page/storage/cursor.js
 import { fsyncColumns } from "../../../vizd/page/storage/fsyncs.js";
 import { heatBands, hottestAt, labelsOf, shadeOf, shadedRuns, stoppedRuns } from "../../../vizd/page/storage/heat.js";
 import { barRow } from "../../../vizd/page/storage/lane-rows.js";
-import { barText, hottestText, laneName, totalTexts } from "../../../vizd/page/storage/words.js";
+import {
+  barText,
+  hottestText,
+  laneName,
+  stoppedText,
+  titleText,
+  totalTexts,
+} from "../../../vizd/page/storage/words.js";
 import { zone } from "../../../vizd/page/text/clocks.js";
 
 zone.isUtc = true;
@@ -25,6 +32,19 @@ test("a node has lanes only for what it has done, and totals over all levels", (
   const lanes = lanesOf({ totals, spans: [], marks: [], merged: [] }, 1);
   assert.deepEqual(lanes.map(laneName), ["Flushes", "Compactions L0", "Compactions L3"]);
   assert.deepEqual(totalTexts(lanes)[1], ["4 compactions", "600 B in, 200 B out, write amplification 3.0×"]);
+});
+
+test("the total of stalls does not claim to be the time in which the node stalled", () => {
+  const stalls = { kind: "stall", level: null, count: 30, failed: 0, in_bytes: 0, out_bytes: 0, total_ms: 12_000 };
+  assert.deepEqual(totalTexts([stalls]), [["30 write stalls", "sum of durations 12 s"]]);
+});
+
+test("the name of a node says that it is no replica only if the replicas are known", () => {
+  const node = { id: 2, title: "Node 2" };
+  assert.equal(titleText(node, false, [0, 1, 3]), "Node 2: not a known replica at this time");
+  assert.equal(titleText(node, true, [0, 1, 2]), "Node 2: no storage events");
+  assert.equal(titleText(node, false, []), "Node 2");
+  assert.equal(titleText(node, false, undefined), "Node 2");
 });
 
 test("only spans of the same time are on different tracks", () => {
@@ -128,6 +148,24 @@ test("one hot and one stopped shard of 1,024 are seen, named and hit", () => {
   const { cells, stops } = bands.find((band) => band.stops.length);
   assert.equal(cells.length, 3);
   assert.equal(itemAt([...stops, ...cells], 6_200, 200).shard, 700);
+});
+
+test("the map counts the shards that stopped, each once", () => {
+  const text = (times) => {
+    const shards = HEAT.shards.map((row) => ({ ...row, ...times }));
+    return stoppedText(heatBands({ ...HEAT, shards }, 60).bands);
+  };
+  assert.equal(text({}), "");
+  assert.equal(
+    text({
+      no_writes: [
+        [1, 2],
+        [6, 7],
+      ],
+    }),
+    "1,024 shards stopped in this time.",
+  );
+  assert.equal(text({ at_risk: [[1, 2]] }), "1,024 shards stopped or were at risk in this time.");
 });
 
 test("cells of one shade are painted at once, but not over a step without data", () => {

@@ -10,7 +10,7 @@ import { theme } from "../ui/theme.js";
 import { heatBands, hottestAt, labelsOf, shadedRuns, stoppedRuns } from "./heat.js";
 import { LABEL, Picture, boxOf, plotOf } from "./picture.js";
 import { WindowFetch } from "./window-fetch.js";
-import { cellText, hottestText, rateText } from "./words.js";
+import { cellText, hottestText, rateText, stoppedText } from "./words.js";
 
 /** The daemon counts in periods of this length. */
 const EVERY_MS = 5_000;
@@ -26,7 +26,7 @@ export class HeatMap {
   legend = [];
   #rows = new Memo();
   #hottestMemo = new Memo();
-  /** What a row shows, and what the map leaves out. */
+  /** How many shards stopped, what a row shows, and what the map leaves out. */
   #remarks = "";
 
   constructor(/** @type {Page} */ page, box) {
@@ -73,6 +73,7 @@ export class HeatMap {
     this.legend = [...stakes].map((stake) => [stake === "no" ? "none" : stake, STAKE_WORDS[stake]]);
     if (top) this.legend.push(["shades", `0 to ${rateText(top, metric)}`]);
     this.#remarks = [
+      stoppedText(bands),
       perBand > 1 && `Each row shows the busiest of ${perBand} shards, and is red if one of them stopped.`,
       omitted && `Left out: ${formatShards(omitted)}.`,
       uncounted.length && `Not counted: ${uncounted.map(name).join(", ")}.`,

@@ -192,11 +192,16 @@ function paintText(context, text, colour, [left, top, width, height]) {
   context.fillText(text, left + TEXT_INSET, top + height / 2 + 0.5);
 }
 
+/** `[from, to]` of each time in a plot in which the stream of a node was closed, or has lost events. */
+export function missingTimes(node, coverage, /** @type {Plot} */ { from, until }) {
+  const losses = coverage.losses(node).filter((loss) => loss.to_ms >= from && loss.from_ms <= until);
+  return [...coverage.holes(node, from, until), ...losses.map((loss) => [loss.from_ms, loss.to_ms])];
+}
+
 /** `row` as one of a node's lanes. The times in which events of the node are missing are hatched. */
 export function ofNode(row, { id, title }, coverage) {
   const paint = (context, area, pointedShard) => {
-    const losses = coverage.losses(id).map((loss) => [loss.from_ms, loss.to_ms]);
-    for (const [from, to] of [...coverage.holes(id, area.from, area.until), ...losses]) {
+    for (const [from, to] of missingTimes(id, coverage, area)) {
       const [left, width] = boxOf(area, { from, to });
       hatch(context, left, area.y, width, area.height, theme.line2, NO_DATA_HATCH);
     }

@@ -7,10 +7,10 @@ import { formatMs } from "../text/numbers.js";
 import { add, element, rebuild, setHidden, setText } from "../ui/dom.js";
 import { notAvailable } from "../ui/manual.js";
 import { isMark, lanesOf } from "./bars.js";
-import { TITLE_HEIGHT, barRow, fsyncRow, leaderRow, ofNode, titleRow } from "./lane-rows.js";
+import { TITLE_HEIGHT, barRow, fsyncRow, leaderRow, missingTimes, ofNode, titleRow } from "./lane-rows.js";
 import { LABEL, Picture, plotOf } from "./picture.js";
 import { FsyncFetch, WindowFetch } from "./window-fetch.js";
-import { totalTexts } from "./words.js";
+import { titleText, totalTexts } from "./words.js";
 
 const EVERY_MS = 1_000;
 /** The daemon merges the spans beyond this number. The lanes have no room for more. */
@@ -53,7 +53,8 @@ export class Lanes {
     // The verdicts of a large cluster change all the time, and only the lanes of a shard show them.
     const verdictsVersion = shard === undefined ? undefined : store.clusterHistory.version;
     const data = [spans.answer, fsyncs.answer, store.clusterHistory, verdictsVersion, store.coverage.nodes];
-    const looks = [selection, page.nodeLabels.nodes, store.fsyncLimitMs, plot.width, plot.shardsHeight];
+    const replicas = replicasOf(model, shard)?.join();
+    const looks = [selection, replicas, page.nodeLabels.nodes, store.fsyncLimitMs, plot.width, plot.shardsHeight];
     const rows = this.#rows.get([...data, ...looks], () => this.#build(model, plot));
     this.picture.draw(plot, rows);
     const isEmpty = !rows.some((row) => row.group) && this.watchedNote.hidden;
@@ -72,6 +73,7 @@ export class Lanes {
     const history = store.clusterHistory.shards.get(selection.shard);
     /** @type {PictureRow[]} */
     const rows = history ? [leaderRow(history, model.name, plot)] : [];
+    const replicas = replicasOf(model, selection.shard);
     for (const { node, lanes, columns } of groups) {
       /** @type {PictureRow[]} */
       const own = lanes.map((lane) =>
@@ -80,24 +82,26 @@ export class Lanes {
       if (columns.length) own.unshift(fsyncRow(columns, Math.floor(FSYNC_LANES * height), scale));
       // That one replica has done nothing can be the answer, so it keeps its name.
       const isSilent = !own.length && this.spans.answer && this.fsyncs.answer;
-      if (hasTitles) rows.push(titleRow(isSilent ? `${node.title}: no storage events` : node.title));
+      if (hasTitles) rows.push(titleRow(titleText(node, isSilent, replicas)));
       rows.push(...own.map((row) => ofNode(row, node, store.coverage)));
     }
-    this.legend = legendOf(groups, rows, scale);
+    const withLanes = groups.filter(({ lanes, columns }) => lanes.length || columns.length);
+    const isHatched = withLanes.some(({ node }) => missingTimes(node.id, store.coverage, plot).length);
+    this.legend = legendOf(groups, rows, scale, isHatched);
     this.#drawTotals(groups, hasTitles);
     setHidden(this.watchedNote, !all.some(({ node }) => node.isWatched));
     return rows;
   }
 
   /** `{node, lanes, columns}` of each open node, or of each node that has or had a replica of the open shard. */
-  #groups(/** @type {Model} */ { byNode, shards }) {
+  #groups(/** @type {Model} */ model) {
     const { answer } = this.spans;
     const { columns = [] } = this.fsyncs.answer ?? {};
     const { selection, openNodes } = this.page;
-    const expected = shards.find(({ id }) => id === selection.shard)?.replicas ?? openNodes;
+    const expected = replicasOf(model, selection.shard) ?? openNodes;
     const reporting = [...(answer?.totals ?? []), ...columns].map((item) => item.node);
     const ids = new Set([...expected, ...reporting]);
-    const nodes = [...byNode.values()].filter((node) => ids.has(node.id));
+    const nodes = [...model.byNode.values()].filter((node) => ids.has(node.id));
     return nodes.map((node) => ({
       node,
       lanes: answer ? lanesOf(answer, node.id) : [],
@@ -113,6 +117,9 @@ export class Lanes {
     rebuild(this.totals, lines, () => lines.flatMap(createLine));
   }
 }
+
+/** The known replicas of a shard at the shown time; undefined without such a shard. */
+const replicasOf = (/** @type {Model} */ { shards }, shard) => shards.find(({ id }) => id === shard)?.replicas;
 
 /** The height of a lane of bars with which all fill their room. If the least height is too much, they scroll. */
 function laneHeight(groups, /** @type {Plot} */ { isPhone, shardsHeight }) {
@@ -133,13 +140,14 @@ function fsyncScale(answer, limitMs) {
   return { bounds, used, buckets: Math.max(LEAST_BUCKETS, used + 1), most, slow };
 }
 
-function legendOf(groups, rows, { bounds, used, slow }) {
+function legendOf(groups, rows, { bounds, used, slow }, isHatched) {
   const total = (field) => sum(groups.flatMap((group) => group.lanes).map((lane) => lane[field]));
   const keys = [];
   if (used) keys.push(["shades", "few to many fsyncs"]);
   if (used > slow) keys.push(["slow", `≥ ${formatMs(bounds[slow])}`]);
-  if (rows.some((row) => row.hasFaintBars)) keys.push(["merged", "merged"]);
+  if (rows.some((row) => row.hasFaintBars)) keys.push(["merged", "several in one bar"]);
   if (total("unfinished") > total("failed")) keys.push(["open", "no end seen"]);
   if (total("failed")) keys.push(["open.failed", "failed"]);
+  if (isHatched) keys.push(["unknown", "events missing"]);
   return keys;
 }

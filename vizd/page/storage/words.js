@@ -2,7 +2,7 @@
 import { sum } from "../data/lists.js";
 import { STAKE_WORDS } from "../data/stake.js";
 import { formatClock, formatTenths } from "../text/clocks.js";
-import { formatBytes, formatCount, formatExactDuration, formatMs, formatRate } from "../text/numbers.js";
+import { formatBytes, formatCount, formatExactDuration, formatMs, formatRate, formatShards } from "../text/numbers.js";
 import { extentOf, isMark } from "./bars.js";
 
 /** By kind, the words for one and for several. */
@@ -42,6 +42,16 @@ export const counted = (count, kind) => `${formatCount(count)} ${NOUNS[kind][cou
 export const timesText = ({ from, to }) => `${formatClock(from)} to ${formatClock(to)}`;
 export const laneName = ({ kind, level }) => withLevel(NOUNS[kind][1], level);
 export const laneValue = ({ count, longest_ms: ms }) => listed(formatCount(count), ms && `max ${lengthText(ms)}`);
+
+/**
+ * The name of a node above its lanes, and why they may be empty. `replicas` are those of the open shard at the shown
+ * time. The list is empty if they are not known.
+ */
+export function titleText({ id, title }, isSilent, replicas = []) {
+  // The lanes of a replica that has moved away end like those of one that has died.
+  if (replicas.length && !replicas.includes(id)) return `${title}: not a known replica at this time`;
+  return isSilent ? `${title}: no storage events` : title;
+}
 
 /** What a bar of `barsOf` stands for, in a few lines. */
 export function barText(bar) {
@@ -83,7 +93,8 @@ export function totalTexts(lanes) {
       bytesText(total("in_bytes"), "in"),
       bytesText(total("out_bytes"), "out"),
       extra && `write amplification ${(1 + extra).toFixed(1)}×`,
-      kind === "stall" && `${lengthText(total("total_ms"))} in all`,
+      // Shards can stall at the same time, so the sum may be longer than the window.
+      kind === "stall" && `sum of durations ${lengthText(total("total_ms"))}`,
     );
     return [counted(total("count"), kind), rest];
   });
@@ -110,6 +121,15 @@ export const rateText = (rate, metric) => formatRate(rate).replace("/", ` ${metr
 export function cellText(cell, metric) {
   const what = cell.stake ? STAKE_WORDS[cell.stake] : rateText(cell.rate, metric);
   return lines(`Shard ${cell.shard}: ${what}`, timesText(cell));
+}
+
+/** How many shards of the map have a time in red. Only a few of them are named. Empty for fewer than two. */
+export function stoppedText(bands) {
+  const stops = bands.flatMap((band) => band.stops);
+  const { size } = new Set(stops.map((stop) => stop.shard));
+  if (size < 2) return "";
+  const isCertain = stops.every((stop) => stop.stake === "no");
+  return `${formatShards(size)} stopped${isCertain ? "" : " or were at risk"} in this time.`;
 }
 
 /** The words after the name of the shard of `hottestAt`. */
