@@ -46,6 +46,7 @@ MAX_BACKED_UP_MS = 2_000
 MAX_ANSWER_MS = 1_000
 MAX_TICK_MS = 55
 MAX_RECOVERY_S = 5.0
+ARRIVAL_TIMEOUT_S = 60.0
 LIVE_MS = 1_000
 """A dashboard with a lower lag counts as live."""
 FALSE_RULES = {"clock-skew", "node-silent", "node-lossy", "cluster-silent"}
@@ -76,12 +77,15 @@ class _Elections:
         self._socket = stack.enter_context(websockets.sync.client.connect(url, proxy=None, ping_interval=None))
         self._term = 0
         self._delays_ms: dict[tuple[int, int], int] = {}
+        self._arrived = threading.Condition()
         threading.Thread(target=self._listen, daemon=True).start()
 
     def _listen(self) -> None:
         for text in self._socket:
             for event in json.loads(text).get("data", {}).get("events", ()):
                 self._delays_ms[event["node"], event["event"]["data"]["term"]] = _now_ms() - event["ts"]
+            with self._arrived:
+                self._arrived.notify_all()
 
     def report(self, seconds: float, fsyncs_per_s: int) -> range:
         """Report elections on both nodes for this time, and fsyncs on one. Return the terms of the elections."""
@@ -99,7 +103,12 @@ class _Elections:
         return range(first_term, self._term + 1)
 
     def delays_ms(self, node: int, terms: range) -> list[int]:
-        """Return how long each of these elections took. :raises KeyError: one has not arrived."""
+        """Return how long each of these elections took. :raises TimeoutError: the last one does not arrive."""
+        # The node that is backed up can still have elections in its buffer when the flood has ended.
+        with self._arrived:
+            has_arrived = self._arrived.wait_for(lambda: (node, terms[-1]) in self._delays_ms, ARRIVAL_TIMEOUT_S)
+        if not has_arrived:
+            raise TimeoutError(f"term {terms[-1]} of node {node} has not arrived within {ARRIVAL_TIMEOUT_S:g} s")
         return [self._delays_ms[node, term] for term in terms]
 
 
