@@ -4,6 +4,8 @@ import asyncio
 import logging
 import os
 import socket
+import subprocess
+import sys
 import threading
 from random import Random
 from typing import Any
@@ -84,6 +86,42 @@ class ProxyTests(PeerTestCase):
         with connection:
             connection.settimeout(PATIENCE_S)
             self.assertTrue(connection.recv(1_000).startswith(f"CONNECT {peer.target} ".encode()))
+
+
+FORKING_PROGRAM = """
+import os, sys
+from vizd.client.publisher import Publisher
+from vizd.wire.vizd_pb2 import VizEvent
+
+def fork_and_publish(number):
+    if os.fork():
+        os.wait()
+        return
+    publisher.start()
+    publisher.emit(VizEvent(ts_ms=number, swim={"node": 1}))
+    print(publisher.close(60), flush=True)
+    os._exit(0)
+
+publisher = Publisher(sys.argv[1], 1, "node-1")
+publisher.emit(VizEvent(ts_ms=1, swim={"node": 1}))
+"""
+"""The start of a program. The process of the tests cannot fork, because it has threads of gRPC."""
+
+
+class ForkTests(PeerTestCase):
+    def run_program(self, steps: str) -> tuple[list[str], list[int]]:
+        """Return the results of ``close``, and the numbers of the stored events."""
+        peer = self.converse(store_all)
+        command = [sys.executable, "-c", FORKING_PROGRAM + steps, peer.target]
+        output = subprocess.check_output(command, text=True, stderr=subprocess.DEVNULL, timeout=PATIENCE_S)
+        return output.split(), [event.ts_ms for event in peer.stored]
+
+    def test_a_publisher_from_before_a_fork_starts_in_the_child(self) -> None:
+        self.assertEqual(self.run_program("fork_and_publish(2)"), (["True"], [1, 2]))
+
+    def test_after_the_start_only_the_parent_sends_and_the_child_can_close(self) -> None:
+        steps = "publisher.start(); publisher.flush(60); fork_and_publish(2); print(publisher.close(60))"
+        self.assertEqual(self.run_program(steps), (["False", "True"], [1]))
 
 
 class PublisherTests(PeerTestCase):

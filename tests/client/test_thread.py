@@ -34,6 +34,14 @@ class PublisherThreadTests(TestCase):
         with self.assertRaisesRegex(RuntimeError, "cannot start again"):
             thread.start()
 
+    def test_a_callback_from_before_the_start_is_called_after_it(self) -> None:
+        thread = PublisherThread()
+        self.addCleanup(thread.stop)
+        called = threading.Event()
+        self.assertTrue(thread.call_soon(called.set))
+        thread.start()
+        self.assertTrue(called.wait(PATIENCE_S))
+
     def test_stop_cancels_running_coroutines(self) -> None:
         began = threading.Event()
 

@@ -133,6 +133,8 @@ class Publisher:
     def start(self) -> None:
         """Start to send events. The daemon can start later. Further calls have no effect.
 
+        A process that forks has to do so before this call. Afterwards, only the parent sends events.
+
         :raises RuntimeError: the thread was stopped, or the call is from that thread.
         """
         if self._running is None:

@@ -16,12 +16,20 @@ _T = TypeVar("_T")
 
 
 class PublisherThread:
-    """An asyncio event loop in a daemon thread. Start it once, and stop it after all its publishers are closed."""
+    """An asyncio event loop in a daemon thread. Start it once, and stop it after all its publishers are closed.
+
+    Only ``start`` creates the loop and the thread, so the process may fork until then.
+    """
+
+    _loop: asyncio.AbstractEventLoop
 
     def __init__(self, name: str = "vizd-publishers") -> None:
         """:param name: the name of the thread, for debugging."""
-        self._loop = asyncio.new_event_loop()
-        self._thread = threading.Thread(target=self._run, name=name, daemon=True)
+        self._name = name
+        self._thread: threading.Thread | None = None
+        self._early_callbacks: list[Callable[[], object]] = []
+        """Those from before the start. A publisher adds one when its first batch begins, and one when it is full."""
+        self._starting = threading.Lock()
         self._ended = threading.Event()
 
     def start(self) -> None:
@@ -31,26 +39,29 @@ class PublisherThread:
         """
         if self._ended.is_set():
             raise RuntimeError("a stopped publisher thread cannot start again: create a new one")
-        if not self._was_started:
+        with self._starting:
+            if self._thread is not None:
+                return
+            self._loop = asyncio.new_event_loop()
+            for callback in self._early_callbacks:
+                self._loop.call_soon(callback)
+            self._early_callbacks.clear()
+            self._thread = threading.Thread(target=self._run, name=self._name, daemon=True)
             self._thread.start()
 
     def stop(self) -> None:
         """Cancel all tasks, and wait until they have ended; from another thread. Further calls have no effect."""
-        if self._was_started:
+        # After a fork, the child has no thread to wait for.
+        if self.runs:
             self.call_soon(self._loop.stop)
             self._ended.wait()
         else:
-            self._loop.close()
             self._ended.set()
 
     @property
-    def _was_started(self) -> bool:
-        return self._thread.ident is not None
-
-    @property
     def runs(self) -> bool:
-        """Whether the thread is started and not stopped."""
-        return self._thread.is_alive() and not self._ended.is_set()
+        """Whether the thread is started in this process, and not stopped."""
+        return self._thread is not None and self._thread.is_alive() and not self._ended.is_set()
 
     def submit(self, coroutine: Coroutine[Any, Any, _T]) -> "Future[_T]":
         """Run ``coroutine`` on the event loop, and return a future for other threads.
@@ -72,6 +83,12 @@ class PublisherThread:
         """Call ``callback`` on the event loop, from any thread. Return ``False`` if the thread was stopped."""
         if self._ended.is_set():
             return False
+        if self._thread is None:
+            with self._starting:
+                # Another thread may have started it meanwhile.
+                if self._thread is None:
+                    self._early_callbacks.append(callback)
+                    return True
         self._loop.call_soon_threadsafe(callback)
         return True
 
