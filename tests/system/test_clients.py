@@ -1,10 +1,12 @@
-"""Common WebSocket clients, each with its defaults, follow the demo, a burst and a history."""
+"""Common WebSocket clients, each with its usual compression, follow the demo, a burst and a history."""
 
+import asyncio
 import json
 import subprocess
 from collections.abc import Callable
 from typing import Any
 
+from tornado.websocket import websocket_connect
 from twisted.trial.unittest import SynchronousTestCase
 from websockets.sync.client import connect
 
@@ -28,12 +30,15 @@ function follow(Socket, url, toMs, done) {
     if (message.type === "history_end") socket.close();
     if (!hasAsked && message.data?.window_end > toMs) {
       hasAsked = true;
+      socket.send(JSON.stringify({ type: "ping" }));
       socket.send(JSON.stringify({ type: "history", from_ms: 0, to_ms: toMs }));
     }
   };
 }
 """
-"""Reads the live stream until after ``toMs``, and then the history. The result is the extensions and all messages."""
+"""Reads the live stream until after ``toMs``, and then the history. The result is the extensions and all messages.
+
+The client first sends a ping, so that its compressed request can refer to an earlier message."""
 Follow = Callable[[Daemon, str, int], tuple[str, list[str]]]
 
 
@@ -42,10 +47,29 @@ def follow_in_python(_: Daemon, url: str, to_ms: int) -> tuple[str, list[str]]:
         texts = [ws.recv(TIMEOUT_S)]
         while json.loads(texts[-1]).get("data", {}).get("window_end", 0) <= to_ms:
             texts.append(ws.recv(TIMEOUT_S))
+        ws.send(json.dumps({"type": "ping"}))
         ws.send(json.dumps({"type": "history", "from_ms": 0, "to_ms": to_ms}))
         while json.loads(texts[-1])["type"] != "history_end":
             texts.append(ws.recv(TIMEOUT_S))
         return ws.response.headers.get("Sec-WebSocket-Extensions", ""), texts
+
+
+def follow_in_tornado(_: Daemon, url: str, to_ms: int) -> tuple[str, list[str]]:
+    async def follow() -> tuple[str, list[str]]:
+        ws = await websocket_connect(url, compression_options={})
+        texts = [await ws.read_message()]
+        while json.loads(texts[-1]).get("data", {}).get("window_end", 0) <= to_ms:
+            texts.append(await ws.read_message())
+        await ws.write_message(json.dumps({"type": "ping"}))
+        await ws.write_message(json.dumps({"type": "history", "from_ms": 0, "to_ms": to_ms}))
+        while json.loads(texts[-1])["type"] != "history_end":
+            texts.append(await ws.read_message())
+        ws.close()
+        while await ws.read_message() is not None:
+            pass
+        return ws.headers.get("Sec-WebSocket-Extensions", ""), texts
+
+    return asyncio.run(asyncio.wait_for(follow(), TIMEOUT_S))
 
 
 def follow_in_node(_: Daemon, url: str, to_ms: int) -> tuple[str, list[str]]:
@@ -69,11 +93,12 @@ def in_browser(open_tab: Callable[[str], Any]) -> Follow:
 
 CLIENTS = {
     "websockets": follow_in_python,
+    "Tornado": follow_in_tornado,
     "ws": follow_in_node,
     "Chromium": in_browser(open_page),
     "Firefox": in_browser(open_in_firefox),
 }
-"""A missing program skips the rest of a test, so the client that needs none is first."""
+"""A missing program skips the rest of a test, so the clients that need none are first."""
 
 
 def events_of(batches: list[Any]) -> list[Any]:

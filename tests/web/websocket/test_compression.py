@@ -5,6 +5,7 @@ import zlib
 
 from twisted.internet.threads import deferToThread
 from twisted.trial.unittest import SynchronousTestCase
+from websockets.extensions.permessage_deflate import ClientPerMessageDeflateFactory
 from websockets.frames import Frame, Opcode
 from websockets.sync.client import ClientConnection
 
@@ -15,10 +16,20 @@ from vizd.web.websocket.compression import select_offer
 SELECTED = "permessage-deflate; server_no_context_takeover"
 
 
+def send_compressed(ws: ClientConnection, *fragments: bytes) -> None:
+    """Send one message whose fragments are already compressed."""
+    for index, fragment in enumerate(fragments):
+        frame = Frame(Opcode.CONT if index else Opcode.TEXT, fragment, fin=index == len(fragments) - 1)
+        data = bytearray(frame.serialize(mask=True))
+        data[0] |= 0 if index else 0x40  # The bit of a compressed message.
+        ws.socket.sendall(data)
+
+
 class OfferTests(SynchronousTestCase):
     def test_the_first_offer_that_can_read_shared_messages_is_selected(self) -> None:
         for header, selected in {
             "permessage-deflate; client_max_window_bits": SELECTED,
+            "permessage-deflate; client_no_context_takeover": f"{SELECTED}; client_no_context_takeover",
             'permessage-deflate; server_max_window_bits="15"': f"{SELECTED}; server_max_window_bits=15",
             "permessage-deflate; server_max_window_bits=10, permessage-deflate": SELECTED,
             "permessage-deflate; server_max_window_bits=10": None,
@@ -63,7 +74,7 @@ class CompressionTests(PortCase):
         def run(query: str) -> None:
             with self.client(query, compression="deflate") as compressed, self.client(query) as plain:
                 agreed = compressed.response.headers["Sec-WebSocket-Extensions"]
-                self.assertEqual(agreed, f"{SELECTED}; client_no_context_takeover")
+                self.assertEqual(agreed, SELECTED)
                 hear(compressed)
                 hear(plain)
                 self.append(count=100)
@@ -72,11 +83,28 @@ class CompressionTests(PortCase):
         for query in ("", "?json=true&max_kbps=100"):
             await deferToThread(run, query)
 
-    async def test_a_message_may_inflate_to_64_kib(self) -> None:
+    async def test_a_client_that_offers_to_keep_no_context_has_this_confirmed(self) -> None:
+        def talk(ws: ClientConnection) -> str:
+            return ws.response.headers["Sec-WebSocket-Extensions"]
+
+        agreed = await self.talk(talk, extensions=[ClientPerMessageDeflateFactory(client_no_context_takeover=True)])
+        self.assertEqual(agreed, f"{SELECTED}; client_no_context_takeover")
+
+    async def test_messages_may_end_with_a_final_block(self) -> None:
         def talk(ws: ClientConnection) -> None:
             hear(ws)
-            ws.send('{"type":"ping"}'.ljust(65_536))
-            self.assertEqual(hear(ws)["type"], "pong")
+            for _ in range(2):
+                send_compressed(ws, zlib.compress(b'{"type":"ping"}', wbits=-zlib.MAX_WBITS) + b"\x00")
+                self.assertEqual(hear(ws)["type"], "pong")
+
+        await self.talk(talk, compression="deflate")
+
+    async def test_each_message_may_inflate_to_64_kib(self) -> None:
+        def talk(ws: ClientConnection) -> None:
+            hear(ws)
+            for _ in range(2):
+                ws.send('{"type":"ping"}'.ljust(65_536))
+                self.assertEqual(hear(ws)["type"], "pong")
             ws.send('{"type":"ping"}'.ljust(65_537))
             self.assertEqual(close_of(ws)[:2], ([], 1009))
 
@@ -87,11 +115,7 @@ class CompressionTests(PortCase):
 
         def talk(ws: ClientConnection) -> int:
             hear(ws)
-            for index, fragment in enumerate(fragments):
-                frame = Frame(Opcode.CONT if index else Opcode.TEXT, fragment, fin=index == len(fragments) - 1)
-                data = bytearray(frame.serialize(mask=True))
-                data[0] |= 0 if index else 0x40  # The bit of a compressed message.
-                ws.socket.sendall(data)
+            send_compressed(ws, *fragments)
             return close_of(ws)[1]
 
         return await self.talk(talk, compression="deflate")

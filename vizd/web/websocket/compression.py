@@ -1,12 +1,16 @@
 """``permessage-deflate`` (RFC 7692): which offer the daemon accepts, and how it compresses a message.
 
-No message refers to an earlier one, so the compressed bytes are the same for all clients.
+No message of the daemon refers to an earlier one, so the compressed bytes are the same for all clients.
 """
 
 import re
 import zlib
 
-__all__ = ["deflate", "select_offer"]
+__all__ = ["CLIENT_KEEPS_NO_CONTEXT", "deflate", "select_offer"]
+
+CLIENT_KEEPS_NO_CONTEXT = "client_no_context_takeover"
+"""The answer has this parameter if, and only if, the offer has it. gorilla needs it. Netty and Tornado do not offer it,
+and fail with it, although the RFC allows that answer."""
 
 _MAX_OFFERS_CHARACTERS = 1_024
 """A longer header is ignored, so that it costs no time. Usual ones have less than 100 characters."""
@@ -28,9 +32,8 @@ def select_offer(header: str) -> str | None:
         name, *parameters = offer.split(";")
         are_supported = all(each == _FULL_WINDOW or _SUPPORTED_PARAMETER.fullmatch(each) for each in parameters)
         if name == "permessage-deflate" and are_supported:
-            selected = f"{name}; server_no_context_takeover"
-            # The answer has to repeat this parameter.
-            return f"{selected}; {_FULL_WINDOW}" if _FULL_WINDOW in parameters else selected
+            repeated = [each for each in (_FULL_WINDOW, CLIENT_KEEPS_NO_CONTEXT) if each in parameters]
+            return "; ".join([name, "server_no_context_takeover", *repeated])
     return None
 
 

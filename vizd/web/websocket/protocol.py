@@ -27,7 +27,7 @@ from vizd.web.http_channel import HttpConnection
 from vizd.web.request_headers import headers
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.tcp_progress import acknowledged_bytes, socket_of
-from vizd.web.websocket.compression import deflate, select_offer
+from vizd.web.websocket.compression import CLIENT_KEEPS_NO_CONTEXT, deflate, select_offer
 from vizd.web.websocket.dashboard import Dashboard
 from vizd.web.websocket.direct_write import frame_writer
 from vizd.web.websocket.options import ConnectionOptions
@@ -158,11 +158,6 @@ def _with_header(payload: bytes, is_binary: bool) -> bytes:
     return data
 
 
-def _accept_offer(offers: list[PerMessageDeflateOffer]) -> PerMessageDeflateOfferAccept:
-    """Accept the one offer that ``Upgrader.upgrade`` has left in the request."""
-    return PerMessageDeflateOfferAccept(offers[0], request_no_context_takeover=True)
-
-
 def _limit_unsent_bytes(transport: Any) -> None:
     """Limit the data in the kernel that is not sent yet to ``MAX_UNSENT_BYTES``."""
     handle = cast(socket.socket, socket_of(transport))
@@ -197,6 +192,12 @@ class _Protocol(WebSocketServerProtocol):
         self._frame_rate_limit = RateLimits(FRAMES_PER_S, MAX_FRAME_BURST, services.monotonic)
         self._fragment_count = 0
         self._fragment_bytes = 0
+
+    def perMessageCompressionAccept(self, offers: list[PerMessageDeflateOffer]) -> PerMessageDeflateOfferAccept:
+        """Accept the one offer that ``Upgrader.upgrade`` has left in the request."""
+        # Autobahn's parsed offer always has this parameter.
+        keeps_no_context = CLIENT_KEEPS_NO_CONTEXT in self.http_headers["sec-websocket-extensions"]
+        return PerMessageDeflateOfferAccept(offers[0], request_no_context_takeover=keeps_no_context)
 
     def onConnect(self, request: ConnectionRequest) -> str | None:
         """Accept the connection, because ``EventsEndpoint`` has already checked the request."""
@@ -241,9 +242,14 @@ class _Protocol(WebSocketServerProtocol):
                 self._fail_connection(MESSAGE_TOO_BIG, f"over {MAX_CLIENT_MESSAGE_BYTES} bytes in a message")
 
     def onMessageEnd(self) -> None:
-        """Reset the number and the size of the fragments."""
+        """Reset the number and the size of the fragments, and a decompressor whose stream has ended."""
         self._fragment_count = 0
         self._fragment_bytes = 0
+        for extension in self.websocket_extensions_in_use:
+            # A message may end with a final block (RFC 7692, 7.2.3.4). After that, zlib would inflate nothing, and keep
+            # all further messages in memory.
+            if extension._decompressor is not None and extension._decompressor.eof:
+                extension._decompressor = None
         super().onMessageEnd()
 
     def _close_and_ignore_data(self, reason: str) -> None:
@@ -318,7 +324,6 @@ class Upgrader:
         self._factory.setProtocolOptions(
             maxFramePayloadSize=MAX_CLIENT_MESSAGE_BYTES,
             maxMessagePayloadSize=MAX_CLIENT_MESSAGE_BYTES,
-            perMessageCompressionAccept=_accept_offer,
             failByDrop=False,  # A client that violates the protocol receives the reason.
             openHandshakeTimeout=HANDSHAKE_TIMEOUT_S,
             closeHandshakeTimeout=HANDSHAKE_TIMEOUT_S,
