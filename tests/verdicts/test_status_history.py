@@ -98,8 +98,12 @@ class StatusChangesTests(SynchronousTestCase):
             now_ms += after_ms
             status = shard_status(shard, state, now_ms)
             before = newest_of(earlier for earlier in changes if earlier.shard == shard)
-            if before and is_new_election(status, *before) and from_ms < now_ms <= to_ms:
-                elected.append(shard)
+            if before and is_new_election(status, *before):
+                # Some elections change no status.
+                for _ in range(1 + 4 * (now_ms % 2)):
+                    history.append_election(now_ms, shard)
+                    if from_ms < now_ms <= to_ms:
+                        elected.append(shard)
             changes.append(status)
             history.append(status)
         for count in range(len(changes) + 1):

@@ -67,6 +67,7 @@ class InsightHeader(msgspec.Struct, array_like=True, tag="place"):
     :ivar statuses_from_ms: ``complete_from_ms`` of that history; ``None`` up to release 1.0.0.
     :ivar reports_from_ms: the same for the reports of Swim.
     :ivar findings_from_ms: the same for the closed findings.
+    :ivar has_elections: the table ``elections`` is stored; not up to release 1.1.0.
     """
 
     time: LogTime
@@ -77,13 +78,14 @@ class InsightHeader(msgspec.Struct, array_like=True, tag="place"):
     statuses_from_ms: int | None = None
     reports_from_ms: int = 0
     findings_from_ms: int = 0
+    has_elections: bool = False
 
 
 class Evidence(msgspec.Struct, omit_defaults=True):
     """Rows of the tables of ``Cluster``, in order. In a piece, only one table has rows.
 
     A row that is a pair has the number of a node, and the evidence about that node. The rows of ``shards`` are encoded
-    separately. ``statuses_before`` and ``statuses`` are the open segment of ``StatusHistory``.
+    separately. ``statuses_before``, ``statuses`` and ``elections`` are the open segment of ``StatusHistory``.
     """
 
     members: list[tuple[int, Member]] = []
@@ -100,6 +102,7 @@ class Evidence(msgspec.Struct, omit_defaults=True):
     report_chunks: list[Chunk] = []
     open_spans: list[OpenSpan] = []
     flush_triggers: list[Trigger] = []
+    elections: list[tuple[int, int]] = []
 
     def extend(self, other: "Evidence") -> None:
         """Append the rows of ``other`` to each table."""
@@ -173,6 +176,7 @@ def keyframe_pieces(
         statuses_from_ms=history.packed.complete_from_ms,
         reports_from_ms=packed_reports.complete_from_ms,
         findings_from_ms=store.complete_from_ms,
+        has_elections=True,
     )
     findings = map(_Findings, batched(store.newest_versions, _ROWS))
     rule_contents = [_rule_contents(rule) for rule in rules]
@@ -207,6 +211,7 @@ def _evidence_contents(cluster: Cluster, history: StoredHistory, packed_reports:
         "ended_reports": ended_reports,
         "statuses_before": history.open_segment.start,
         "statuses": history.open_segment.changes,
+        "elections": history.open_segment.elections,
     }
     shard_parts = cluster.shards.evidence.copy_in_parts()
     table_batches = (Evidence(**{name: batch}) for name, rows in tables.items() for batch in batched(rows, _ROWS))
@@ -312,7 +317,9 @@ def _stored_history(header: InsightHeader, evidence: Evidence) -> StoredHistory:
         # Older daemons dropped changes without a note. Of these, they kept the last one of each subject.
         complete_from_ms = max((status.changed_ms for status in evidence.statuses_before), default=0)
     changes_before = header.statuses - len(evidence.statuses)
-    open_segment = Segment(changes_before, evidence.statuses_before, evidence.statuses)
+    open_segment = Segment(changes_before, evidence.statuses_before, evidence.statuses, evidence.elections)
+    if not header.has_elections:
+        open_segment.infer_elections()
     return StoredHistory(open_segment, PackedHistory(evidence.status_chunks, complete_from_ms), header.log_start_ms)
 
 

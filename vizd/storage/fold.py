@@ -14,7 +14,6 @@ from vizd.storage.span_history import ELECTION, ROLL, SpanHistory
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.event import read_event
 from vizd.verdicts.event_time import event_time_ms
-from vizd.verdicts.status import ShardStatus, is_new_election
 from vizd.verdicts.storage.span import DONE, Outcome, Span
 
 __all__ = ["STORAGE_PART", "Storage"]
@@ -71,25 +70,9 @@ class Storage:
             event = read_event(window, index, None, is_replaced=False)
             at_ms = event_time_ms(event, cluster.members, cluster.time.now_ms)
             self._add_mark(ROLL, event.subject_node, event.shard, at_ms, {"bytes": event.data["bytes"]})
-        for status, before in cluster.statuses.of_window:
-            if isinstance(status, ShardStatus) and status.leader is not None:
-                self._add_election(status.leader, status, before)
-
-    def _add_election(self, leader: int, status: ShardStatus, before: ShardStatus | None) -> None:
-        """Add a mark if a new status shows an election."""
-        if before is None or before.latest_leader is None:
-            # A watcher only finds the first leader, which may have been elected long before.
-            is_elected = status.reason == "elected" and not self.cluster.members.is_watched(leader)
-        else:
-            # The terms of NoriKV start again at each restart, so a new leader can have the term of the last one.
-            has_new_leader = status.reason == "elected" and before.leader != leader
-            is_elected = has_new_leader or is_new_election(status, before)
-        if is_elected:
-            # If the same leader is elected again, its state does not start anew.
-            is_same_state = before is not None and before.since_ms == status.since_ms
-            at_ms = status.changed_ms if is_same_state else status.since_ms
-            details = {} if status.term is None else {"term": status.term}
-            self._add_mark(ELECTION, leader, status.shard, at_ms, details)
+        for shard, election, _ in cluster.shards.events.new_leaders:
+            details = {} if election.term is None else {"term": election.term}
+            self._add_mark(ELECTION, election.node, shard, election.at_ms, details)
 
     def _add_mark(self, kind: str, node: int, shard: int | None, at_ms: int, details: dict[str, Any]) -> None:
         now_ms = self.cluster.time.now_ms

@@ -28,8 +28,12 @@ _STEPS = 128
 _SPANS_PER_TURN = 1_000
 
 _Lane = tuple[int, str, int | None]
-_Ranked = tuple[bool, int, int, int, Span, Outcome]
-"""A span with its outcome, after its rank: whether it is unfinished, its duration, its start, and a serial number."""
+_Order = tuple[int, int, int, str, int, int]
+_Ranked = tuple[bool, int, _Order, int, Span, Outcome]
+"""A span with its outcome, after its rank: whether it is unfinished, its duration, its ``_order``, and a serial number.
+
+The order in which spans are read changes when they are packed. It stays the same only for the spans of one node, so the
+serial number must decide only between these."""
 
 
 class Total(msgspec.Struct):
@@ -79,7 +83,7 @@ class _Group:
         self.until_ms = max(self.until_ms, other.until_ms)
         self.count += other.count
         self.unfinished += other.unfinished
-        if other.longest_ms > self.longest_ms:
+        if (other.longest_ms, _order(other.longest)) > (self.longest_ms, _order(self.longest)):
             self.longest_ms = other.longest_ms
             self.longest = other.longest
             self.outcome = other.outcome
@@ -159,7 +163,7 @@ class Lanes:
         total.add(span, outcome)
 
         self._count += 1
-        ranked = (outcome.end != DONE, outcome.until_ms - span.from_ms, span.from_ms, self._count, span, outcome)
+        ranked = (outcome.end != DONE, outcome.until_ms - span.from_ms, _order(span), self._count, span, outcome)
         singles = self._marks if span.kind in MARKS else self._spans
         if len(singles) < self._limit:
             heappush(singles, ranked)
@@ -167,8 +171,8 @@ class Lanes:
             self._merge(heappushpop(singles, ranked))
 
     def _merge(self, ranked: _Ranked) -> None:
-        is_unfinished, duration_ms, from_ms, _, span, outcome = ranked
-        self._add_group(_Group(from_ms, outcome.until_ms, 1, int(is_unfinished), duration_ms, span, outcome))
+        is_unfinished, duration_ms, _, _, span, outcome = ranked
+        self._add_group(_Group(span.from_ms, outcome.until_ms, 1, int(is_unfinished), duration_ms, span, outcome))
         while len(self._groups) > _MAX_GROUPS:
             self._step_ms *= 2
             groups = self._groups
@@ -195,13 +199,13 @@ class Lanes:
         }
 
 
-def _order(span: Span) -> tuple[int, int, int, str, int]:
-    return span.from_ms, span.node, span.shard or 0, span.kind, span.level or 0
+def _order(span: Span) -> _Order:
+    return span.from_ms, span.node, span.shard or 0, span.kind, span.level or 0, span.known_ms
 
 
 def _by_start(singles: list[_Ranked]) -> list[tuple[Span, Outcome]]:
-    pairs = [(span, outcome) for *_, span, outcome in singles]
-    return sorted(pairs, key=lambda pair: _order(pair[0]))
+    in_order = sorted((order, serial, span, outcome) for _, _, order, serial, span, outcome in singles)
+    return [(span, outcome) for _, _, span, outcome in in_order]
 
 
 def _span_fields(span: Span, outcome: Outcome) -> dict[str, Any]:

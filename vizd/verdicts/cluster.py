@@ -114,6 +114,9 @@ class Cluster:
                 self._process_event(event)
         self.shards.events.process_facets(window.facets)
         self.settle()
+        for leader in self.shards.events.new_leaders:
+            if not leader.is_first:
+                self.history.append_election(self.time.now_ms, leader.shard)
 
     def _process_mark(self, mark_index: int, mark: PublisherMark) -> None:
         before = self.members.evidence.get(mark.publisher.node)
@@ -165,6 +168,7 @@ class Cluster:
         self.statuses.of_window.clear()
         self.members.reports.of_window.clear()
         self.spans.clear_changes()
+        self.shards.events.new_leaders.clear()
         self.events.clear()
         self.process_changes.clear()
         self.replaced_marks.clear()

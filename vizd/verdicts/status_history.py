@@ -5,7 +5,7 @@ The newest segment is open. The others are compressed, each with a *digest* for 
 """
 
 from bisect import bisect_right
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, groupby
 from operator import attrgetter
@@ -32,11 +32,13 @@ class Segment(msgspec.Struct, array_like=True):
 
     :ivar changes_before: the number of earlier changes.
     :ivar start: the last status of each subject before ``changes``, in the order in which they changed.
+    :ivar elections: when each election became known, and its shard.
     """
 
     changes_before: int = 0
     start: list[SubjectStatus] = []
     changes: list[SubjectStatus] = []
+    elections: list[tuple[int, int]] = []
 
     def at(self, at_ms: int) -> list[SubjectStatus]:
         """Return the status of each subject at an instant, in the order in which they changed."""
@@ -52,7 +54,16 @@ class Segment(msgspec.Struct, array_like=True):
 
     def copy(self) -> "Segment":
         """Return a copy that later changes leave as it is."""
-        return Segment(self.changes_before, self.start, list(self.changes))
+        return Segment(self.changes_before, self.start, list(self.changes), list(self.elections))
+
+    def infer_elections(self) -> None:
+        """Set ``elections`` to those that the changes show. Releases up to 1.1.0 stored no others."""
+        shards = {status.shard: status for status in self.start if isinstance(status, ShardStatus)}
+        for status in self.changes:
+            if isinstance(status, ShardStatus):
+                if status.shard in shards and is_new_election(status, shards[status.shard]):
+                    self.elections.append((status.changed_ms, status.shard))
+                shards[status.shard] = status
 
 
 class _Digest(msgspec.Struct, array_like=True):
@@ -123,10 +134,17 @@ class StatusHistory:
             self._pack_open_segment()
         self._open.changes.append(status)
 
+    def append_election(self, known_ms: int, shard: int) -> None:
+        """Add the next election. It may have changed no status, if a later one has arrived with it or before it."""
+        if len(self._open.elections) >= self._segment_changes:
+            self._pack_open_segment()
+        self._open.elections.append((known_ms, shard))
+
     def _pack_open_segment(self) -> None:
         segment = self._open
         from_ms = max((status.changed_ms for status in segment.start), default=0)
-        to_ms = max(status.changed_ms for status in segment.changes)
+        changes_ms = [status.changed_ms for status in segment.changes]
+        to_ms = max(changes_ms + [known_ms for known_ms, _ in segment.elections])
         chunk = Chunk(from_ms, to_ms, content=pack(segment), digest=pack(_digest_of(segment)))
         self._packed.append(chunk, self.MAX_BYTES)
         self._open = Segment(self.change_count, start=segment.at(to_ms))
@@ -141,7 +159,11 @@ class StatusHistory:
         index = self._index_at(at_ms)
         segment = self._segment(index)
         changes = [status for status in segment.changes if status.changed_ms <= at_ms]
-        self._open = Segment(segment.changes_before, segment.start, changes)
+        # The chunks of releases up to 1.1.0 have the elections only in their digest.
+        chunks = self._packed.chunks
+        digest = _digest_of(chunks[index] if index < len(chunks) else segment)
+        elections = [(ms, shard) for ms, shards in digest.elections if ms <= at_ms for shard in shards]
+        self._open = Segment(segment.changes_before, segment.start, changes, elections)
         del self._packed.chunks[index:]
 
     def _index_at(self, at_ms: int) -> int:
@@ -236,6 +258,9 @@ def _changes_of(
     for index, segment in enumerate(segments):
         if isinstance(segment, Chunk) and index not in near and segment is not segments[-1]:
             digest = _digest_of(segment)
+            if not digest.write_counts:
+                # The segment has only elections.
+                continue
             first_change_ms, *_ = digest.write_counts[0]
             yield Omission(max(first_change_ms, from_ms), segment.to_ms, digest.write_counts)
             yield in_range(digest.nodes)
@@ -251,11 +276,13 @@ def _changes_of(
 def _digest_of(segment: Chunk | Segment) -> _Digest:
     if isinstance(segment, Chunk):
         return unpack(segment.digest, _Digest, _MAX_UNPACKED_BYTES // 4)
-    digest = _Digest()
+    elected = defaultdict(list)
+    for known_ms, shard in segment.elections:
+        elected[known_ms].append(shard)
+    digest = _Digest(elections=list(elected.items()))
     shards = {status.shard: status for status in segment.start if isinstance(status, ShardStatus)}
     counts = Counter(map(_stake, shards.values()))
     for at_ms, changes in groupby(segment.changes, key=attrgetter("changed_ms")):
-        elected = []
         for status in changes:
             if isinstance(status, NodeStatus):
                 digest.nodes.append(status)
@@ -263,13 +290,9 @@ def _digest_of(segment: Chunk | Segment) -> _Digest:
             before = shards.pop(status.shard, None)
             if before is not None:
                 counts[_stake(before)] -= 1
-                if is_new_election(status, before):
-                    elected.append(status.shard)
             if status.state != FORGOTTEN:
                 shards[status.shard] = status
                 counts[_stake(status)] += 1
-        if elected:
-            digest.elections.append((at_ms, elected))
         digest.write_counts.append((at_ms, counts["no"], counts["risk"], counts["unknown"]))
     return digest
 

@@ -131,6 +131,7 @@ class RaftEvidence(msgspec.Struct, array_like=True):
     :ivar commit: the leader that has last reported its commit index, and that index.
     :ivar committed_s: the last second in which the commit index of a leader rose.
     :ivar challenger: the node that has last requested votes in a higher term than ``election``, which still counts.
+    :ivar wins: the newest election that each node has won, the oldest first.
     """
 
     election: Election | None = None
@@ -141,6 +142,24 @@ class RaftEvidence(msgspec.Struct, array_like=True):
     commit: tuple[int, int] | None = None
     committed_s: int = 0
     challenger: int | None = None
+    wins: tuple[Election, ...] = ()
+
+    def add_win(self, new: Election, *, is_restated: bool) -> bool:
+        """Note who has won an election. Return whether it is reported for the first time. Call it before it is added.
+
+        Nodes deliver their buffers in any order. So the election is compared with the last one of the same winner, and
+        need not be the one that counts.
+        """
+        known = self.election
+        # Keyframes up to release 1.1.0 have no ``wins``.
+        wins = self.wins or ((known,) if known and not known.is_step_down else ())
+        last = next((win for win in wins if win.node == new.node), None)
+        if last is not None and not _follows(new, last, is_restated=is_restated):
+            return False
+        others = [win for win in wins if win is not last]
+        self.wins = (*others[-_MAX_CANDIDATES:], new)
+        # A node restates its last election, however long ago another node has replaced it.
+        return not (is_restated and known is not None and new.at_ms < known.at_ms)
 
     def add_election(self, new: Election) -> None:
         """Process a LeaderElected or a StepDown."""
@@ -220,6 +239,15 @@ class RaftEvidence(msgspec.Struct, array_like=True):
                     self.election = claim
                     break
         return self.election
+
+
+def _follows(new: Election, last: Election, *, is_restated: bool) -> bool:
+    """Return whether ``new`` is a later election than ``last``, which the same node has won."""
+    if new.term is None or last.term is None or new.term > last.term:
+        return True
+    # Terms can start again, as those of NoriKV do at each restart.
+    is_other = new.term < last.term or last.incarnation not in (None, new.incarnation)
+    return is_other and new.at_ms > last.at_ms and not is_restated
 
 
 def _may_replace(new: Election, known: Election | None) -> bool:

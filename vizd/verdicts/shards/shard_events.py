@@ -7,31 +7,44 @@ shard.
 
 from collections.abc import Sequence
 from itertools import filterfalse
+from typing import NamedTuple
 
 from vizd.events.catalogue import KINDS, OWNER_SHARD
 from vizd.events.facet import Facet
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.event_time import event_time_ms
 from vizd.verdicts.nodes.members import Members
-from vizd.verdicts.shards.leaders import read_claim, read_election
+from vizd.verdicts.shards.leaders import Election, read_claim, read_election
 from vizd.verdicts.shards.shard_evidence import Shard
 from vizd.verdicts.shards.shard_leader import LeaderJudge
 from vizd.verdicts.shards.shard_store import ShardStore
 from vizd.verdicts.status import Statuses
 from vizd.verdicts.storage.replica_fsyncs import FSYNC, ReplicaFsyncs
 
-__all__ = ["ShardEvents"]
+__all__ = ["NewLeader", "ShardEvents"]
 
 _ENGINE_REPORT = next(kind for kind in KINDS if str(kind) == "Lsm.WritePressureUpdate")
 """Each open engine of NoriKV sends this every 10 s."""
 
 
+class NewLeader(NamedTuple):
+    """An election that is reported for the first time. ``is_first``: the shard had no known leader before."""
+
+    shard: int
+    election: Election
+    is_first: bool
+
+
 class ShardEvents:
-    """Updates the evidence in a ``ShardStore``, and notes there which shards need a new verdict."""
+    """Updates the evidence in a ``ShardStore``, and notes there which shards need a new verdict.
+
+    :ivar new_leaders: all elections in the current window. The verdict about a shard shows only the newest.
+    """
 
     def __init__(
         self, time: LogTime, statuses: Statuses, members: Members, store: ShardStore, fsyncs: ReplicaFsyncs
     ) -> None:
+        self.new_leaders: list[NewLeader] = []
         self._time = time
         self._statuses = statuses
         self._members = members
@@ -118,10 +131,16 @@ class ShardEvents:
             shard.leadership.add_challenge(candidate, event.data["term"])
 
     def _process_election(self, number: int, shard: Shard, event: Event) -> None:
-        election = read_election(event, self._members, self._time.now_ms, known=shard.leadership.election)
+        known = shard.leadership.election
+        election = read_election(event, self._members, self._time.now_ms, known=known)
+        is_new = not election.is_step_down and shard.leadership.add_win(election, is_restated=event.restated)
         shard.leadership.add_election(election)
         if shard.leadership.election is election:
             self._store.elected.add(number)
+        if self._members.is_watched(election.node):
+            self._note_watched_leader(number, shard, known)
+        elif is_new:
+            self.new_leaders.append(NewLeader(number, election, is_first=known is None))
 
     # Evidence from watchers.
 
@@ -144,10 +163,22 @@ class ShardEvents:
 
     def _process_claim(self, number: int, shard: Shard, event: Event) -> None:
         claim = read_claim(event, self._members, self._time.now_ms)
+        known = shard.leadership.election
         shard.leadership.add_claim(claim)
         self._store.to_judge.add(number)
         if shard.leadership.election is claim:
             self._store.elected.add(number)
+        self._note_watched_leader(number, shard, known)
+
+    def _note_watched_leader(self, number: int, shard: Shard, before: Election | None) -> None:
+        """Note an election if a watcher's report has changed the leader, or the known term of the same leader."""
+        election = shard.leadership.election
+        # A watcher only finds the first leader, which may have been elected long before.
+        if before is None or election is None or election.is_step_down:
+            return
+        is_same_term = election.term is None or before.term in (None, election.term)
+        if not (is_same_term and before.is_won_by(election.node, election.incarnation)):
+            self.new_leaders.append(NewLeader(number, election, is_first=False))
 
     def refresh_watched(self) -> None:
         """Count the open shards of watched nodes as reported. A watcher reports only once that a shard is open."""
