@@ -37,8 +37,9 @@ BYTES_PER_S = 4_096
 """The interval between two keyframes is their size divided by this. A shorter interval lets daemons start faster, but
 takes more memory in Redis.
 """
-MAX_BYTES = 64 << 20
-"""A keyframe is not stored if its value in one of the two hashes would be larger."""
+MAX_BYTES = 192 << 20
+"""A keyframe is not stored if its value in one of the two hashes would be larger. The limits of the folds' histories
+add up to 132 MiB, and the rest is for what they have not packed. Redis accepts values of 512 MiB."""
 
 
 def longest_interval_ms(max_age_ms: int) -> int:
