@@ -3,6 +3,7 @@
 import asyncio
 import socket
 from collections.abc import Awaitable, Callable
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -164,6 +165,43 @@ class ApiTests(TestCase):
         with socket.create_server(("127.0.0.1", 0)) as silent:
             error = self.error_of(silent.getsockname()[1], lambda api: api.stats(), timeout_s=0.05)
         self.assertEqual((str(error).rpartition(": ")[2], error.retryable), ("timeout", True))
+
+    def test_a_costly_request_waits_while_the_daemon_lives_and_no_longer(self) -> None:
+        def export(checks_until_dead: int) -> tuple[bytes, int]:
+            """The file comes after ten checks of the health, which is longer than the timeout."""
+            checks = []
+
+            async def run() -> bytes:
+                is_ready = asyncio.Event()
+
+                async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+                    with closing(writer):
+                        if b"/health" not in await reader.readuntil(b"\r\n\r\n"):
+                            await is_ready.wait()
+                            writer.write(b"HTTP/1.0 200 OK\r\n\r\nfile")
+                        elif len(checks) < checks_until_dead:
+                            writer.write(b'HTTP/1.0 200 OK\r\n\r\n{"status":"ok"}')
+                        else:
+                            writer.write(b'HTTP/1.0 503 \r\n\r\n{"message":"the proxy has no server"}')
+
+                def on_wait() -> None:
+                    checks.append(None)
+                    if len(checks) == 10:
+                        is_ready.set()
+
+                async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
+                    url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+                    async with Api(url, timeout_s=0.3, on_wait=on_wait) as api:
+                        try:
+                            return b"".join([piece async for piece in api.export_file()])
+                        finally:
+                            is_ready.set()
+
+            return asyncio.run(run()), len(checks)
+
+        self.assertEqual(export(checks_until_dead=10), (b"file", 10))
+        with self.assertRaisesRegex(DaemonError, "/api/export: timeout"):
+            export(checks_until_dead=1)
 
     def test_an_older_daemon_without_incidents_is_reported(self) -> None:
         body = b'{"error":{"code":"not_found","message":"there is no /api/incidents: see /, /health"}}'

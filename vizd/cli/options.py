@@ -47,12 +47,18 @@ class CommonOptions:
     ca: Path | None = None
     is_json: bool = False
 
-    def api(self) -> Api:
+    def api(self, *, reports_waiting: bool = True) -> Api:
         """Return a client for HTTP requests.
 
+        :param reports_waiting: say once on standard error that the daemon lets a request wait.
         :raises ValueError: an option is invalid.
         """
-        return Api(self.url, token=self.token(), ca=self.ca)
+
+        @functools.cache
+        def report_once() -> None:
+            click.echo("vizctl: waiting for the daemon, which is busy with this or other requests", err=True)
+
+        return Api(self.url, token=self.token(), ca=self.ca, on_wait=report_once if reports_waiting else None)
 
     def subscriber(self, subscription: Subscription) -> Subscriber:
         """Return a client for the live stream.

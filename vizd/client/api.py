@@ -8,7 +8,7 @@
 A request that fails raises ``DaemonError``, with a text of one line for the user. It is never retried.
 """
 
-from collections.abc import AsyncGenerator, Iterable
+from collections.abc import AsyncGenerator, Callable, Iterable
 from contextlib import aclosing
 from http import HTTPStatus
 from pathlib import Path
@@ -40,18 +40,30 @@ class Api:
     """
 
     def __init__(
-        self, url: str, *, token: Token | None = None, ca: Path | None = None, timeout_s: float = 10.0
+        self,
+        url: str,
+        *,
+        token: Token | None = None,
+        ca: Path | None = None,
+        timeout_s: float = 10.0,
+        on_wait: Callable[[], None] | None = None,
     ) -> None:
         """
         :param url: such as ``http://127.0.0.1:9090``.
         :param token: the token, or a function that returns it.
         :param ca: PEM file with the CA that signed the daemon's certificate; ``None``: the CAs that the machine trusts.
-        :param timeout_s: the maximum time to connect, and to wait for the next bytes of an answer, in seconds.
+        :param timeout_s: the maximum time to connect, and to wait for the next bytes of an answer, in seconds. A
+            costly request waits longer, for as long as the daemon answers ``/health`` within this time.
+        :param on_wait: is called after each such answer.
         :raises ValueError: ``url`` or ``ca`` is invalid.
         """
         self.address = Address(url, token, ca)
         self._http = HttpClient(
-            self.address, timeout_s=timeout_s, max_answer_bytes=MAX_ANSWER_BYTES, max_line_bytes=MAX_LINE_BYTES
+            self.address,
+            timeout_s=timeout_s,
+            max_answer_bytes=MAX_ANSWER_BYTES,
+            max_line_bytes=MAX_LINE_BYTES,
+            on_wait=on_wait,
         )
 
     async def __aenter__(self) -> Self:

@@ -1,7 +1,9 @@
 """The HTTP requests of ``Api``: sends them, reads answers of a limited size, and explains why a request has failed."""
 
+import asyncio
+import re
 import ssl
-from collections.abc import AsyncGenerator, AsyncIterator, Container, Mapping
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Container, Mapping
 from contextlib import aclosing, asynccontextmanager
 from http import HTTPStatus
 from typing import Any
@@ -12,11 +14,19 @@ import msgspec
 from vizd.client.address import Address
 from vizd.client.errors import DaemonError, find_tls_error, from_refusal, system_error_text, tls_error
 
-__all__ = ["HttpClient", "Parameters", "decode_map", "incomplete_error"]
+__all__ = ["COSTLY_PATH", "MAX_WAIT_S", "HttpClient", "Parameters", "decode_map", "incomplete_error"]
 
 _MIB = 1024 * 1024
 _MAX_REFUSAL_BYTES = 64 * 1024
 """Reading a refusal stops after this size. Only another server than the daemon sends such a large one."""
+COSTLY_PATH = re.compile(r"/api/(history|export|state|shards|storage.*|incidents/[^/]*/file)")
+"""The paths whose requests can wait in a queue of the daemon, which sends nothing meanwhile."""
+MAX_WAIT_S = 600
+"""Such a wait ends after this time even if the daemon is alive, because the connection may have broken unnoticed."""
+_CHECKS_PER_TIMEOUT = 3
+"""So one check of the daemon may fail without ending the wait."""
+_CONNECT_MARGIN_S = 0.5
+"""Lets the timeout for connecting come first, because its error says more."""
 
 Parameters = Mapping[str, str | int | None]
 """The query of a request. Parameters that are ``None`` are left out."""
@@ -27,14 +37,25 @@ _decode_json = msgspec.json.Decoder().decode
 class HttpClient:
     """The connections to one daemon. A request that fails raises ``DaemonError``, and is not retried."""
 
-    def __init__(self, address: Address, *, timeout_s: float, max_answer_bytes: int, max_line_bytes: int) -> None:
+    def __init__(
+        self,
+        address: Address,
+        *,
+        timeout_s: float,
+        max_answer_bytes: int,
+        max_line_bytes: int,
+        on_wait: Callable[[], None] | None = None,
+    ) -> None:
         """
-        :param timeout_s: the maximum time to connect, and to wait for the next bytes of an answer, in seconds.
+        :param timeout_s: the maximum time to connect, and to wait for a sign of life of the daemon, in seconds.
         :param max_answer_bytes: the limit for an answer that is read as a whole.
         :param max_line_bytes: the limit for a line in ``get_items``.
+        :param on_wait: is called each time the daemon is found alive while a costly request gets no data.
         :raises ValueError: the CA file of ``address`` is invalid.
         """
         self._address = address
+        self._timeout_s = timeout_s
+        self._on_wait = on_wait
         self._max_answer_bytes = max_answer_bytes
         self._max_line_bytes = max_line_bytes
         # For http the context is never used. Without one, httpx would take the time to load all authorities.
@@ -55,8 +76,8 @@ class HttpClient:
 
         :param statuses: those of a successful response.
         """
-        async with self._get(path, parameters, statuses=statuses) as response:
-            return await _read_body(self.url(path), response, self._max_answer_bytes)
+        async with self._get(path, parameters, statuses=statuses) as pieces:
+            return await _read_body(self.url(path), pieces, self._max_answer_bytes)
 
     async def get_map(
         self, path: str, parameters: Parameters, statuses: Container[int] = (HTTPStatus.OK,)
@@ -67,16 +88,16 @@ class HttpClient:
 
     async def get_pieces(self, path: str, parameters: Parameters) -> AsyncGenerator[bytes, None]:
         """Yield the body of an answer in pieces, as they arrive."""
-        async with self._get(path, parameters) as response:
-            async for piece in response.aiter_bytes():
+        async with self._get(path, parameters) as pieces:
+            async for piece in pieces:
                 yield piece
 
     async def get_items(self, path: str, parameters: Parameters) -> AsyncGenerator[dict[str, Any], None]:
         """Yield the JSON object in each line of an answer, as it arrives."""
         url = self.url(path)
         async with (
-            self._get(path, parameters, accept="application/x-ndjson") as response,
-            aclosing(_read_lines(url, response, self._max_line_bytes)) as lines,
+            self._get(path, parameters, accept="application/x-ndjson") as pieces,
+            aclosing(_read_lines(url, pieces, self._max_line_bytes)) as lines,
         ):
             async for line in lines:
                 yield decode_map(url, line)
@@ -89,8 +110,8 @@ class HttpClient:
         *,
         statuses: Container[int] = (HTTPStatus.OK,),
         accept: str | None = None,
-    ) -> AsyncIterator[httpx.Response]:
-        """Send a request, and yield its response before the body is read.
+    ) -> AsyncIterator[AsyncIterator[bytes]]:
+        """Send a request, and yield an iterator over the pieces of its body.
 
         :param statuses: those of a successful response.
         :param accept: the media type to ask for.
@@ -101,13 +122,62 @@ class HttpClient:
         headers = self._address.headers()
         if accept is not None:
             headers["Accept"] = accept
+        is_costly = COSTLY_PATH.fullmatch(path) is not None
+        timeout = (
+            httpx.Timeout(self._timeout_s, read=max(MAX_WAIT_S, self._timeout_s)) if is_costly else self._http.timeout
+        )
+        request = self._http.build_request("GET", path, params=query, headers=headers, timeout=timeout)
         try:
-            async with self._http.stream("GET", path, params=query, headers=headers) as response:
+            async with self._while_daemon_lives(is_costly):
+                response = await self._http.send(request, stream=True)
+            async with aclosing(response), aclosing(self._read_pieces(response, is_costly)) as pieces:
                 if response.status_code not in statuses:
-                    raise await _read_refusal(url, response)
-                yield response
+                    raise await _read_refusal(url, response, pieces)
+                yield pieces
         except httpx.HTTPError as error:
             raise self._request_error(url, error) from None
+
+    async def _read_pieces(self, response: httpx.Response, is_costly: bool) -> AsyncGenerator[bytes, None]:
+        pieces = response.aiter_bytes()
+        while True:
+            async with self._while_daemon_lives(is_costly):
+                piece = await anext(pieces, None)
+            if piece is None:
+                return
+            yield piece
+
+    @asynccontextmanager
+    async def _while_daemon_lives(self, is_costly: bool) -> AsyncIterator[None]:
+        """Cancel the wait of a costly request when the daemon has given no sign of life for ``timeout_s``.
+
+        :raises httpx.ReadTimeout: that has happened.
+        """
+        if not is_costly:
+            yield
+            return
+        try:
+            async with asyncio.timeout(self._timeout_s + _CONNECT_MARGIN_S) as deadline:
+                checks = asyncio.create_task(self._extend_while_alive(deadline))
+                try:
+                    yield
+                finally:
+                    checks.cancel()
+        except TimeoutError:
+            raise httpx.ReadTimeout("timeout") from None
+
+    async def _extend_while_alive(self, deadline: asyncio.Timeout) -> None:
+        """Request ``/health`` again and again. The daemon answers it at once, however long its queues are."""
+        while True:
+            await asyncio.sleep(self._timeout_s / _CHECKS_PER_TIMEOUT)
+            try:
+                health = await self.get_map("/health", {}, statuses=(HTTPStatus.OK, HTTPStatus.SERVICE_UNAVAILABLE))
+            except DaemonError:
+                continue
+            # A proxy can answer in place of a dead daemon.
+            if "status" in health and not deadline.expired():
+                deadline.reschedule(asyncio.get_running_loop().time() + self._timeout_s)
+                if self._on_wait is not None:
+                    self._on_wait()
 
     def _request_error(self, url: str, error: httpx.HTTPError) -> DaemonError:
         if isinstance(error, httpx.ConnectError | httpx.ConnectTimeout):
@@ -136,10 +206,10 @@ def decode_map(url: str, text: bytes) -> dict[str, Any]:
     return decoded
 
 
-async def _read_body(url: str, response: httpx.Response, max_bytes: int) -> bytes:
+async def _read_body(url: str, body: AsyncIterator[bytes], max_bytes: int) -> bytes:
     pieces = []
     size = 0
-    async for piece in response.aiter_bytes():
+    async for piece in body:
         pieces.append(piece)
         size += len(piece)
         if size > max_bytes:
@@ -147,19 +217,19 @@ async def _read_body(url: str, response: httpx.Response, max_bytes: int) -> byte
     return b"".join(pieces)
 
 
-async def _read_refusal(url: str, response: httpx.Response) -> DaemonError:
+async def _read_refusal(url: str, response: httpx.Response, pieces: AsyncIterator[bytes]) -> DaemonError:
     body = b""
-    async for piece in response.aiter_bytes():
+    async for piece in pieces:
         body += piece
         if len(body) > _MAX_REFUSAL_BYTES:
             break
     return from_refusal(url, response.status_code, body, response.headers.get("Retry-After"))
 
 
-async def _read_lines(url: str, response: httpx.Response, max_bytes: int) -> AsyncGenerator[bytes, None]:
+async def _read_lines(url: str, pieces: AsyncIterator[bytes], max_bytes: int) -> AsyncGenerator[bytes, None]:
     """Yield the lines of a body. Unlike ``aiter_lines`` of httpx, this limits the size of a line."""
     unfinished = bytearray()
-    async for piece in response.aiter_bytes():
+    async for piece in pieces:
         *line_ends, next_start = piece.split(b"\n")
         for line_end in line_ends:
             yield bytes(unfinished) + line_end

@@ -48,7 +48,8 @@ async def _run_top(options: CommonOptions, console: Console, *, once: bool) -> N
     is_live = can_redraw and not once and not options.is_json
     screen = Top(options, console, is_live=is_live)
     subscription = Subscription(findings=True, incidents=True, max_kbps=MAX_KBPS)
-    async with options.api() as api:
+    # A line on standard error would damage the screen.
+    async with options.api(reports_waiting=not is_live) as api:
         # This request also reports a wrong address or token before the screen is drawn.
         await screen.read_coverage(api)
         async with options.subscriber(subscription) as stream:
