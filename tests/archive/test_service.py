@@ -13,9 +13,11 @@ from tests.support.eventlog.disk import HeldWorker
 from tests.support.events.decoded import window_event
 from tests.support.folds.logged_cluster import START_MS
 from tests.support.web.archive_case import ALL, DAY_MS, HOUR_MS, MINUTE_MS, ArchiveCase
+from tests.support.web.memory_http import Browser, step
 from vizd.archive.directory import Directory
 from vizd.eventlog.window import WindowDraft
 from vizd.incident_file.reader import IncidentReader
+from vizd.web.read_slots import ReadSlots
 
 
 class KeepingTests(ArchiveCase):
@@ -46,6 +48,18 @@ class KeepingTests(ArchiveCase):
             self.assertLess(self.file_of(path, query).json("/api/stats")["file"]["from_ms"], self.died_ms)
         self.assertEqual(self.served.get("/api/export").status, 200)
         self.assertEqual(self.archive.disk.error_count, 0)
+
+    def test_a_saved_file_does_not_wait_for_slow_exports(self) -> None:
+        path = self.outage(5)
+        for _ in range(ReadSlots.MAX):
+            slow = Browser(self.served.root, self.served.clock)
+            slow.ask("/api/export")
+            while not slow.transport.value():
+                step(self.served.clock)
+            slow.transport.producer.pauseProducing()
+            self.addCleanup(slow.transport.gone)
+        self.assertEqual(self.served.get(f"{path}/file?part=begin").status, 200)
+        self.assertEqual(self.served.parts.file_slots.taken, ReadSlots.MAX)
 
     def test_with_a_long_history_a_minute_before_and_after_it_is_kept(self) -> None:
         self.start(history_ms=60 * MINUTE_MS)

@@ -171,7 +171,7 @@ class TrimmedTests(Case):
         for seq in (0, self.log.oldest.seq - 1):
             self.lookup_error(Position(seq, 0, None))
         self.check(self.log.oldest)
-        self.assertEqual(self.instants.pending_count, 0)
+        self.assertEqual(self.instants.slots.pending_count, 0)
 
     def test_a_position_that_is_trimmed_during_the_request_raises_lookup_error(self) -> None:
         self.fill(150)
@@ -206,13 +206,13 @@ class QueueTests(Case):
         self.log.wait = Deferred()
         first, second = self.ask(self.here), self.ask(self.there)
         self.clock.advance(0)
-        self.assertEqual((self.log.reads, self.instants.pending_count), (1, 2))
+        self.assertEqual((self.log.reads, self.instants.slots.pending_count), (1, 2))
         waited, self.log.wait = self.log.wait, None
         waited.callback(None)
         self.clock.advance(0)
         self.assertEqual(self.successResultOf(first).position, self.here)
         self.assertEqual(self.successResultOf(second).position, self.there)
-        self.assertEqual(self.instants.pending_count, 0)
+        self.assertEqual(self.instants.slots.pending_count, 0)
 
     def test_requests_for_the_same_position_share_one_state(self) -> None:
         self.at(self.here)
@@ -255,7 +255,7 @@ class QueueTests(Case):
                 self.failureResultOf(each, CancelledError)
             self.clock.advance(0)
             self.assertEqual(self.successResultOf(asked[2]).position, self.elsewhere)
-            self.assertEqual((self.instants.pending_count, self.clock.getDelayedCalls()), (0, []))
+            self.assertEqual((self.instants.slots.pending_count, self.clock.getDelayedCalls()), (0, []))
             self.check(self.here)
 
     def test_an_error_does_not_block_other_requests(self) -> None:
@@ -267,7 +267,7 @@ class QueueTests(Case):
         self.clock.advance(0)
         self.failureResultOf(first, OSError)
         self.assertEqual(self.successResultOf(second).position, self.there)
-        self.assertEqual(self.instants.pending_count, 0)
+        self.assertEqual(self.instants.slots.pending_count, 0)
 
 
 class CountingProjection(Projection):

@@ -20,6 +20,7 @@ from vizd.web.site import Root, with_gzip
 class Counted(SlicedEndpoint):
     """An array with one number in each slice. It counts the numbers that were created."""
 
+    is_costly = False
     operation = Operation(path="/api/numbers", name="numbers", summary="Numbers", parameters=(FROM, TO))
     made = 0
 

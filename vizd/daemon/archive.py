@@ -26,6 +26,7 @@ from vizd.util.time_units import DAY_MS
 from vizd.web.file_export import NoWindows, write_file
 from vizd.web.opened_files import OpenedFiles
 from vizd.web.parts import DaemonParts
+from vizd.web.read_slots import Rank
 
 __all__ = ["create_archive", "create_opened_files", "space_of_log"]
 
@@ -58,8 +59,9 @@ def create_archive(
             await flush()
             await parts.read_scheduler.schedule_read()
 
+        url = config.public_url or ""
         try:
-            await write_file(parts, file, from_ms, to_ms, wait=before_each_slice, url=config.public_url or "")
+            await write_file(parts, file, from_ms, to_ms, wait=before_each_slice, url=url, rank=Rank.ARCHIVE)
         except NoWindows as error:
             raise OSError(str(error)) from None
 

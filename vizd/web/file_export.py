@@ -26,6 +26,7 @@ from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.gaps import gap_fields, trimmed_gap
 from vizd.stream.history import end_of_range
 from vizd.web.parts import DaemonParts
+from vizd.web.read_slots import Rank
 
 __all__ = ["STATE_EVERY_EVENTS", "NoWindows", "write_file"]
 
@@ -53,7 +54,13 @@ class NoWindows(LookupError):
 
 
 async def write_file(
-    parts: DaemonParts, file: Writable, from_ms: int | None, to_ms: int | None, wait: Wait, url: str = ""
+    parts: DaemonParts,
+    file: Writable,
+    from_ms: int | None,
+    to_ms: int | None,
+    wait: Wait,
+    url: str = "",
+    rank: Rank = Rank.OTHER,
 ) -> None:
     """Write the windows that start at or after ``from_ms`` and before ``to_ms``.
 
@@ -61,9 +68,10 @@ async def write_file(
     :param to_ms: ``None``: until now.
     :param wait: is awaited before each slice.
     :param url: the address of the daemon, for the header of the file.
+    :param rank: its place in the queue of past states.
     :raises NoWindows: the log has none of these windows, or not the state before them. Nothing has been written.
     """
-    start = await _find_start(parts, from_ms, to_ms, wait)
+    start = await _find_start(parts, from_ms, to_ms, wait, rank)
     export = _Export(parts, IncidentWriter(file), start, wait)
     await export.write(from_ms, to_ms, url)
 
@@ -75,7 +83,7 @@ class _Start(NamedTuple):
     first_ms: int
 
 
-async def _find_start(parts: DaemonParts, from_ms: int | None, to_ms: int | None, wait: Wait) -> _Start:
+async def _find_start(parts: DaemonParts, from_ms: int | None, to_ms: int | None, wait: Wait, rank: Rank) -> _Start:
     """Find the first window of the time span for which the log has the state before it.
 
     The oldest windows of a log can lack their keyframe, such as after a stop that was longer than the history. The
@@ -92,7 +100,7 @@ async def _find_start(parts: DaemonParts, from_ms: int | None, to_ms: int | None
         if position.seq >= end.seq:
             break
         try:
-            state = await parts.past_states.view_at(position)
+            state = await parts.past_states.view_at(position, rank)
         except Trimmed:
             earliest = log.next_keyframe_position(position) or earliest
             continue

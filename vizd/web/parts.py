@@ -60,7 +60,7 @@ class DaemonParts:
     The fields from ``coverage`` to ``availability`` are folds: what the daemon has computed from the log.
 
     :ivar read_slots: limits how many histories are read at a time.
-    :ivar file_slots: limits how many incident files are sent at a time.
+    :ivar file_slots: limits how many incident files are made from the log at a time.
     :ivar position_text: returns a position as the text that clients use.
     :ivar wall_ms: returns the wall clock, in milliseconds since the Unix epoch.
     :ivar present: what the folds cannot know: whether their results are stale, and which silences hold now.

@@ -6,8 +6,8 @@ the windows after it, in small steps. Only one state is computed at a time, beca
 last ones that were computed are kept for further requests.
 """
 
-from collections import OrderedDict
 from collections.abc import Callable, Sequence
+from functools import partial
 
 from vizd.eventlog.interfaces import ILog, Trimmed
 from vizd.eventlog.window import PageLimits, Position, Window
@@ -15,8 +15,8 @@ from vizd.state.newest.keyframe import restore_projection
 from vizd.state.newest.projection import Projection
 from vizd.state.newest.replay import replay_pages
 from vizd.state.newest.view import View
-from vizd.web.lock import IterativeLock
-from vizd.web.scheduling import ReadScheduler
+from vizd.web.read_slots import Rank, SharedReads
+from vizd.web.scheduling import ReadScheduler, Urgency
 
 __all__ = ["PastStates"]
 
@@ -29,7 +29,7 @@ MAX_KEPT_VIEWS = 2
 class PastStates:
     """Computes past states.
 
-    :ivar pending_count: the number of requests whose state is being computed, or that wait for that.
+    :ivar slots: the queue of the requests.
     """
 
     def __init__(
@@ -47,46 +47,22 @@ class PastStates:
         self._current_projection = current_projection
         self._create_empty_projection = create_empty_projection
         self._read_scheduler = read_scheduler
-        self._lock = IterativeLock()
-        # By the seq of their position, the oldest result first.
-        self._kept_views: OrderedDict[int, View] = OrderedDict()
-        self.pending_count = 0
+        self._views = SharedReads[View](read_scheduler, Urgency.PAST, MAX_KEPT_VIEWS)
+        self.slots = self._views.slots
 
     def current_view(self) -> View:
         """Return the state at the head."""
         return self._current_projection.view()
 
-    async def view_at(self, position: Position) -> View:
+    async def view_at(self, position: Position, rank: Rank = Rank.OTHER) -> View:
         """Return the state after ``position``.
 
+        :param rank: the request's place in the queue.
         :raises Trimmed: the log has deleted this position, or has no keyframe before it.
         """
-        # A state that is available does not wait for the lock.
-        view = self._find_view(position)
-        if view is not None:
-            return view
-        self.pending_count += 1
-        try:
-            async with self._lock:
-                # Another request may have computed it meanwhile.
-                view = self._find_view(position)
-                if view is None:
-                    view = await self._compute_view(position)
-                    self._keep_view(position, view)
-                return view
-        finally:
-            self.pending_count -= 1
-
-    def _find_view(self, position: Position) -> View | None:
-        """Return the state if it need not be computed."""
         if position.seq == self._current_projection.position.seq:
             return self.current_view()
-        return self._kept_views.get(position.seq)
-
-    def _keep_view(self, position: Position, view: View) -> None:
-        self._kept_views[position.seq] = view
-        if len(self._kept_views) > MAX_KEPT_VIEWS:
-            self._kept_views.popitem(last=False)
+        return await self._views.read(position.seq, partial(self._compute_view, position), rank=rank)
 
     async def _compute_view(self, position: Position) -> View:
         projection = self._create_empty_projection()

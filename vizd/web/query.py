@@ -165,6 +165,11 @@ class Query:
     def __init__(self, arguments: Mapping[bytes, list[bytes]], declared: Sequence[Parameter[Any]]) -> None:
         self._values = {parameter.name: arguments.get(parameter.name.encode()) for parameter in declared}
 
+    @property
+    def key(self) -> tuple[tuple[bytes, ...], ...]:
+        """A value that is equal for requests with equal parameters."""
+        return tuple(tuple(values or ()) for values in self._values.values())
+
     def __getitem__(self, parameter: Parameter[T]) -> T:
         values = self._values[parameter.name]
         if not values:

@@ -54,6 +54,7 @@ def asyncapi() -> dict[str, Any]:
 class _DocumentEndpoint(ApiEndpoint):
     """Serves the description of an interface, which is built when it is first requested."""
 
+    is_costly = False
     log_source = "descriptions"
 
     def build_document(self) -> dict[str, Any]:

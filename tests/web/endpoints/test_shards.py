@@ -11,6 +11,7 @@ from tests.support.events.decoded import WindowEvent, draft, elected, stepped_do
 from tests.support.folds.windows import mark
 from tests.support.web.memory_http import Browser
 from tests.support.web.parts import some_parts
+from vizd.web import read_slots
 from vizd.web.admission import Admission
 from vizd.web.endpoints import shards
 from vizd.web.scheduling import ReadScheduler
@@ -88,11 +89,12 @@ class ShardsTests(SynchronousTestCase):
         self.get("at=999999", 410)
 
     def test_a_request_for_the_past_is_refused_while_too_many_wait(self) -> None:
-        self.patch(shards, "MAX_WAITING", 1)
+        self.patch(read_slots, "MAX_WAITING", 1)
         self.add([elected(1, 5)])
         query = f"at={self.now_ms - 1}"
         self.log.wait = Deferred()
-        Browser(self.root, self.clock).ask(f"/api/shards?{query}")
+        for _ in range(2):
+            Browser(self.root, self.clock).ask(f"/api/shards?{query}")
         self.get(query, 503)
         self.log.wait.callback(None)
         self.get(query)

@@ -26,8 +26,8 @@ from vizd.eventlog.window import WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.state.newest.projection import Projection
 from vizd.stream.position import parse_position, position_to_text
+from vizd.web import read_slots
 from vizd.web.admission import Admission
-from vizd.web.endpoints import state as state_module
 from vizd.web.endpoints.state import StateEndpoint
 from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler
@@ -332,7 +332,7 @@ class AnswerTests(Case):
             self.clock.advance(0)
             head = browser.heard(to_head=True)
             self.assertEqual((head.status, head.headers["content-type"], head.rest), (status, "application/json", b""))
-        self.assertEqual((self.log.reads, self.instants.pending_count), (0, 0))
+        self.assertEqual((self.log.reads, self.instants.slots.pending_count), (0, 0))
 
     def test_the_answer_is_compressed_on_request(self) -> None:
         self.fill()
@@ -343,7 +343,7 @@ class AnswerTests(Case):
             self.assertEqual(gzip.decompress(packed.body), plain.body)
 
     def test_too_many_waiting_requests_are_answered_with_503_and_retry_after(self) -> None:
-        self.patch(state_module, "MAX_WAITING", 8)
+        self.patch(read_slots, "MAX_WAITING", 7)
         self.fill()
         self.log.wait = Deferred()
         eight = [self.ask(f"at={self.log.windows[10].end_ms}") for _ in range(8)]
@@ -364,7 +364,7 @@ class AnswerTests(Case):
                 step(self.clock)
             browser.transport.producer.pauseProducing()
             self.clock.advance(0)
-        self.assertEqual((self.instants.pending_count, self.get("at=2000").status), (0, 200))
+        self.assertEqual((self.instants.slots.pending_count, self.get("at=2000").status), (0, 200))
 
     def test_a_large_state_is_written_in_several_iterations_as_fast_as_the_client_reads(self) -> None:
         self.log.add([window_event("SlotHeat", node=1, slot=slot) for slot in range(20_000)])
@@ -409,7 +409,7 @@ class AnswerTests(Case):
                 self.clock.advance(0)
                 self.assertEqual(self.seq_of(other.heard().json), 12)
                 other.transport.gone()
-                self.assertEqual((self.instants.pending_count, self.clock.getDelayedCalls()), (0, []))
+                self.assertEqual((self.instants.slots.pending_count, self.clock.getDelayedCalls()), (0, []))
 
     def test_an_error_after_the_status_200_closes_the_connection_and_is_logged(self) -> None:
         self.fill()
@@ -419,7 +419,7 @@ class AnswerTests(Case):
         self.log.wait.errback(OSError("the disk is gone"))
         self.clock.advance(0)
         self.assertTrue(browser.transport.is_gone)
-        self.assertEqual((len(self.flushLoggedErrors(OSError)), self.instants.pending_count), (1, 0))
+        self.assertEqual((len(self.flushLoggedErrors(OSError)), self.instants.slots.pending_count), (1, 0))
 
 
 class ModelTests(Case):

@@ -557,14 +557,14 @@ class HistoryTests(SynchronousTestCase):
         log.wait = Deferred()
         peer.tell(type="history", from_ms=1_200, to_ms=1_300, state=True)
         server.clock.advance(0)
-        self.assertEqual(server.around.past_states.pending_count, 1)
+        self.assertEqual(server.around.past_states.slots.pending_count, 1)
         peer.heard()
         peer.tell(type="filter", types=["wal"], state=True)
         step(server.clock)
         server.append()
         self.assertEqual(["snapshot" in each for each in peer.heard()], [True, False])
         self.assertEqual(
-            server.around.past_states.pending_count, 1, "the state for the history is still being computed"
+            server.around.past_states.slots.pending_count, 1, "the state for the history is still being computed"
         )
 
     def test_no_state_is_computed_for_a_disconnected_client_or_a_cancelled_history(self) -> None:
@@ -575,10 +575,10 @@ class HistoryTests(SynchronousTestCase):
         for each in (peer, other):
             each.tell(type="history", from_ms=1_200, to_ms=1_300, state=True)
         server.clock.advance(0)
-        self.assertEqual(server.around.past_states.pending_count, 2)
+        self.assertEqual(server.around.past_states.slots.pending_count, 2)
         peer.dashboard.on_disconnected(1006, "")
         other.tell(type="history_cancel")
-        self.assertEqual(server.around.past_states.pending_count, 0)
+        self.assertEqual(server.around.past_states.slots.pending_count, 0)
 
     def test_a_client_that_disconnects_during_a_history_releases_its_slot(self) -> None:
         for speed in ({}, {"speed": 0.1}):

@@ -52,6 +52,7 @@ _FORMAT = Parameter("format", string_enum(_FORMATS), "`csv`: a line for each day
 class AvailabilityEndpoint(ApiEndpoint):
     """Adds up the times with and without writes. ``docs/reference/availability.md`` defines them."""
 
+    is_costly = False
     log_source = "availability"
     operation = Operation(
         path="/api/availability",

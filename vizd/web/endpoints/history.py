@@ -25,6 +25,7 @@ from vizd.web.api_endpoint import PacedEndpoint
 from vizd.web.history_formats import IFormat, select_format
 from vizd.web.parts import OUTSIDE
 from vizd.web.query import FILTER, FROM, TO, number
+from vizd.web.read_slots import ReadSlots
 from vizd.web.responses import PacedResponse
 
 __all__ = ["HistoryEndpoint"]
@@ -40,6 +41,7 @@ _SPARSE_PAGE_LIMITS = PageLimits(memory_bytes=4 * PAGE_LIMITS.memory_bytes)
 class HistoryEndpoint(PacedEndpoint):
     """Sends the events of a time range that pass a filter, in the format that ``Accept`` selects."""
 
+    is_costly = True
     log_source = "history"
     operation = Operation(
         path="/api/history",
@@ -77,6 +79,9 @@ class HistoryEndpoint(PacedEndpoint):
         refusals=(503,),
     )
 
+    def queue_of(self, request: Request) -> ReadSlots:
+        return self.parts.read_slots
+
     def get(self, request: Request) -> int:
         query = self.query(request)
         from_ms, to_ms = query.range_ms()
@@ -91,7 +96,6 @@ class HistoryEndpoint(PacedEndpoint):
             further_totals=self.parts.outside_field(from_ms, to_ms),
         )
         if self.start_response(request, answer_format.content_type, vary=b"Accept, Accept-Encoding"):
-            self.check_queue(self.parts.read_slots)
             self.run_response(request, self._write_answer(request, answer))
         return NOT_DONE_YET
 

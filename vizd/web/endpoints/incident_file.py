@@ -24,7 +24,9 @@ from vizd.web.endpoints.archive import select_part
 from vizd.web.endpoints.incidents import ID, find_incident
 from vizd.web.file_export import NoWindows, write_file
 from vizd.web.opened_files import report_unreadable
+from vizd.web.parts import DaemonParts
 from vizd.web.query import FROM, TO, invalid_value
+from vizd.web.read_slots import ReadSlots
 from vizd.web.request_headers import header
 from vizd.web.responses import PacedResponse
 
@@ -59,21 +61,24 @@ def _file_name(cluster_name: str | None, incident: Incident, part: str | None) -
 class _DownloadEndpoint(PacedEndpoint):
     """An endpoint that answers with an incident file."""
 
+    is_costly = True
     log_source = "incident_file"
     # The file is compressed already.
     is_compressed = False
+
+    def queue_of(self, request: Request) -> ReadSlots:
+        return self.parts.file_slots
 
     def _send(self, request: Request, name: str, write: Callable[[], Coroutine[Any, Any, None]]) -> int:
         """Answer with a file to download, whose content is written by ``write``."""
         request.setHeader(b"Content-Disposition", b'attachment; filename="%s.vizd"' % name.encode())
         if self.start_response(request, b"application/octet-stream"):
-            self.check_queue(self.parts.file_slots)
-            self.run_response(request, self._write_in_slot(write))
+            self.run_response(request, self._write_in_slot(self.queue_of(request), write))
         return NOT_DONE_YET
 
-    async def _write_in_slot(self, write: Callable[[], Coroutine[Any, Any, None]]) -> None:
+    async def _write_in_slot(self, slots: ReadSlots, write: Callable[[], Coroutine[Any, Any, None]]) -> None:
         # Unlike a history, a file keeps its slot to the end, because it has states and keyframes in memory.
-        async with self.parts.file_slots.hold(self.parts.read_scheduler):
+        async with slots.hold(self.parts.read_scheduler):
             await write()
 
     async def _write_file(self, request: Request, from_ms: int | None, to_ms: int | None, if_empty: str) -> None:
@@ -141,13 +146,23 @@ class IncidentFileEndpoint(_DownloadEndpoint):
         refusals=(404, 410, 503),
     )
 
+    def __init__(self, parts: DaemonParts) -> None:
+        super().__init__(parts)
+        self._archive_slots = ReadSlots()
+
+    def queue_of(self, request: Request) -> ReadSlots:
+        """A file of the archive is only copied, so it does not wait for those that are made from the log."""
+        incident, entry = find_incident(self.parts, request)
+        is_copied = entry is not None and self._needs_archive(incident, entry, self.query(request)[_PART])
+        return self._archive_slots if is_copied else self.parts.file_slots
+
     def get(self, request: Request) -> int:
         wanted_part = self.query(request)[_PART]
         incident, entry = find_incident(self.parts, request)
         name = _file_name(self.parts.cluster_name, incident, wanted_part)
 
         archive = self.parts.archive
-        if archive and entry and (wanted_part or self._needs_archive(incident, entry)):
+        if archive and entry and self._needs_archive(incident, entry, wanted_part):
             part = select_part(entry, wanted_part)
             return self._send(request, name, partial(self._copy_file, request, archive, entry, part))
 
@@ -156,10 +171,10 @@ class IncidentFileEndpoint(_DownloadEndpoint):
         if_empty = f"the log no longer contains the events of the incident {incident.id}"
         return self._send(request, name, partial(self._write_file, request, from_ms, to_ms, if_empty))
 
-    def _needs_archive(self, incident: Incident, entry: Entry) -> bool:
-        """Return whether the archive has more of the incident than the log."""
+    def _needs_archive(self, incident: Incident, entry: Entry, wanted_part: str | None) -> bool:
+        """Return whether a part is requested, or the archive has more of the incident than the log."""
         # ``archived`` means that only the archive still knows it.
-        if incident.archived:
+        if wanted_part or incident.archived:
             return True
         log_lacks_start = (self.parts.log.oldest_start_ms or 0) > incident.from_ms
         archive_is_complete = entry.is_final and bool(entry.parts)

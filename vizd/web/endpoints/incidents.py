@@ -141,6 +141,7 @@ def _matches(incident: Incident, severity: str | None, node: int | None, words: 
 class IncidentsEndpoint(SlicedEndpoint):
     """Sends the summary and the incidents, as they are now or as they were known at an earlier time."""
 
+    is_costly = False
     log_source = "incidents"
     operation = Operation(
         path="/api/incidents",
@@ -206,6 +207,7 @@ class IncidentsEndpoint(SlicedEndpoint):
 class IncidentEndpoint(ApiEndpoint):
     """Sends one incident by its id, even if it was merged into another one or is only in the archive."""
 
+    is_costly = False
     log_source = "incidents"
     operation = Operation(
         path="/api/incidents/{id}",
@@ -248,6 +250,7 @@ def _describe_archived_parts(entry: Entry) -> list[dict[str, Any]]:
 class ReportEndpoint(ApiEndpoint):
     """Sends the report of an incident. That of an open one starts with a warning while the daemon is stale."""
 
+    is_costly = False
     log_source = "incidents"
     operation = Operation(
         path="/api/incidents/{id}/report",
@@ -272,6 +275,7 @@ class ReportEndpoint(ApiEndpoint):
 class ReachabilityEndpoint(SlicedEndpoint):
     """Sends which nodes report which others as unreachable, now or at an earlier time."""
 
+    is_costly = False
     log_source = "incidents"
     operation = Operation(
         path="/api/reachability",
@@ -293,6 +297,7 @@ class ReachabilityEndpoint(SlicedEndpoint):
 class CopiesEndpoint(SlicedEndpoint):
     """Sends the current replicas of each shard, which the API calls copies."""
 
+    is_costly = False
     log_source = "incidents"
     operation = Operation(
         path="/api/copies",
@@ -311,6 +316,7 @@ class CopiesEndpoint(SlicedEndpoint):
 class InsightEndpoint(SlicedEndpoint):
     """Sends the findings, and the state of the rules that detect them."""
 
+    is_costly = False
     log_source = "insight"
     operation = Operation(
         path="/api/insight",

@@ -29,6 +29,7 @@ class _StatusEndpoint(ApiEndpoint):
 class HealthEndpoint(_StatusEndpoint):
     """The liveness probe. A degraded daemon still answers with 200, so that it is not restarted."""
 
+    is_costly = False
     operation = Operation(
         path="/health",
         name="health",
@@ -50,6 +51,7 @@ class HealthEndpoint(_StatusEndpoint):
 class ReadyEndpoint(_StatusEndpoint):
     """The readiness probe: whether a load balancer should send nodes and clients to this daemon."""
 
+    is_costly = False
     operation = Operation(
         path="/ready",
         name="ready",
@@ -74,6 +76,7 @@ def _stats_schema() -> Schema:
 class StatsEndpoint(_StatusEndpoint):
     """Sends the counters that ``vizd.schema.daemon_stats`` lists."""
 
+    is_costly = False
     operation = Operation(
         path="/api/stats",
         name="stats",
@@ -95,6 +98,7 @@ class StatsEndpoint(_StatusEndpoint):
 class MetricsEndpoint(ApiEndpoint):
     """Sends the metrics of ``docs/reference/metrics.md``, as Prometheus text or as OpenMetrics."""
 
+    is_costly = False
     log_source = "metrics"
     operation = Operation(
         path="/metrics",

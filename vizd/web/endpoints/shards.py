@@ -1,12 +1,14 @@
 """``GET /api/shards``: the table of shards, with the measurements of their replicas.
 
 The daemon keeps no measurements by replica. They are read from the log for each answer, from the minute before the
-requested time. That is expensive, so only one span is read at a time, and requests share the result.
+requested time. That is expensive, so only one span of the present and one of the past are read at a time, and
+requests share the results.
 """
 
 from bisect import bisect_left
 from collections.abc import Collection, Iterator
 from dataclasses import replace
+from functools import partial
 
 from twisted.web.server import NOT_DONE_YET, Request
 
@@ -18,13 +20,12 @@ from vizd.schema.schema import COUNT, NUMBER, U32, Schema, array, nullable, obje
 from vizd.verdicts.shard_table import ShardStorage, ShardTable
 from vizd.verdicts.status import ShardStatus
 from vizd.web.admission import Refused
-from vizd.web.api_endpoint import BUSY_RETRY_S, PacedEndpoint
-from vizd.web.lock import IterativeLock
+from vizd.web.api_endpoint import PacedEndpoint
 from vizd.web.parts import INCOMPLETE, STALE, DaemonParts, incomplete_fields
 from vizd.web.query import AT, SHARDS
-from vizd.web.read_slots import MAX_WAITING
+from vizd.web.read_slots import ReadSlots, SharedReads
 from vizd.web.responses import PacedResponse, json_items, with_fields, write_slices
-from vizd.web.scheduling import ReadScheduler, Urgency
+from vizd.web.scheduling import Urgency
 
 __all__ = ["ShardsEndpoint"]
 
@@ -68,6 +69,7 @@ def _schema() -> Schema:
 class ShardsEndpoint(PacedEndpoint):
     """Sends a row for each shard, now or at an earlier time."""
 
+    is_costly = True
     log_source = "shards"
     operation = Operation(
         path="/api/shards",
@@ -80,7 +82,13 @@ class ShardsEndpoint(PacedEndpoint):
 
     def __init__(self, parts: DaemonParts) -> None:
         super().__init__(parts)
-        self._measurements = _Measurements(parts.log, parts.read_scheduler)
+        self._present = SharedReads[ShardStorage](parts.read_scheduler, Urgency.ANSWER, max_kept=1)
+        self._past = SharedReads[ShardStorage](parts.read_scheduler, Urgency.PAST, max_kept=1)
+
+    def queue_of(self, request: Request) -> ReadSlots:
+        at_ms = self.query(request)[AT]
+        is_past = at_ms is not None and at_ms < self.parts.now_ms()
+        return self._past.slots if is_past else self._present.slots
 
     def get(self, request: Request) -> int:
         query = self.query(request)
@@ -96,8 +104,6 @@ class ShardsEndpoint(PacedEndpoint):
 
         if at_ms < oldest_ms:
             raise Refused(410, "gone", f"at: the log no longer contains this time: the oldest is {oldest_ms}")
-        if not is_present and self._measurements.pending_count >= MAX_WAITING:
-            raise Refused(503, "busy", f"{MAX_WAITING} requests for past tables are waiting: try again", BUSY_RETRY_S)
         if self.start_response(request):
             answering = self._write_answer(request, shards, oldest_ms=oldest_ms, at_ms=at_ms, is_present=is_present)
             self.run_response(request, answering)
@@ -107,10 +113,16 @@ class ShardsEndpoint(PacedEndpoint):
         self, request: Request, shards: Collection[int], *, oldest_ms: int, at_ms: int, is_present: bool
     ) -> None:
         from_ms = max(oldest_ms, at_ms - SPAN_MS)
+
+        def is_recent(storage: ShardStorage) -> bool:
+            # The difference is negative if the clock was set back.
+            return abs(at_ms - storage.to_ms) <= SHARED_MS
+
         if is_present:
-            storage = await self._measurements.of_present(from_ms, at_ms)
+            read_span = partial(self._read_span, from_ms, at_ms, Urgency.ANSWER)
+            storage = await self._present.read("now", read_span, is_fresh=is_recent)
         else:
-            storage = await self._measurements.of_past(from_ms, at_ms)
+            storage = await self._past.read(at_ms, partial(self._read_span, from_ms, at_ms, Urgency.PAST))
         fields = self.parts.stale_field() | incomplete_fields(at_ms, self.parts.status_history.complete_from_ms)
         slices = with_fields(fields, self._slices(storage, oldest_ms, at_ms, shards))
         paced = PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER)
@@ -126,50 +138,15 @@ class ShardsEndpoint(PacedEndpoint):
         yield from json_items(table.rows(storage, shards), _ROWS_PER_SLICE)
         yield b"]}"
 
-
-class _Measurements:
-    """Reads measurements from the log, one span at a time, and keeps the last results for further requests.
-
-    :ivar pending_count: the number of requests for earlier times that are being read, or that wait for that.
-    """
-
-    def __init__(self, log: ILog, read_scheduler: ReadScheduler) -> None:
-        self._log = log
-        self._read_scheduler = read_scheduler
-        self._lock = IterativeLock()
-        # The last measurements that were read for the present, and for an earlier time.
-        self._present_storage: ShardStorage | None = None
-        self._past_storage: ShardStorage | None = None
-        self.pending_count = 0
-
-    async def of_present(self, from_ms: int, to_ms: int) -> ShardStorage:
-        """Return the measurements of a span, or the last ones if they are at most ``SHARED_MS`` old."""
-        async with self._lock:
-            # The difference is negative if the clock was set back.
-            if self._present_storage is None or abs(to_ms - self._present_storage.to_ms) > SHARED_MS:
-                self._present_storage = await self._read_span(from_ms, to_ms, Urgency.ANSWER)
-            return self._present_storage
-
-    async def of_past(self, from_ms: int, to_ms: int) -> ShardStorage:
-        """Return the measurements of an earlier span. The last ones are kept for further requests."""
-        self.pending_count += 1
-        try:
-            async with self._lock:
-                if self._past_storage is None or self._past_storage.to_ms != to_ms:
-                    self._past_storage = await self._read_span(from_ms, to_ms, Urgency.PAST)
-                return self._past_storage
-        finally:
-            self.pending_count -= 1
-
     async def _read_span(self, from_ms: int, to_ms: int, urgency: Urgency) -> ShardStorage:
         """Read a span of the log, one page in each turn. A span with over ``MAX_EVENTS`` loses its beginning."""
-        log = self._log
+        log = self.parts.log
         from_ms = _limit_start_ms(log, from_ms, to_ms)
         storage = ShardStorage(from_ms, to_ms)
         position = log.position_before_ms(from_ms)
         stop = log.position_before_ms(to_ms)
         while position.seq < stop.seq:
-            await self._read_scheduler.schedule_read(urgency)
+            await self.parts.read_scheduler.schedule_read(urgency)
             page = await log.read_page(position, stop, _has_events, _PAGE_LIMITS)
             position = page.position
             for window in page.windows:

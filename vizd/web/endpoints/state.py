@@ -22,10 +22,10 @@ from vizd.stream.position import position_to_text
 from vizd.verdicts.status import NodeStatus, ShardStatus, SubjectStatus, status_fields
 from vizd.verdicts.status_history import Omission
 from vizd.web.admission import Refused
-from vizd.web.api_endpoint import BUSY_RETRY_S, PacedEndpoint, SlicedEndpoint
+from vizd.web.api_endpoint import PacedEndpoint, SlicedEndpoint
 from vizd.web.parts import INCOMPLETE, OUTSIDE, STALE, incomplete_fields
 from vizd.web.query import AT, FILTER, FROM, TO, Query, instant, number
-from vizd.web.read_slots import MAX_WAITING
+from vizd.web.read_slots import ReadSlots
 from vizd.web.responses import PacedResponse, json_items, last_fields, with_fields, write_slices
 from vizd.web.scheduling import Urgency
 
@@ -55,6 +55,7 @@ _OMITTED = object_with(
 class ClusterEndpoint(SlicedEndpoint):
     """Sends the statuses of nodes and shards, which contain their verdicts: those of one time, or their changes."""
 
+    is_costly = False
     log_source = "cluster"
     operation = Operation(
         path="/api/cluster",
@@ -128,6 +129,7 @@ def _status_items(statuses: Iterable[SubjectStatus]) -> Iterator[bytes]:
 class StateEndpoint(PacedEndpoint):
     """Sends the state at one time: the newest event of each key, and the statuses of nodes and shards."""
 
+    is_costly = True
     log_source = "state"
     operation = Operation(
         path="/api/state",
@@ -154,6 +156,11 @@ class StateEndpoint(PacedEndpoint):
         refusals=(410, 503),
     )
 
+    def queue_of(self, request: Request) -> ReadSlots | None:
+        at_ms = self.query(request)[AT]
+        is_past = at_ms is not None and at_ms < (self.parts.log.head.end_ms or 0)
+        return self.parts.past_states.slots if is_past else None
+
     def get(self, request: Request) -> int:
         query = self.query(request)
         requested_ms = query[AT]
@@ -166,10 +173,6 @@ class StateEndpoint(PacedEndpoint):
         else:
             at_ms = requested_ms
             position = self._position_at(at_ms)
-
-        if position != log.head and self.parts.past_states.pending_count >= MAX_WAITING:
-            text = f"{MAX_WAITING} requests for past states are waiting: try again"
-            raise Refused(503, "busy", text, BUSY_RETRY_S)
         if self.start_response(request):
             self.run_response(request, self._write_answer(request, at_ms, position, event_filter))
         return NOT_DONE_YET
@@ -199,11 +202,12 @@ class StateEndpoint(PacedEndpoint):
         return Refused(410, "gone", f"at: the log no longer contains this time: the oldest is {oldest_ms}")
 
     async def _write_answer(self, request: Request, at_ms: int, position: Position, event_filter: Filter) -> None:
+        paced = PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER)
         try:
             view = await self.parts.past_states.view_at(position)
         except Trimmed:
             # The log has deleted the position meanwhile.
-            self.finish_with_refusal(request, self._expired_error())
+            paced.finish(self.send_refusal(request, self._expired_error()))
             return
         history = self.parts.status_history
         as_of_ms = view.as_of_ms or 0
@@ -215,7 +219,6 @@ class StateEndpoint(PacedEndpoint):
         position_text = position_to_text(self.parts.log.epoch, view.position)
         slices = _state_slices(view, at_ms, position_text, event_filter, statuses, is_truncated=is_truncated)
         slices = with_fields(self.parts.stale_field(), slices)
-        paced = PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER)
         await write_slices(paced, slices)
 
 

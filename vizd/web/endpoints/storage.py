@@ -21,9 +21,10 @@ from vizd.storage.heat import FSYNCS, OPERATIONS, HeatMap
 from vizd.storage.lanes import KINDS, Lanes
 from vizd.storage.outages import OutageReader
 from vizd.stream.filter import Filter
-from vizd.web.api_endpoint import PacedEndpoint, SlicedEndpoint
+from vizd.web.api_endpoint import PacedEndpoint, SharedEndpoint
 from vizd.web.parts import INCOMPLETE, OUTSIDE, STALE, DaemonParts, incomplete_fields
 from vizd.web.query import AT, FROM, NODES, SHARDS, TO, InvalidParameter, Query, invalid_value, number
+from vizd.web.read_slots import ReadSlots
 from vizd.web.responses import PacedResponse, json_items, write_slices
 from vizd.web.scheduling import Urgency
 
@@ -76,7 +77,7 @@ _METRIC = Parameter(
 _OPTIONAL = STALE | OUTSIDE | INCOMPLETE
 
 
-class StorageEndpoint(SlicedEndpoint):
+class StorageEndpoint(SharedEndpoint):
     """Sends the spans and marks of a time range."""
 
     log_source = "storage"
@@ -108,9 +109,11 @@ class StorageEndpoint(SlicedEndpoint):
         yield from _rest_of_object(fields, lanes.tables(), _ROWS_PER_SLICE)
 
 
-class HeatEndpoint(SlicedEndpoint):
+class HeatEndpoint(SharedEndpoint):
     """Sends a row for each shard, with a count for each time step."""
 
+    # Less than a period of the counts. With it, the work does not grow with the number of pages.
+    shared_ms = 2_000
     log_source = "storage"
     operation = Operation(
         path="/api/storage/heat",
@@ -143,6 +146,7 @@ class HeatEndpoint(SlicedEndpoint):
 class FsyncsEndpoint(PacedEndpoint):
     """Sends the histograms of whole nodes, or of the replicas of one shard."""
 
+    is_costly = True
     log_source = "storage"
     operation = Operation(
         path="/api/storage/fsyncs",
@@ -153,6 +157,10 @@ class FsyncsEndpoint(PacedEndpoint):
         refusals=(503,),
     )
 
+    def queue_of(self, request: Request) -> ReadSlots | None:
+        # The histograms of whole nodes are in the timeline.
+        return None if self.query(request)[_SHARD] is None else self.parts.read_slots
+
     def get(self, request: Request) -> int:
         query = self.query(request)
         from_ms, to_ms = query.range_ms()
@@ -162,8 +170,6 @@ class FsyncsEndpoint(PacedEndpoint):
             wanted = Filter.of(["Wal"], query[_NODES], [] if shard is None else [shard])
         except ValueError as why:
             raise InvalidParameter(str(why)) from None
-        if wanted.shards:
-            self.check_queue(self.parts.read_slots)
         fields = self.parts.stale_field() | self.parts.outside_field(from_ms, to_ms)
         if self.start_response(request):
             self.run_response(request, self._write_answer(request, steps, wanted, fields))

@@ -105,6 +105,7 @@ class TimelineEndpoint(SlicedEndpoint):
     Data that the daemon deletes while a slow client reads the answer is ``null``.
     """
 
+    is_costly = False
     log_source = "timeline"
     operation = Operation(
         path="/api/timeline",
@@ -127,6 +128,7 @@ class TimelineEndpoint(SlicedEndpoint):
 class CoverageEndpoint(SlicedEndpoint):
     """Sends for each node when it was disconnected, and when its events were lost."""
 
+    is_costly = False
     log_source = "coverage"
     operation = Operation(
         path="/api/coverage",

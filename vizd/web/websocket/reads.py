@@ -19,7 +19,7 @@ from vizd.stream.history import HistoryCursor, PageRequest, ReadRequest
 from vizd.stream.session import Cursor, Session
 from vizd.stream.snapshot import ScanStep, ViewRequest
 from vizd.web.past_states import PastStates
-from vizd.web.read_slots import ReadSlots
+from vizd.web.read_slots import Rank, ReadSlots
 from vizd.web.scheduling import ReadScheduler, Urgency
 
 __all__ = ["ClientReads"]
@@ -93,17 +93,18 @@ class ClientReads:
             self._on_read()
         request = cursor.next_request()
         if request and not self._session.use_cached_page(request):
-            result = await self._load(request)
+            rank = Rank.OTHER if isinstance(cursor, HistoryCursor) else Rank.LIVE
+            result = await self._load(request, rank)
             self._session.complete_request(request, result)
 
-    async def _load(self, request: ReadRequest) -> Page | View | None:
+    async def _load(self, request: ReadRequest, rank: Rank) -> Page | View | None:
         """Return the result for ``Session.complete_request``."""
         match request:
             case PageRequest():
                 return await self._log.read_page(request.position, request.stop, request.wanted, request.limits)
             case ViewRequest():
                 try:
-                    return await self._past_states.view_at(request.position)
+                    return await self._past_states.view_at(request.position, rank)
                 except Trimmed:
                     # The log no longer has this state. The session goes on without it.
                     return None
