@@ -17,7 +17,7 @@ from vizd.events.decode import Decoded, Decoder, Rejection
 from vizd.events.facet import Facet, Facets
 from vizd.events.fsync_templates import FsyncTemplates
 from vizd.events.proto_kinds import kind_of
-from vizd.wire.vizd_pb2 import Events, VizEvent
+from vizd.wire.vizd_pb2 import Events, LsmEvt, VizEvent
 
 NOW_MS = 1_764_547_999_999
 REASON = "lsm.flush_triggered.reason"
@@ -371,6 +371,27 @@ class TemplateTests(TestCase):
         for each in events:
             self.check(templates, 7, [each])
         self.assertEqual(len(templates.by_node[7]), 2, "one for 0 ms, and one for 1 to 127 ms")
+        self.check(templates, 7, events)
+
+    def test_write_pressures_with_any_ratio_and_with_unknown_fields_that_look_like_their_end(self) -> None:
+        def f32(tag: int, value: float) -> bytes:
+            return varint(tag << 3 | 5) + struct.pack("<f", value)
+
+        tag = LsmEvt.WRITE_PRESSURE_UPDATE_FIELD_NUMBER
+        unknown = [b"", field(NEWER, f32(1, 0.25) + f32(3, 0.5)), field(NEWER, f32(1, 0.75) + f32(3, 0.5))]
+        events = [
+            ts + field(5, field(tag, f32(1, ratio) + high + f32(3, threshold) + in_kind) + in_lsm) + in_event
+            for ts in (b"\x08" + varint(NOW_MS), b"\x08\x05\x10" + varint(2**21), b"")
+            for ratio in (0.25, 0.1, 0.0, -0.0, 1e-40, float("nan"), float("inf"))
+            for high in (b"", b"\x10\x01")
+            for threshold in (0.5, 0.9, 0.0)
+            for each in unknown
+            for in_kind, in_lsm, in_event in ((each, b"", b""), (b"", each, b""), (b"", b"", each))
+        ]
+        templates = FsyncTemplates()
+        for each in events:
+            self.check(templates, 7, [each])
+        self.assertEqual(len(templates.by_node[7]), 2, "one for each threshold except 0")
         self.check(templates, 7, events)
 
     def test_templates_are_made_at_the_start_and_then_rarely_while_events_do_not_repeat(self) -> None:

@@ -30,7 +30,7 @@ class InternalErrorTests(SynchronousTestCase):
         after_two_skipped_seqs = Events(first_seq=3, events=[fsync(1), fsync(2), fsync(3)])
 
         with self.assertRaises(RuntimeError):
-            asyncio.run(receiver.receive_message(call, stream, after_two_skipped_seqs, receiver.make_decoder(1)))
+            asyncio.run(receiver.receive_message(call, stream, after_two_skipped_seqs, 100, receiver.make_decoder(1)))
 
         marks = [message.mark for message in inbox.drain_messages()]
         self.assertEqual([(mark.last_seq, mark.events, mark.lost) for mark in marks], [(5, 0, 5)])

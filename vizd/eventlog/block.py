@@ -369,7 +369,8 @@ class PackedEvents:
         """
         # The empty item adds the comma after the last event.
         texts = [b",".join([*chunks, b""]) for chunks in events]
-        indexes = array("I", chain.from_iterable(facets))
+        # An array is made much faster from a list than from an iterator.
+        indexes = array("I", list(chain.from_iterable(facets)))
         return cls(
             events=compress(b"".join(texts)),
             facets=compress(indexes.tobytes()),

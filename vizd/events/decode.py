@@ -2,7 +2,7 @@
 
 That form is a *fragment*, the JSON of the event, and a *facet*, the properties that filters test. Each event is
 converted once, here; windows, histories and frames only join fragments. ``to_json`` has the code for each kind, and
-``fsync_templates`` a shortcut for the most frequent one.
+``fsync_templates`` a shortcut for the two most frequent ones.
 
 This is the hottest code of the daemon. Its loops avoid calls, and keep what they need in local variables.
 """
@@ -13,11 +13,14 @@ from dataclasses import dataclass, field
 from vizd.events.catalogue import KINDS, Kind
 from vizd.events.facet import Facet, Facets
 from vizd.events.fsync_templates import (
+    AFTER_RATIO,
+    BEFORE_RATIO,
     DURATION_BYTE,
     DURATION_TEXTS,
     KEY_PART,
     TS_PART,
     FsyncTemplates,
+    ratio_text,
     serialize_events,
 )
 from vizd.events.proto_kinds import KIND_FINDERS, missing_event_error
@@ -28,6 +31,7 @@ __all__ = ["Decoded", "Decoder", "Rejection"]
 
 _WRITER_FACTORIES = {kind: compile_writer(kind) for kind in KINDS}
 _FSYNC = next(kind for kind in KINDS if str(kind) == "Wal.Fsync")
+_PRESSURE = next(kind for kind in KINDS if str(kind) == "Lsm.WritePressureUpdate")
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +67,7 @@ class Decoded:
 class Decoder:
     """Decodes the messages of one publishing node. Each event is either valid, rejected or counted as unknown.
 
-    Looking for an fsync template in vain costs time. The decoder therefore keeps a credit: an event with a template
+    Looking for a template in vain costs time. The decoder therefore keeps a credit: an event with a template
     adds one, and any other event subtracts one. When the credit is used up, the decoder does without templates for a
     while, and then gives them another trial.
 
@@ -100,7 +104,7 @@ class Decoder:
         return decoded
 
     def decode_message(self, message: Events, skip: int, now_ms: int) -> Decoded:
-        """Return the same as ``decode(message.events[skip:], now_ms)``, but faster, by using the fsync templates.
+        """Return the same as ``decode(message.events[skip:], now_ms)``, but faster, by using the templates.
 
         :param skip: the number of events at the start of the message that the daemon has received before.
         """
@@ -121,21 +125,29 @@ class Decoder:
         find_template = self._templates.by_node.get(self._node, {}).get
         misses = 0
         for index, serialized in enumerate(serialized_events):
-            template = find_template(serialized[KEY_PART])
-            if template is not None:
-                ts_text = ts_texts[serialized[TS_PART]]
-                # It is empty if the event does not start with a time of the usual size.
-                if ts_text:
+            ts_text = ts_texts[serialized[TS_PART]]
+            # It is empty if the event does not start with a time of the usual size.
+            if ts_text:
+                template = find_template(serialized[KEY_PART])
+                if template is not None:
                     facet, before_duration, after_duration = template
                     duration_text = DURATION_TEXTS[serialized[DURATION_BYTE]]
                     facets.append(facet)
                     fragments.append(b"".join((ts_text, before_duration, duration_text, after_duration)))
                     continue
+                template = find_template((serialized[BEFORE_RATIO], serialized[AFTER_RATIO]))
+                if template is not None:
+                    facet, before_ratio, after_ratio = template
+                    facets.append(facet)
+                    fragments.append(b"".join((ts_text, before_ratio, ratio_text(serialized), after_ratio)))
+                    continue
             misses += 1
             event = events[skip + index]
             kind = self._add_event(decoded, index, event, now_ms)
             if kind is _FSYNC:
-                self._templates.add(self._node, serialized, facet=facets[-1], fragment=fragments[-1])
+                self._templates.add_fsync(self._node, serialized, facet=facets[-1], fragment=fragments[-1])
+            elif kind is _PRESSURE:
+                self._templates.add_pressure(self._node, serialized, facet=facets[-1], fragment=fragments[-1])
         self._update_credit(hits=len(serialized_events) - misses, misses=misses)
         return decoded
 

@@ -29,11 +29,11 @@ def f64_text(value: float) -> str:
 
 def f32_text(value: float) -> str:
     """Return the shortest JSON number that converts back to the f32 ``value``; ``null`` for NaN and the infinities."""
-    # Zero is not cached, because 0.0 and -0.0 are the same key of a dict.
-    if value == 0.0 or not math.isfinite(value):
-        return f64_text(value)
     text = _cached.get(value)
     if text is None:
+        # Zero is not cached, because 0.0 and -0.0 are the same key of a dict.
+        if value == 0.0 or not math.isfinite(value):
+            return f64_text(value)
         if len(_cached) >= _MAX_CACHED:
             _cached.clear()
         text = repr(_shortest(value))

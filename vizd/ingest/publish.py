@@ -279,7 +279,7 @@ class PublishCalls:
             # A message that matches no case is from a newer version of the protocol, and is ignored.
             match request.WhichOneof("message"):
                 case "events":
-                    await self._receiver.receive_message(call, stream, request.events, decoder)
+                    await self._receiver.receive_message(call, stream, request.events, len(raw), decoder)
                 case "hello":
                     raise CallError("INVALID_ARGUMENT", "a second Hello: a new incarnation needs a new stream")
 

@@ -71,9 +71,12 @@ class EventReceiver:
                 await self._inbox_drained.wait()
         self._turns.record_wait(call.usage, first_tick)
 
-    async def receive_message(self, call: PublishCall, stream: Stream, message: Events, decoder: Decoder) -> None:
+    async def receive_message(
+        self, call: PublishCall, stream: Stream, message: Events, size_bytes: int, decoder: Decoder
+    ) -> None:
         """Append the new events of a message to the inbox, piece by piece, each in its turn.
 
+        :param size_bytes: its size as it was received. ``ByteSize`` would serialize it again.
         :raises CallError: the message has too many events, or invalid seqs.
         """
         count = len(message.events)
@@ -84,7 +87,7 @@ class EventReceiver:
         skew_ms = None
         if message.sent_ms:
             skew_ms = message.sent_ms - self._now_ms()
-        for index, piece in enumerate(_pieces_of(message)):
+        for index, piece in enumerate(_pieces_of(message, size_bytes)):
             if index > 0:
                 # Other streams get their part of what is left of the allowance.
                 await asyncio.sleep(0)
@@ -191,12 +194,12 @@ def _has_skew_changed(marked_ms: int | None, measured_ms: int | None) -> bool:
     return marked_ms is None or abs(measured_ms - marked_ms) >= SKEW_STEP_MS
 
 
-def _pieces_of(message: Events) -> Iterator[Events]:
+def _pieces_of(message: Events, size_bytes: int) -> Iterator[Events]:
     """Yield the message in pieces that each fit in a turn and in a window. If it is divided, they lack ``sent_ms``."""
     count = len(message.events)
     if count > PIECE_EVENTS:
         piece_events = PIECE_EVENTS
-    elif count > 1 and message.ByteSize() > _MAX_PIECE_BYTES:
+    elif count > 1 and size_bytes > _MAX_PIECE_BYTES:
         piece_events = (count + 1) // 2
     else:
         yield message
@@ -208,4 +211,4 @@ def _pieces_of(message: Events) -> Iterator[Events]:
             restated=message.restated,
             dropped=message.dropped,
         )
-        yield from _pieces_of(piece)
+        yield from _pieces_of(piece, piece.ByteSize())

@@ -35,7 +35,7 @@ class CopiedDict(dict[K, V]):
 
     Only the methods that are overridden here protect a copy. Others, such as ``update``, must not run during one.
 
-    The accessors are hot, so they check for a running copy before they call anything.
+    The accessors are hot, so they check for a running copy before they call anything, and the readers avoid ``super``.
     """
 
     def __init__(
@@ -62,7 +62,7 @@ class CopiedDict(dict[K, V]):
     def __getitem__(self, key: K) -> V:
         if self._uncopied_keys:
             self._encode_for_copy(key)
-        return super().__getitem__(key)
+        return dict.__getitem__(self, key)
 
     def __setitem__(self, key: K, value: V) -> None:
         if self._uncopied_keys:
@@ -77,7 +77,7 @@ class CopiedDict(dict[K, V]):
     def get(self, key: K, default: Any = None) -> Any:
         if self._uncopied_keys:
             self._encode_for_copy(key)
-        return super().get(key, default)
+        return dict.get(self, key, default)
 
     def pop(self, key: K, *default: Any) -> Any:
         if self._uncopied_keys:

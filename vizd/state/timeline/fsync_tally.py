@@ -18,7 +18,8 @@ __all__ = ["EXACT_MS", "FsyncCounts", "FsyncTally", "duration_slice"]
 EXACT_MS = 32_768
 """Below this, the longest duration is reported exactly; from here on, as the middle of its bin in the histogram."""
 
-_find_durations = re.compile(rb'Fsync","ms":(\d+)').findall
+_find_durations = re.compile(rb'Fsync","ms":(\d+).{0,80}', re.DOTALL).findall
+"""The pattern also takes the next 80 bytes, which is faster than searching them. No event has its kind so early."""
 _U32_DIGITS = 10
 """The digits of the longest possible duration."""
 
