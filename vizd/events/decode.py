@@ -124,7 +124,7 @@ class Decoder:
         # If the node has no templates yet, those that this message adds are used from the next message on.
         find_template = self._templates.by_node.get(self._node, {}).get
         misses = 0
-        for index, serialized in enumerate(serialized_events):
+        for serialized in serialized_events:
             ts_text = ts_texts[serialized[TS_PART]]
             # It is empty if the event does not start with a time of the usual size.
             if ts_text:
@@ -142,8 +142,8 @@ class Decoder:
                     fragments.append(b"".join((ts_text, before_ratio, ratio_text(serialized), after_ratio)))
                     continue
             misses += 1
-            event = events[skip + index]
-            kind = self._add_event(decoded, index, event, now_ms)
+            index = len(fragments) + len(decoded.rejections) + decoded.unknown
+            kind = self._add_event(decoded, index, events[skip + index], now_ms)
             if kind is _FSYNC:
                 self._templates.add_fsync(self._node, serialized, facet=facets[-1], fragment=fragments[-1])
             elif kind is _PRESSURE:
