@@ -3,6 +3,12 @@
 const TOKEN_KEY = "norikv-viz-token";
 /** A request fails if no data arrives for this time. A long answer on a slow link can take any time. */
 const SILENCE_MS = 15_000;
+/** A request for the past can wait in a queue. Meanwhile, the page checks this often that the daemon is alive. */
+const CHECK_EVERY_MS = 5_000;
+/** The wait ends after this many checks, which is 10 minutes, because the connection may have broken unnoticed. */
+const MAX_CHECKS = 120;
+/** As in the daemon, a range that has ended this long ago is about the past. */
+const PRESENT_MS = 5_000;
 
 /** A failed request: `status` is the HTTP status (0: no answer), `message` is the daemon's error text. */
 export class ApiError extends Error {
@@ -56,10 +62,13 @@ export const rangeParameters = (from, to) => ({ from: Math.floor(from), to: Math
 /** GET `path` as text. Throws ApiError. */
 export const getText = (path) => request(path, (response) => response.text());
 
-/** GET `path`, save the answer as a file, and return its name. `progress` gets the bytes so far. Throws ApiError. */
-export async function download(path, progress) {
+/**
+ * GET `path`, save the answer as a file, and return its name. `progress` gets the bytes so far, and `waiting` is called
+ * while the daemon is alive but sends none. Throws ApiError.
+ */
+export async function download(path, progress, waiting) {
   const read = async (response) => ({ headers: response.headers, blob: await response.blob() });
-  const { headers, blob } = await request(path, read, { progress });
+  const { headers, blob } = await request(path, read, { progress, waiting });
   const name = /filename="(.+?)"/.exec(headers.get("Content-Disposition"))?.[1] ?? "incident.vizd";
   const link = document.createElement("a");
   link.href = URL.createObjectURL(blob);
@@ -90,16 +99,16 @@ async function receiveAll(response, arrived) {
 
 /**
  * GET `path`, and return what `read` makes of the response.
- * @param {{parameters?: object, signal?: AbortSignal, progress?: (bytes: number) => void}} options
+ * @param {{parameters?: object, signal?: AbortSignal, progress?: (bytes: number) => void, waiting?: () => void}} options
  */
 async function request(path, read, options = {}) {
-  const { parameters = {}, signal, progress } = options;
+  const { parameters = {}, signal, progress, waiting } = options;
   const given = Object.entries(parameters).filter(([, value]) => value !== undefined && value !== "");
   const url = urlOf(path, new URLSearchParams(given));
   const sentToken = token.get();
   // Not `Authorization`, which a proxy may need for its own password.
   const headers = sentToken ? { "Vizd-Token": sentToken } : {};
-  const silence = new SilenceTimeout();
+  const silence = new SilenceTimeout(waiting !== undefined || isAboutThePast(parameters), waiting);
   const abortSignal = signal ? AbortSignal.any([signal, silence.signal]) : silence.signal;
   const arrived = (bytes) => {
     silence.restart();
@@ -127,23 +136,55 @@ async function request(path, read, options = {}) {
   throw new ApiError(errorStatus(response, body), body.error?.message ?? `HTTP ${response.status}`);
 }
 
-/** Aborts its `signal` `SILENCE_MS` after it was made, or last restarted. */
+/** Whether a request has the time `at`, or a range that has ended. Others must fail soon, or a live view would stand. */
+function isAboutThePast({ at = undefined, to = Infinity }) {
+  const serverNow = answered.serverMs + performance.now() - answered.at;
+  return at !== undefined || to < serverNow - PRESENT_MS;
+}
+
+/** Whether the daemon answers a check of its health, which never waits. A proxy can answer in place of a dead one. */
+async function isDaemonAlive(signal) {
+  try {
+    const response = await fetch(urlOf("health", ""), { signal, cache: "no-store" });
+    return "status" in (await response.json());
+  } catch {
+    return false;
+  }
+}
+
+/** Aborts its `signal` `SILENCE_MS` after it was made or last restarted, or after the last sign of life of the daemon. */
 class SilenceTimeout {
   #controller = new AbortController();
   #timer;
+  /** The timer of the next check of the daemon. A check is void if this has changed during it. */
+  #checkTimer;
   signal = this.#controller.signal;
 
-  constructor() {
+  /** If `mayWait`, the daemon is checked during a silence, and `waiting` is called each time it is alive. */
+  constructor(mayWait, waiting) {
+    this.maxChecks = mayWait ? MAX_CHECKS : 0;
+    this.waiting = waiting;
     this.restart();
   }
 
-  restart() {
+  restart(checksLeft = this.maxChecks) {
     this.stop();
     this.#timer = setTimeout(() => this.#controller.abort(), SILENCE_MS);
+    if (checksLeft) this.#checkTimer = setTimeout(() => this.#check(checksLeft), CHECK_EVERY_MS);
+  }
+
+  async #check(checksLeft) {
+    const checkTimer = this.#checkTimer;
+    const isAlive = await isDaemonAlive(this.signal);
+    if (!isAlive || checkTimer !== this.#checkTimer) return;
+    this.restart(checksLeft - 1);
+    this.waiting?.();
   }
 
   stop() {
     clearTimeout(this.#timer);
+    clearTimeout(this.#checkTimer);
+    this.#checkTimer = undefined;
   }
 }
 

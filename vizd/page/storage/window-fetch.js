@@ -4,10 +4,13 @@ import { rangeParameters } from "../net/api.js";
 import { Latest, Refresh } from "../net/requests.js";
 import { formatClock } from "../text/clocks.js";
 import { fsyncColumns } from "./fsyncs.js";
+import { canExtend, joinedHeat, lastStepOf } from "./heat-join.js";
 
 /** While live, the data is requested this often in the time of a window, but at least every `MOST_EVERY_MS`. */
 const REQUESTS_PER_WINDOW = 120;
 const MOST_EVERY_MS = 15_000;
+/** After this many steps, a live heat map is requested whole, so that the daemon chooses its step and metric anew. */
+const STEPS_PER_WHOLE_MAP = 10;
 
 export class WindowFetch {
   /** The newest answer about the present subject. It stays while another window loads, so that nothing flickers. */
@@ -68,5 +71,27 @@ export class FsyncFetch extends WindowFetch {
     const newSteps = steps ? { from: Math.max(query.from, from + (steps - 1) * stepMs), step_ms: stepMs } : {};
     const answer = await super.ask({ ...query, ...newSteps });
     return answer && { ...answer, columns: fsyncColumns(answer, columns, query.from) };
+  }
+}
+
+/** While live, asks only for the new steps of the heat map. All pages ask alike, so the daemon shares its answers. */
+export class HeatFetch extends WindowFetch {
+  /** The `to` of the last request for the whole window. */
+  #wholeAt = 0;
+
+  async ask(query) {
+    const { time } = this.page;
+    if (!time.isLive || time.file) return super.ask(query);
+    const { answer, leastEveryMs: periodMs } = this;
+    const roundOf = (at) => Math.floor(at / (STEPS_PER_WHOLE_MAP * answer.step_ms));
+    if (this.isCurrent && canExtend(answer) && roundOf(query.to) === roundOf(this.#wholeAt)) {
+      const newer = await super.ask({ from: lastStepOf(answer), step_ms: answer.step_ms, metric: answer.metric });
+      if (!newer) return undefined;
+      const joined = joinedHeat(answer, newer, query.from);
+      if (joined) return joined;
+    }
+    const whole = await super.ask({ from: query.from - (query.from % periodMs) });
+    if (whole) this.#wholeAt = query.to;
+    return whole;
   }
 }

@@ -62,10 +62,11 @@ export class Share {
     if (!incident || this.#isSaving) return;
     this.#isSaving = true;
     const showProgress = (bytes) => this.#say(`Loading the events: ${formatBytes(bytes)}.`, { stays: true });
+    const showWaiting = () => this.#say("Waiting for the daemon, which is busy.", { stays: true });
     showProgress(0);
     try {
       await this.#attempt("Not saved", async () => {
-        const name = await download(`api/incidents/${incident.id}/file`, showProgress);
+        const name = await download(`api/incidents/${incident.id}/file`, showProgress, showWaiting);
         return `Saved as ${name}.`;
       });
     } finally {
