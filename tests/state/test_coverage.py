@@ -241,6 +241,7 @@ class CoverageTests(Case):
             "name": "renamed",
             "connected": False,
             "skew_ms": 5,
+            "late": [],
             "received": 6,
             "lost": [{"from_ms": 11_000, "to_ms": 13_000, "events": 7}],
             "disconnected": [{"from_ms": 14_000, "to_ms": 15_000}, {"from_ms": 16_000, "to_ms": 17_050}],

@@ -3,6 +3,7 @@
 import gzip
 import json
 from collections import Counter, defaultdict
+from collections.abc import Iterable
 from functools import cache
 from typing import Any
 
@@ -125,14 +126,27 @@ class FsyncTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.daemon = served("published/storage-three-nodes")
         self.fsyncs = [event for event in events_of(self.daemon) if event["kind"] == "Fsync"]
+        self.late = {node["node"]: node["late"] for node in self.daemon.json("/api/coverage")["nodes"]}
 
-    def test_the_histograms_of_nodes_and_of_replicas_have_each_fsync(self) -> None:
+    def is_late(self, nodes: Iterable[int], at_ms: int, step_ms: int) -> bool:
+        """Return whether the step of an instant overlaps a late time of one of some nodes."""
+        from_ms = at_ms - at_ms % step_ms
+        spans = [span for node in nodes for span in self.late[node]]
+        return any(span["from_ms"] < from_ms + step_ms and span["to_ms"] > from_ms for span in spans)
+
+    def test_the_late_times_have_the_delayed_fsyncs_and_few_others(self) -> None:
+        late = [each for each in self.fsyncs if self.is_late([each["node"]], each["window_start"], 1)]
+        delayed = [each for each in self.fsyncs if each["window_start"] - each["ts"] > 2_200]
+        self.assertEqual([each for each in delayed if each not in late], [])
+        self.assertLess(len(late), 2 * len(delayed))
+
+    def test_the_histograms_of_nodes_and_of_replicas_have_each_timely_fsync(self) -> None:
         for query, shards in (("", range(4)), ("shard=1", [1])):
             answer = self.daemon.json(f"/api/storage/fsyncs?{query}")
             expected = Counter(
                 (each["node"], (each["window_start"] - answer["from"]) // answer["step_ms"], each["ms"].bit_length())
                 for each in self.fsyncs
-                if each["shard"] in shards
+                if each["shard"] in shards and not self.is_late([each["node"]], each["window_start"], answer["step_ms"])
             )
             found = {
                 (row["node"], step, bucket): count
@@ -143,14 +157,14 @@ class FsyncTests(SynchronousTestCase):
             }
             self.assertEqual(found, expected)
 
-    def test_the_heat_map_has_each_fsync_in_fine_and_in_coarse_steps(self) -> None:
+    def test_the_heat_map_has_each_timely_fsync_in_fine_and_in_coarse_steps(self) -> None:
         to_ms = played("published/storage-three-nodes").start_ms + 175_000
         for step_ms in (5_000, 15_000, 60_000):
             answer = self.daemon.json(f"/api/storage/heat?step_ms={step_ms}&to={to_ms}")
             expected = Counter(
                 (each["shard"], (each["window_start"] - answer["from"]) // step_ms)
                 for each in self.fsyncs
-                if each["window_start"] < to_ms
+                if each["window_start"] < to_ms and not self.is_late(self.late, each["window_start"], 5_000)
             )
             found = {(row["shard"], step): n for row in answer["shards"] for step, n in enumerate(row["counts"]) if n}
             self.assertEqual(found, expected)

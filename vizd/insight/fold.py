@@ -17,8 +17,10 @@ from vizd.insight.rules import RULES
 from vizd.insight.thresholds import Thresholds
 from vizd.state.packed_history import ALL_TIME, TimeRange
 from vizd.verdicts.cluster import Cluster
-from vizd.verdicts.event import group_by_mark, read_event
+from vizd.verdicts.event import Event, group_by_mark, read_event
+from vizd.verdicts.event_time import event_time_ms
 from vizd.verdicts.status import DEAD, FORGOTTEN, LEFT, NodeStatus, SubjectStatus
+from vizd.verdicts.storage.spans import STALL_LASTS_MS
 
 __all__ = ["Insight"]
 
@@ -75,6 +77,8 @@ class Insight:
                 event = cluster.events.get(index)
                 if event is None:
                     event = read_event(window, index, mark, is_replaced=is_replaced)
+                if event.facet.kind in _NEWEST_ONLY_KINDS and self._is_outdated(event, mark):
+                    continue
                 for rule in self._rules_by_kind[event.facet.kind]:
                     rule.process_event(event)
         self._process_statuses(cluster.statuses.of_window)
@@ -83,6 +87,14 @@ class Insight:
                 rule.process_second()
                 rule.cases.check_missing_events()
         self._update_findings()
+
+    def _is_outdated(self, event: Event, mark: PublisherMark | None) -> bool:
+        """Return whether the report of an engine comes from a buffer, and says nothing about the present."""
+        # A node that the daemon makes wait has no newer reports.
+        if mark is not None and mark.is_waiting:
+            return False
+        now_ms = self._cluster.time.now_ms
+        return now_ms - event_time_ms(event, self._cluster.members, now_ms) > STALL_LASTS_MS
 
     def _clear_changes(self) -> None:
         for rule in self._rules:

@@ -181,7 +181,7 @@ def _recent_reading(timeline: Timeline, node: int, now_ms: int) -> StorageReadin
     current_step = now_ms // 1_000 // READING_STEP_S
     to_s = (current_step + 1) * READING_STEP_S
     from_s = to_s - READING_STEPS * READING_STEP_S
-    for _, record in node_timeline.readings.read(from_s, to_s, READING_STEP_S):
+    for _, record in timeline.timely_readings(node_timeline, from_s, to_s, READING_STEP_S):
         reading.add_packed(record)
     return reading
 

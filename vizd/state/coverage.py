@@ -9,6 +9,9 @@ mark is the start of its window. At any time, a node has one of these statuses:
   node may send the events of this time later, and they are then in later windows.
 - *complete*: all other times since the node was first seen. The log can't show which nodes existed before that.
 
+Apart from its status, a time can be *late*: the node's measurements of this time have arrived together, at its end.
+Folds count them when they arrive, so answers must leave out the whole time.
+
 All processes with the same ``Hello.node`` are one node, with the name of the newest process.
 """
 
@@ -21,7 +24,9 @@ import msgspec
 
 from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.eventlog.window import Window
+from vizd.events.facet import kind_table
 from vizd.state.codec import KeyframeCodec
+from vizd.state.node_clock import NodeClock
 from vizd.state.received_counts import ReceivedCounts
 from vizd.state.rounding import divide_up, round_down, round_up
 from vizd.state.snapshots import CopiedDict, Entries
@@ -37,7 +42,19 @@ _SECOND_MS = 1_000
 _TRIM_EVERY_MS = 10_000
 """Trimming iterates over all nodes, so it is done rarely. Until then, answers leave out what is too old."""
 _NODES_PER_PIECE = 4
-"""Nodes in one piece of a keyframe. A node takes 6 kB after an hour, and at most 320 kB."""
+"""Nodes in one piece of a keyframe. A node takes 6 kB after an hour, and at most 440 kB."""
+_MEASUREMENTS = kind_table(
+    lambda kind: kind.type.name == "Requests" or str(kind) in ("Wal.Fsync", "Lsm.Operations", "Lsm.WritePressureUpdate")
+)
+_LATE_MS = 2_000
+"""A measurement is late if it is further than this from the start of its window, where it is counted."""
+_CATCH_UP_MS = 500
+"""The rest of a buffer, which is too new to be late, arrives within this time."""
+
+
+def _ts_of(fragment: bytes) -> int:
+    """Return the timestamp of an event, whose JSON starts with ``{"ts":``."""
+    return int(fragment[6 : fragment.find(b",")])
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,6 +91,9 @@ class NodeCoverage:
     :ivar lost: the lossy times, each with its number of events.
     :ivar disconnected: the disconnections that have ended.
     :ivar received: how many of its events the log has.
+    :ivar clock: that of its process; ``None`` if it has not sent its time.
+    :ivar late: the late times.
+    :ivar timely_ms: the start of the last window with measurements that were not late.
     """
 
     publisher: PublisherId
@@ -83,6 +103,9 @@ class NodeCoverage:
     lost: Spans = field(default_factory=Spans)
     disconnected: Spans = field(default_factory=Spans)
     received: ReceivedCounts = field(default_factory=ReceivedCounts)
+    clock: NodeClock | None = None
+    late: Spans = field(default_factory=Spans)
+    timely_ms: int = 0
 
     def fold_mark(self, mark: PublisherMark, at_ms: int) -> None:
         """Process the next mark of this node, from the window that starts at ``at_ms``."""
@@ -97,6 +120,7 @@ class NodeCoverage:
             if not mark.connected:
                 return
             self.publisher = mark.publisher
+            self.clock = None
         # If the daemon makes the node wait, the measured skew includes that delay.
         if mark.skew_ms is not None and not mark.is_waiting:
             self.skew_ms = mark.skew_ms
@@ -109,8 +133,33 @@ class NodeCoverage:
                 self.disconnected.add_span(self.disconnected_ms, at_ms)
             self.disconnected_ms = None
 
+    def fold_times(self, mark: PublisherMark, window: Window, end: int, is_measurement: bytes) -> bool:
+        """Process the times of a message, whose events end at the index ``end``. Return whether it is late."""
+        if mark.skew_ms is None or mark.publisher.incarnation != self.publisher.incarnation:
+            return False
+        if self.clock is None:
+            self.clock = NodeClock(ahead_ms=mark.skew_ms)
+        if not mark.events or mark.restated or end > len(is_measurement):
+            return False
+        self.clock.measure(mark, mark.skew_ms, _ts_of(window.fragments[end - 1]), window.end_ms)
+        # Measurements keep their order, but other events can overtake them.
+        first = is_measurement.find(1, end - mark.events, end)
+        if first < 0:
+            return False
+        start_ms = window.start_ms
+        at_ms = _ts_of(window.fragments[first]) - self.clock.ahead_ms
+        # A window is long if the daemon was paused.
+        if start_ms - at_ms <= _LATE_MS and window.end_ms - start_ms <= _LATE_MS:
+            self.timely_ms = start_ms
+            return False
+        # The first of these measurements may be about the second before it.
+        from_ms = max(min(at_ms, start_ms) - _SECOND_MS, self.timely_ms)
+        self.late.add_span(from_ms, round_up(window.end_ms + _CATCH_UP_MS, _SECOND_MS))
+        return True
+
     def trim(self, before_ms: int) -> None:
         """Delete the spans and counts that end at or before ``before_ms``."""
+        self.late.trim(before_ms)
         self.lost.trim(before_ms)
         self.disconnected.trim(before_ms)
         self.received.trim(before_ms)
@@ -135,6 +184,7 @@ class NodeCoverage:
                 for span in lost
             ],
             "disconnected": [{"from_ms": span.from_ms, "to_ms": span.to_ms} for span in disconnected],
+            "late": [{"from_ms": span.from_ms, "to_ms": span.to_ms} for span in self.late.overlapping(from_ms, to_ms)],
         }
 
     def disconnected_spans(self, from_ms: int, to_ms: int) -> list[Span]:
@@ -182,9 +232,9 @@ class Coverage:
 
     :ivar newest_ms: the end of the newest window; ``None`` before the first.
     :ivar oldest_ms: answers do not include earlier times; ``None`` before the first window.
-    :cvar MAX_NODES: limits the memory to about 200 MB with a log of an hour, even if publishers invent node numbers.
-    :cvar MAX_SPANS: the most losses of a node, and the most disconnections: one in each second of an hour. Beyond it,
-        the oldest time of the node is not known any more.
+    :cvar MAX_NODES: limits the memory to about 300 MB with a log of an hour, even if publishers invent node numbers.
+    :cvar MAX_SPANS: the most losses, disconnections and late times of a node, each: one in each second of an hour.
+        Beyond it, the oldest time of the node is not known any more.
     """
 
     MAX_NODES = 1_000
@@ -219,6 +269,11 @@ class Coverage:
         node = self._nodes.get(number)
         return node.publisher.name if node else None
 
+    def clock_ahead_ms(self, number: int) -> int | None:
+        """Return the clock of a node minus that of the log; ``None`` if it is not known."""
+        node = self._nodes.get(number)
+        return node.clock.ahead_ms if node and node.clock else None
+
     # Folding.
 
     def fold(self, window: Window) -> None:
@@ -226,7 +281,10 @@ class Coverage:
         if self.oldest_ms is None:
             self.oldest_ms = window.start_ms
         self.newest_ms = max(self.newest_ms or 0, window.end_ms)
+        is_measurement = window.kinds.translate(_MEASUREMENTS)
+        events_end = 0
         for mark in window.marks:
+            events_end += mark.events
             # Refused publishers, requests of operators and a watcher's own stream say nothing about a node.
             if not (mark.is_of_stream and mark.is_of_node):
                 continue
@@ -237,12 +295,14 @@ class Coverage:
                 continue
             may_add_span = mark.lost or node.disconnected_ms is not None
             node.fold_mark(mark, window.start_ms)
-            if may_add_span:
+            is_late = node.fold_times(mark, window, events_end, is_measurement)
+            if may_add_span or is_late:
                 self._limit_spans(node)
 
     def _limit_spans(self, node: NodeCoverage) -> None:
         """Forget the oldest time of a node that has more than ``MAX_SPANS``."""
-        known_from_ms = max(spans.end_of_excess_ms(self.MAX_SPANS) for spans in (node.lost, node.disconnected))
+        all_spans = (node.lost, node.disconnected, node.late)
+        known_from_ms = max(spans.end_of_excess_ms(self.MAX_SPANS) for spans in all_spans)
         if known_from_ms:
             node.trim(known_from_ms)
             node.first_seen_ms = known_from_ms
@@ -365,6 +425,20 @@ class Coverage:
         for span in node.disconnected_spans(oldest_ms, to_ms):
             set_status(DISCONNECTED, span.from_ms, span.to_ms)
         return statuses
+
+    def late_steps(self, number: int, from_ms: int, to_ms: int, step_ms: int) -> set[int]:
+        """Return the indexes of the steps in [from_ms, to_ms) that overlap a late time of a node."""
+        node = self._nodes.get(number)
+        steps: set[int] = set()
+        for span in node.late.overlapping(from_ms, to_ms) if node else ():
+            first = max(0, span.from_ms - from_ms) // step_ms
+            steps.update(range(first, divide_up(min(span.to_ms, to_ms) - from_ms, step_ms)))
+        return steps
+
+    def late_until_ms(self, at_ms: int) -> dict[int, int]:
+        """Return by node the end of the late time that contains an instant. Other nodes are left out."""
+        nodes = self._nodes.items()
+        return {number: span.to_ms for number, node in nodes for span in node.late.overlapping(at_ms, at_ms + 1)}
 
     def step_connections(self, number: int, from_ms: int, step_ms: int, count: int) -> list[bool | None]:
         """Return for each of ``count`` steps whether the node's stream was open at its end.

@@ -5,7 +5,7 @@ its digest, so an answer about an hour reads a sixth of the numbers.
 """
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Set
 from heapq import nlargest
 from itertools import compress
 from operator import itemgetter
@@ -216,26 +216,30 @@ class Activity:
         self._move_counts_to(open_period)
         return [*closed, sum_of([open_period], open_period.from_ms)]
 
-    def read(self, time_range: TimeRange, step_ms: int) -> Iterator[Period]:
+    def read(self, time_range: TimeRange, step_ms: int, skipped_ms: Set[int] = frozenset()) -> Iterator[Period]:
         """Yield the periods that lie within a range, in order. Some of one step may be summed already.
 
         The open period is included only if the range reaches the present, because it still changes.
+
+        :param skipped_ms: the starts of periods that are left out.
         """
         from_ms, to_ms = time_range
 
         def within_range(periods: list[Period]) -> list[Period]:
-            return [period for period in periods if from_ms <= period.from_ms <= to_ms - PERIOD_MS]
+            kept = (period for period in periods if period.from_ms not in skipped_ms)
+            return [period for period in kept if from_ms <= period.from_ms <= to_ms - PERIOD_MS]
 
         # Both are taken now, because windows are folded while the result is read.
         chunks = self.packed.copy(time_range).chunks
         newest = within_range(self.newest[:-1])
-        if self.newest and to_ms > self.counted_ms:
+        if self.newest and to_ms > self.counted_ms and self.newest[-1].from_ms not in skipped_ms:
             open_period = self.copy_newest()[-1]
             self._cut_to_counted(open_period)
             if open_period.from_ms >= from_ms and open_period.covered_ms >= _MIN_OPEN_MS:
                 newest.append(open_period)
         for chunk in chunks:
-            if step_ms % _CHUNK_MS == 0 and from_ms <= chunk.from_ms and chunk.to_ms <= to_ms:
+            is_whole = skipped_ms.isdisjoint(range(chunk.from_ms, chunk.to_ms, PERIOD_MS))
+            if is_whole and step_ms % _CHUNK_MS == 0 and from_ms <= chunk.from_ms and chunk.to_ms <= to_ms:
                 yield unpack(chunk.digest, Period, _MAX_UNPACKED_BYTES)
             else:
                 yield from within_range(unpack(chunk.content, list[Period], _MAX_UNPACKED_BYTES))

@@ -5,10 +5,12 @@ The timeline has those of whole nodes. Those of the replicas of one shard are co
 
 from bisect import bisect_right
 from collections.abc import Collection, Iterable, Iterator
+from functools import cache
 from typing import Any
 
 import msgspec
 
+from vizd.state.coverage import Coverage
 from vizd.state.timeline.fold import Timeline
 from vizd.state.timeline.histogram import BINS, bin_of, middle_of
 from vizd.state.timeline.readings import StorageReading
@@ -44,8 +46,11 @@ class _NodeFsyncs:
 class FsyncHistograms:
     """One answer."""
 
-    def __init__(self, steps: Steps) -> None:
+    def __init__(self, steps: Steps, coverage: Coverage) -> None:
         self._steps = steps
+        self._late_steps = cache(
+            lambda node: coverage.late_steps(node, steps.from_s * 1_000, steps.to_s * 1_000, steps.step_s * 1_000)
+        )
         self._nodes: dict[int, _NodeFsyncs] = {}
         self._omitted_nodes: set[int] = set()
 
@@ -56,7 +61,7 @@ class FsyncHistograms:
         for number, node in sorted(timeline.nodes.items()):
             if nodes and number not in nodes:
                 continue
-            for second, record in node.readings.read(steps.from_s, steps.to_s, steps.step_s):
+            for second, record in timeline.timely_readings(node, steps.from_s, steps.to_s, steps.step_s):
                 reading = StorageReading()
                 reading.add_packed(record)
                 if reading.bins:
@@ -73,7 +78,8 @@ class FsyncHistograms:
                 duration_ms = data["kind"]["ms"]
                 # The WAL of a Raft log says node 0.
                 node = data["node"] or event["node"]
-                self._add(node, second, StorageReading({bin_of(duration_ms): 1}, duration_ms))
+                if self._steps.index(second) not in self._late_steps(node):
+                    self._add(node, second, StorageReading({bin_of(duration_ms): 1}, duration_ms))
 
     def _add(self, node: int, second: int, reading: StorageReading) -> None:
         if node not in self._nodes:

@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterator
 from heapq import nlargest
 from typing import Any
 
+from vizd.state.coverage import Coverage
 from vizd.state.packed_history import TimeRange
 from vizd.state.rounding import divide_up, round_down, round_up
 from vizd.storage.activity import PERIOD_MS, Activity, Period, sum_of
@@ -54,16 +55,21 @@ class HeatMap:
         self._shards: list[int] = []
         self._omitted_shards = 0
 
-    def collect(self, activity: Activity, outages: OutageReader) -> Iterator[None]:
+    def collect(self, activity: Activity, outages: OutageReader, coverage: Coverage) -> Iterator[None]:
         """Read the counts and the verdicts, in steps of a few milliseconds."""
         if self._steps:
-            yield from self._collect_counts(activity)
+            yield from self._collect_counts(activity, coverage)
             yield from outages.collect(self._outages, (self._from_ms, self._to_ms), self._step_ms)
         self._choose_metric()
         yield from self._choose_shards()
 
-    def _collect_counts(self, activity: Activity) -> Iterator[None]:
-        for period in activity.read((self._first_ms, self._to_ms), self._step_ms):
+    def _collect_counts(self, activity: Activity, coverage: Coverage) -> Iterator[None]:
+        # A count is the sum of several nodes, so it is not known if one of them is late.
+        late = set[int]().union(
+            *(coverage.late_steps(node, self._first_ms, self._to_ms, PERIOD_MS) for node in coverage)
+        )
+        late_ms = {self._first_ms + index * PERIOD_MS for index in late}
+        for period in activity.read((self._first_ms, self._to_ms), self._step_ms, late_ms):
             index = (period.from_ms - self._first_ms) // self._step_ms
             step = self._steps[index]
             self._steps[index] = sum_of((step, period), step.from_ms)

@@ -13,7 +13,7 @@ import msgspec
 from vizd.state.packed_history import TimeRange
 from vizd.storage.fold import Storage
 from vizd.storage.span_history import ELECTION, ROLL
-from vizd.verdicts.storage.span import COMPACTION, DONE, FAILED, FLUSH, STALL, Outcome, Span
+from vizd.verdicts.storage.span import COMPACTION, DONE, FAILED, FLUSH, RUNNING, STALL, Outcome, Span
 
 __all__ = ["KINDS", "MARKS", "Lanes"]
 
@@ -132,7 +132,7 @@ class Lanes:
         for number, (span, last_report) in enumerate(open_spans, start=1):
             if span.known_ms <= known_ms and (not nodes or span.node in nodes):
                 # Only the newest report of a stall is kept, so an answer about the past can't depend on it.
-                if is_present and last_report is not None and last_report.known_ms <= known_ms:
+                if is_present and last_report is not None and span.end == RUNNING:
                     self._add(span, last_report)
                 else:
                     self._add(span, span.outcome_at(known_ms))

@@ -76,7 +76,7 @@ class Cluster:
         self.time = LogTime()
         self.history = StatusHistory()
         self.statuses = Statuses(on_change=self.history.append)
-        self.members = Members(self.time, self.statuses, forget_after_ms)
+        self.members = Members(self.time, self.statuses, coverage, forget_after_ms)
         self.client_writes = ClientWrites(self.time, self.statuses, self.members)
         self.shards = Shards(
             time=self.time,

@@ -11,13 +11,11 @@ _MAX_EVENT_AGE_MS = 10_000
 
 def event_time_ms(event: Event, members: Members, now_ms: int) -> int:
     """Return when an event happened, by the clock of the log. A future or implausibly old time becomes ``now_ms``."""
-    member = members.evidence.get(event.node)
-    if member is None or member.skew_ms is None:
+    clock_ahead_ms = members.clock_ahead_ms(event.node)
+    if clock_ahead_ms is None:
         at_ms = event.ts
         max_age_ms = _MAX_EVENT_AGE_MS
     else:
-        # ``skew_ms`` is measured on the last message, so it is too low by the lag of that message.
-        clock_ahead_ms = member.skew_ms + member.lag_ms
         at_ms = event.ts - clock_ahead_ms
         max_age_ms = members.forget_after_ms
     # A restated event repeats what happened at any earlier time.

@@ -14,6 +14,7 @@ import msgspec
 
 from vizd.eventlog.window import Window
 from vizd.events.facet import Facet
+from vizd.state.coverage import Coverage
 from vizd.state.timeline.fsync_tally import duration_slice
 from vizd.verdicts.status import TALKING, NodeStatus, ShardStatus, status_fields
 from vizd.verdicts.status_history import StatusHistory
@@ -80,7 +81,9 @@ class ShardStorage:
     :ivar replicas: the measurements by shard, then by node.
     """
 
-    def __init__(self, from_ms: int, to_ms: int) -> None:
+    def __init__(self, from_ms: int, to_ms: int, coverage: Coverage) -> None:
+        # Events that are older than the span can arrive in it, until the end of a late time that began before it.
+        self._late_until_ms = coverage.late_until_ms(from_ms)
         self.from_ms = from_ms
         self.to_ms = to_ms
         self.replicas: dict[int, dict[int, _Replica]] = {}
@@ -88,7 +91,11 @@ class ShardStorage:
 
     def add_window(self, window: Window) -> None:
         """Add the events of a window. Only those with a heat or a write pressure are decoded."""
-        for facet, fragment in zip(window.facets, window.fragments, strict=True):
+        events: Iterable[tuple[Facet, bytes]] = zip(window.facets, window.fragments, strict=True)
+        late_nodes = {node for node, until_ms in self._late_until_ms.items() if window.start_ms < until_ms}
+        if late_nodes:
+            events = [(facet, fragment) for facet, fragment in events if facet.nodes[0] not in late_nodes]
+        for facet, fragment in events:
             kind, replica, duration = self._targets.get(facet) or self._add_target(facet)
             if kind == "Fsync":
                 # Most events are fsyncs, so their JSON is not decoded. The duration follows the last colon.

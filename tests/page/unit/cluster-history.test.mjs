@@ -45,6 +45,11 @@ test("changes contain the previous leader", () => {
   );
 });
 
+test("an election that was reported late is listed at its own time", () => {
+  const clusterHistory = told(led(7, 2, 100), { ...led(7, 3, 200, 2), changed_ms: 900 });
+  assert.equal(clusterHistory.changes[0].at, 200);
+});
+
 test("a forgotten shard keeps its past, and only the last forgotten nodes are kept", () => {
   const clusterHistory = told(
     leaderless(7, 2, 100),

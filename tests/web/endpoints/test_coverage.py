@@ -55,8 +55,10 @@ class CoverageEndpointTests(SynchronousTestCase):
         self.assertEqual(
             answer.body.decode(),
             '{"nodes":[{"node":3,"name":"node-3","connected":false,"skew_ms":null,"received":4,'
-            '"lost":[{"from_ms":2000,"to_ms":3000,"events":2}],"disconnected":[{"from_ms":3000,"to_ms":3050}]},'
-            '{"node":4294967295,"name":"sü\\"ß","connected":true,"skew_ms":-7,"received":0,"lost":[],"disconnected":[]}]}',
+            '"lost":[{"from_ms":2000,"to_ms":3000,"events":2}],"disconnected":[{"from_ms":3000,"to_ms":3050}],'
+            '"late":[]},'
+            '{"node":4294967295,"name":"sü\\"ß","connected":true,"skew_ms":-7,"received":0,"lost":[],"disconnected":[],'
+            '"late":[]}]}',
         )
 
     def test_a_range_limits_the_answer(self) -> None:

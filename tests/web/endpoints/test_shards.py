@@ -28,7 +28,7 @@ class ShardsTests(SynchronousTestCase):
         self.clock, self.root, self.now_ms = Clock(), Root(Admission()), 1_000_000
         parts = some_parts(
             Admission(), log=self.log, status_history=self.log.folds.cluster.history,
-            read_scheduler=ReadScheduler(self.clock), wall_ms=lambda: self.now_ms,
+            read_scheduler=ReadScheduler(self.clock), wall_ms=lambda: self.now_ms, timeline=self.log.folds.timeline,
         )  # fmt: skip
         self.root.add_endpoint("/api/shards", shards.ShardsEndpoint(parts))
         self.add([], [mark(node, connected=True) for node in (1, 2)])

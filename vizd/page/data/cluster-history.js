@@ -220,7 +220,9 @@ export class ClusterHistory {
     if (isFirstKnown || newest.leader === leader) return;
     // From no leader to an unknown one is no news.
     if (state === "unknown" && newest.leader === null) return;
-    this.changes.push({ at, type: "Raft", shard, leader, before, lost: newest.leader, why: reason });
+    // An election may have been reported late.
+    const happenedAt = reason === "elected" ? since : at;
+    this.changes.push({ at: happenedAt, type: "Raft", shard, leader, before, lost: newest.leader, why: reason });
   }
 
   #addPhase({ shard: id, kind }, moves, at) {

@@ -97,7 +97,8 @@ export class Store {
     // The newest step is not complete yet.
     const to = Math.min(at, series.range[1] - series.stepMs);
     const from = to - Math.max(FSYNC_MEAN_MS, 2 * series.stepMs);
-    const fsyncs = series.reported.has("fsyncs") ? series.totalRate("fsyncs", from, to) : NaN;
+    const isKnown = series.reported.has("fsyncs") && !this.coverage.isLate(from, to);
+    const fsyncs = isKnown ? series.totalRate("fsyncs", from, to) : NaN;
     const reports = [...series.nodes.keys()].map((node) => series.lastValue(node, "writes", at));
     const writes = reports.filter((report) => !Number.isNaN(report));
     if (!writes.length) return { fsyncs, writes: NaN };

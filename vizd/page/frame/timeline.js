@@ -91,20 +91,22 @@ export class Timeline {
   /** Events per second, on a logarithmic scale. */
   #paintRate(context, { rateTop: top, rateBottom: bottom, to, scale }) {
     const { page } = this;
-    const { overview } = page.store;
+    const { overview, coverage } = page.store;
     const until = Math.min(page.knownUntil(), to);
     const toY = (rate) => bottom - Math.min(1, Math.log10(Math.max(1, rate)) / DECADES) * (bottom - top);
-    context.fillStyle = theme.fill;
     for (let step = overview.first; step < overview.end && step * overview.stepMs < until; step++) {
       // The rate of an incomplete step would seem to fall, so it gets that of the step before it.
       const isIncomplete = (step + 1) * overview.stepMs > until - INCOMPLETE_MS;
       const wholeStep = isIncomplete ? step - 1 : step;
       const rate = (overview.count(wholeStep) / overview.stepMs) * 1_000;
-      if (Number.isNaN(rate)) continue;
+      // Late events are counted when they arrive, which would look like a pause and then a burst.
+      const isLate = coverage.isLate(wholeStep * overview.stepMs, (wholeStep + 1) * overview.stepMs);
+      if (Number.isNaN(rate) && !isLate) continue;
       const x = Math.max(0, scale(step * overview.stepMs));
       const end = scale(Math.min(until, (step + 1) * overview.stepMs));
       // Neighbours overlap by half a pixel, so that no seam shows between them.
-      context.fillRect(x, toY(rate), end - x + 0.5, bottom - toY(rate));
+      if (isLate) hatch(context, x, top, end - x, bottom - top, theme.line, NO_DATA_HATCH);
+      else fill(context, theme.fill, x, toY(rate), end - x + 0.5, bottom - toY(rate));
     }
   }
 

@@ -4,7 +4,7 @@ import { STAKE_WORDS } from "../data/stake.js";
 import { formatClock, zone } from "../text/clocks.js";
 import { formatRate, formatShards } from "../text/numbers.js";
 import { add, onClick, setHidden, setText } from "../ui/dom.js";
-import { LEAST_SPAN, fill, paintStake } from "../ui/draw.js";
+import { LEAST_SPAN, NO_DATA_HATCH, fill, hatch, paintStake } from "../ui/draw.js";
 import { notAvailable } from "../ui/manual.js";
 import { theme } from "../ui/theme.js";
 import { heatBands, hottestAt, labelsOf, shadedRuns, stoppedRuns } from "./heat.js";
@@ -66,11 +66,12 @@ export class HeatMap {
   /** Return the rows, and update the legend and the remarks. */
   #build(answer, room, /** @type {Model} */ { name }) {
     const { metric, omitted_shards: omitted, uncounted_nodes: uncounted } = answer;
-    const { bands, perBand, hotRate, top } = heatBands(answer, Math.floor(room / LEAST_SPAN));
+    const { bands, perBand, hotRate, top, unknown } = heatBands(answer, Math.floor(room / LEAST_SPAN));
     const height = clamp(Math.floor(room / bands.length), LEAST_SPAN, MOST_BAND);
     const labels = labelsOf(bands, Math.ceil(LABEL / height), hotRate);
     const stakes = new Set(bands.flatMap((band) => band.stops.map((stop) => stop.stake)));
     this.legend = [...stakes].map((stake) => [stake === "no" ? "none" : stake, STAKE_WORDS[stake]]);
+    if (unknown.length) this.legend.push(["unknown", "events missing or late"]);
     if (top) this.legend.push(["shades", `0 to ${rateText(top, metric)}`]);
     this.#remarks = [
       stoppedText(bands),
@@ -85,7 +86,7 @@ export class HeatMap {
       key: band.first,
       height,
       items: sortedBy([...band.cells, ...band.stops], (item) => item.from),
-      paint: bandPainter(band, top),
+      paint: bandPainter(band, top, unknown),
       describe: (cell) => cellText(cell, metric),
     }));
   }
@@ -100,7 +101,7 @@ function wordsOf(band, notable, perBand) {
 }
 
 /** Return the function that paints a band. It is called each time the map moves, so the runs are found here. */
-function bandPainter({ cells, stops }, top) {
+function bandPainter({ cells, stops }, top, unknown) {
   const shaded = shadedRuns(cells, top);
   const stopped = [...stoppedRuns(stops, "risk"), ...stoppedRuns(stops, "no")];
   return (context, /** @type {Plot} */ area) => {
@@ -108,6 +109,10 @@ function bandPainter({ cells, stops }, top) {
     for (const run of shaded) {
       const [left, width] = boxOf(area, run, 0);
       fill(context, theme.heat[run.shade], left, area.y, width, height);
+    }
+    for (const run of unknown) {
+      const [left, width] = boxOf(area, run, 0);
+      hatch(context, left, area.y, width, height, theme.line2, NO_DATA_HATCH);
     }
     for (const run of stopped) {
       const [left, width] = boxOf(area, run);

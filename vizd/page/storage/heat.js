@@ -24,7 +24,8 @@ const busiestOf = (shards, step) => shards.reduce((best, row) => (row.counts[ste
  * - `cells`: for each step, `{from, to, shard, rate}` of its busiest shard; `peak` is the highest of them
  * - `stops`: `{from, to, shard, stake}` for each time in which one of its shards took no writes, or probably none
  *
- * `top` is the rate at the end of the scale. A cell above `hotRate` stands out.
+ * `top` is the rate at the end of the scale. A cell above `hotRate` stands out. `unknown` has
+ * `{from, to}` of the steps without cells, except the first and the last, which may only be cut.
  */
 export function heatBands(answer, most) {
   const { shards } = answer;
@@ -35,7 +36,11 @@ export function heatBands(answer, most) {
   }
   const hotRate = LEAST_TOP * mean(bands.flatMap((band) => band.cells.map((cell) => cell.rate))) || 0;
   const top = Math.max(hotRate, ...bands.map((band) => band.peak?.rate ?? 0));
-  return { bands, perBand, hotRate, top };
+  const unknown = answer.covered_ms.flatMap((coveredMs, step, all) => {
+    const isHole = coveredMs < LEAST_COVERED_MS && step > 0 && step < all.length - 1;
+    return isHole ? { from: startOf(answer, step), to: startOf(answer, step + 1) } : [];
+  });
+  return { bands, perBand, hotRate, top, unknown };
 }
 
 function bandOf(answer, shards) {

@@ -148,6 +148,6 @@ function legendOf(groups, rows, { bounds, used, slow }, isHatched) {
   if (rows.some((row) => row.hasFaintBars)) keys.push(["merged", "several in one bar"]);
   if (total("unfinished") > total("failed")) keys.push(["open", "no end seen"]);
   if (total("failed")) keys.push(["open.failed", "failed"]);
-  if (isHatched) keys.push(["unknown", "events missing"]);
+  if (isHatched) keys.push(["unknown", "events missing or late"]);
   return keys;
 }

@@ -17,7 +17,8 @@ Each array has one value per step, and ``null`` where there is no data.
   the first report: ``connected`` or ``unknown``, depending on the stream of the node.
 - ``coverage``: the worst in the step, see ``RangeCoverage.status``.
 
-Fsyncs and pressure belong to the node that the event is about. Nodes without any value are left out.
+Fsyncs and pressure belong to the node that the event is about. Nodes without any value are left out. A node has no
+measurements in the steps of its late times, see ``coverage``.
 """
 
 import json
@@ -173,7 +174,7 @@ class _TimelineJson:
             return {}
         steps = self._steps
         columns: _Columns = defaultdict(lambda: [None] * steps.count)
-        records = node.readings.read(steps.from_s, steps.to_s, steps.step_s)
+        records = self._timeline.timely_readings(node, steps.from_s, steps.to_s, steps.step_s)
         cost = 0
         for index, step_records in groupby(records, key=lambda start_and_record: steps.index(start_and_record[0])):
             reading = StorageReading()

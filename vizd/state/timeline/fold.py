@@ -115,6 +115,13 @@ class Timeline:
         newest_s = self._open_second
         return steps_of(min(from_ms, to_ms), to_ms, step_ms, lambda second: finest_width_s(newest_s - second))
 
+    def timely_readings(self, node: TimelineNode, from_s: int, to_s: int, step_s: int) -> Iterator[tuple[int, bytes]]:
+        """Yield the records of a node as ``Series.read`` does, but none in the steps of its late times."""
+        late_steps = self.coverage.late_steps(node.number, from_s * 1_000, to_s * 1_000, step_s * 1_000)
+        for second, record in node.readings.read(from_s, to_s, step_s):
+            if (second - from_s) // step_s not in late_steps:
+                yield second, record
+
     # Folding.
 
     def fold(self, window: Window) -> None:

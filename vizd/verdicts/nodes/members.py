@@ -11,6 +11,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from vizd.eventlog.marks import CLOSED, SILENT, PublisherId
+from vizd.state.coverage import Coverage
 from vizd.verdicts.event import NEVER_MS, LogTime
 from vizd.verdicts.labels import Labels
 from vizd.verdicts.nodes.absent_nodes import AbsentNodes
@@ -67,7 +68,8 @@ class Members:
 
     MAX_MEMBERS = 10_000
 
-    def __init__(self, time: LogTime, statuses: Statuses, forget_after_ms: int) -> None:
+    def __init__(self, time: LogTime, statuses: Statuses, coverage: Coverage, forget_after_ms: int) -> None:
+        self.clock_ahead_ms = coverage.clock_ahead_ms
         self._time = time
         self._statuses = statuses
         self.evidence: dict[int, Member] = {}

@@ -47,6 +47,8 @@ SPAN_KINDS = (
 """``Spans`` needs all events of these kinds, and those of ``stall_indexes``."""
 STALL_LASTS_MS = 5_000
 """A stall is over when it was not reported again for this time."""
+_SILENCE_NOTICED_MS = 7_000
+"""The log has no heartbeats. If they stop, it shows that within this time."""
 FLUSH_MS = 30_000
 """A flush has failed if it has not completed in this time, plus a second for each MiB of its memtable. The slowest
 recorded flush, on an overloaded host, took about a second."""
@@ -102,12 +104,17 @@ class SpanChange(NamedTuple):
 
 
 def stall_indexes(window: Window) -> set[int]:
-    """Return the indexes of the first and the last stall of each engine. A node may report thousands a second."""
+    """Return the indexes of the stalls that can change a span. A node may report thousands a second.
+
+    Of the reports that are equal except for the milliseconds of their time, these are the first and the last.
+    """
     indexes = window.indexes_of(_STALLS)
     if not indexes:
         return set()
-    first = {window.facets[index]: index for index in reversed(indexes)}
-    last = {window.facets[index]: index for index in indexes}
+    # The JSON starts with ``{"ts":`` and 13 digits.
+    keys = [fragment[:16] + fragment[19:] for fragment in window.fragments_at(indexes)]
+    first = dict(zip(reversed(keys), reversed(indexes), strict=True))
+    last = dict(zip(keys, indexes, strict=True))
     return {*first.values(), *last.values()}
 
 
@@ -237,6 +244,8 @@ class Spans:
             reason = "Memory" if files < threshold else "L0Files"
             opened = self._start(STALL, event, {"reason": reason, "file_count": files, "threshold": threshold})
         opened.reported_ms = self._time.now_ms
+        if opened.span.end == LOST:
+            opened.span = opened.span.with_outcome(Outcome(self._time.now_ms, RUNNING, self._time.now_ms))
         until_ms = self._time_in_span_ms(opened, event)
         opened.last_report = Outcome(self._time.now_ms, RUNNING, until_ms, {"max_file_count": max_files})
 
@@ -267,8 +276,7 @@ class Spans:
         for opened in list(self):
             member = self._members.evidence.get(opened.span.node)
             if opened.last_report is not None:
-                if now_ms - opened.reported_ms >= STALL_LASTS_MS:
-                    self._end_stall(opened, opened.last_report)
+                self._check_stall(opened, opened.last_report, member)
             elif member is None:
                 # Another node has published the events, or the node was forgotten.
                 if opened.span.node in self._members.former:
@@ -277,6 +285,21 @@ class Spans:
                 self._abandon(opened, STOPPED, member.heard_ms)
             elif opened.span.end != FAILED:
                 self._check_running(opened, member)
+
+    def _check_stall(self, opened: OpenSpan, last_report: Outcome, member: Member | None) -> None:
+        """End a stall, unless further reports may still wait in the buffer of its node."""
+        now_ms = self._time.now_ms
+        if member is None:
+            is_over = now_ms - opened.reported_ms >= STALL_LASTS_MS
+        elif member.stream == TALKING:
+            heard_ms = max(member.heard_ms, now_ms - _SILENCE_NOTICED_MS)
+            is_over = not member.is_waiting and heard_ms - self._awaited_since_ms(opened, member) >= STALL_LASTS_MS
+        else:
+            is_over = len(opened.span.outcomes) >= _MAX_OUTCOMES
+            if opened.span.end != LOST:
+                opened.span = opened.span.with_outcome(Outcome(now_ms, LOST, last_report.until_ms, last_report.details))
+        if is_over:
+            self._end_stall(opened, last_report)
 
     def _check_running(self, opened: OpenSpan, member: Member) -> None:
         """Update the outcome of a flush or a compaction whose end may still arrive."""
@@ -302,8 +325,11 @@ class Spans:
             return False
         memtable_bytes = opened.span.details.get("in_bytes", _ASSUMED_MEMTABLE_BYTES)
         allowed_ms = FLUSH_MS + memtable_bytes * 1_000 // _MIB + min(member.lag_ms, _MAX_LAG_MS)
-        since_ms = max(opened.reported_ms, member.stream_ms, member.waited_ms, self._time.listening_ms)
-        return member.heard_ms - since_ms >= allowed_ms
+        return member.heard_ms - self._awaited_since_ms(opened, member) >= allowed_ms
+
+    def _awaited_since_ms(self, opened: OpenSpan, member: Member) -> int:
+        """Return since when the next event of a span could have arrived."""
+        return max(opened.reported_ms, member.stream_ms, member.waited_ms, self._time.listening_ms)
 
     def _may_lack_events(self, opened: OpenSpan) -> bool:
         member = self._members.evidence.get(opened.span.node)

@@ -142,7 +142,7 @@ class ShardsEndpoint(PacedEndpoint):
         """Read a span of the log, one page in each turn. A span with over ``MAX_EVENTS`` loses its beginning."""
         log = self.parts.log
         from_ms = _limit_start_ms(log, from_ms, to_ms)
-        storage = ShardStorage(from_ms, to_ms)
+        storage = ShardStorage(from_ms, to_ms, self.parts.timeline.coverage)
         position = log.position_before_ms(from_ms)
         stop = log.position_before_ms(to_ms)
         while position.seq < stop.seq:

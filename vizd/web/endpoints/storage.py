@@ -137,7 +137,7 @@ class HeatEndpoint(SharedEndpoint):
         statuses = self.parts.status_history
         yield b"{"
         yield from _turns(storage.pending_steps)
-        yield from _turns(heat.collect(storage.activity, self._outages))
+        yield from _turns(heat.collect(storage.activity, self._outages, storage.cluster.coverage))
         limits_ms = (storage.activity.packed.complete_from_ms, statuses.complete_from_ms, heat.truncated_until_ms)
         fields = incomplete_fields(from_ms, max(limits_ms)) | heat.fields()
         yield from _rest_of_object(fields, {"shards": heat.rows()}, _ROWS_PER_SLICE)
@@ -178,7 +178,7 @@ class FsyncsEndpoint(PacedEndpoint):
     async def _write_answer(self, request: Request, steps: Steps, wanted: Filter, fields: dict[str, Any]) -> None:
         paced = PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER)
         paced.write(b"{")
-        histograms = FsyncHistograms(steps)
+        histograms = FsyncHistograms(steps, self.parts.timeline.coverage)
         if wanted.shards:
             complete_from_ms = await self._read_log(histograms, steps, wanted)
             fields |= incomplete_fields(steps.from_s * 1_000, complete_from_ms)

@@ -95,6 +95,7 @@ def _coverage_schema() -> Schema:
         "received": with_description(COUNT, "its events in the range, which is first widened to multiples of 10 s"),
         "lost": with_description(array(object_with(loss)), "the seconds in which the daemon learned of lost events"),
         "disconnected": with_description(array(object_with(span)), "the times without an open stream"),
+        "late": with_description(array(object_with(span)), "the times whose measurements arrived late"),
     }
     return object_with({"nodes": array(object_with(node))}, optional=STALE | TRUNCATED | OUTSIDE)
 
