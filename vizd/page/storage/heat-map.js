@@ -9,7 +9,7 @@ import { notAvailable } from "../ui/manual.js";
 import { theme } from "../ui/theme.js";
 import { heatBands, hottestAt, labelsOf, shadedRuns, stoppedRuns } from "./heat.js";
 import { LABEL, Picture, boxOf, plotOf } from "./picture.js";
-import { WindowFetch } from "./window-fetch.js";
+import { HeatFetch } from "./window-fetch.js";
 import { cellText, hottestText, rateText, stoppedText } from "./words.js";
 
 /** The daemon counts in periods of this length. */
@@ -31,7 +31,7 @@ export class HeatMap {
 
   constructor(/** @type {Page} */ page, box) {
     this.page = page;
-    this.heat = new WindowFetch(page, "api/storage/heat", EVERY_MS);
+    this.heat = new HeatFetch(page, "api/storage/heat", EVERY_MS);
     this.root = add(box, "div.over-time", undefined, { "data-part": "heat", tabindex: -1 });
     this.picture = new Picture(page, this.root, "Shards over time");
     this.sentence = add(this.root, "p.text");
