@@ -5,7 +5,7 @@ import { get } from "../../../vizd/page/net/api.js";
 import { joinedHeat } from "../../../vizd/page/storage/heat-join.js";
 import { HeatFetch } from "../../../vizd/page/storage/window-fetch.js";
 
-const row = (shard, counts, more) => ({ shard, counts, late_steps: [], no_writes: [], at_risk: [], ...more });
+const row = (shard, counts, more) => ({ shard, counts, no_writes: [], at_risk: [], ...more });
 const map = (from, covered_ms, shards, more) => ({
   from,
   step_ms: 5_000,
@@ -19,22 +19,20 @@ const map = (from, covered_ms, shards, more) => ({
 const EARLIER = map(
   0,
   [5_000, 5_000, 1_000],
-  [row(1, [1, 2, 3], { late_steps: [0, 1], no_writes: [[1_000, 11_000]], at_risk: [[0, 500]] })],
+  [row(1, [1, 2, 3], { no_writes: [[1_000, 11_000]], at_risk: [[0, 500]] })],
 );
 const NEWER = map(10_000, [5_000, 2_000], [row(0, [6, 7]), row(1, [4, 5], { no_writes: [[10_000, 12_000]] })]);
 
 test("new steps replace the last one, and old ones leave the map", () => {
   const joined = joinedHeat(EARLIER, NEWER, 6_000);
   assert.deepEqual([joined.from, joined.covered_ms], [5_000, [5_000, 5_000, 2_000]]);
-  assert.deepEqual(joined.shards, [
-    row(0, [0, 6, 7]),
-    row(1, [2, 4, 5], { late_steps: [0], no_writes: [[6_000, 12_000]] }),
-  ]);
+  assert.deepEqual(joined.shards, [row(0, [0, 6, 7]), row(1, [2, 4, 5], { no_writes: [[6_000, 12_000]] })]);
 });
 
 test("answers are not joined if the earlier steps may have changed", () => {
-  const late = { shards: [row(1, [0, 5], { late_steps: [0] })] };
-  for (const change of [late, { from: 15_000 }, { omitted_shards: 1 }, { uncounted_nodes: [2] }, { truncated: true }]) {
+  const late = [{ covered_ms: [0, 2_000] }, { covered_ms: [0] }];
+  const others = [{ from: 15_000 }, { omitted_shards: 1 }, { uncounted_nodes: [2] }, { truncated: true }];
+  for (const change of [...late, ...others]) {
     assert.equal(joinedHeat(EARLIER, { ...NEWER, ...change }, 0), undefined);
   }
 });

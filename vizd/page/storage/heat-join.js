@@ -12,8 +12,9 @@ export function joinedHeat(earlier, newer, from) {
   const { step_ms: stepMs } = earlier;
   const continues = newer.from === lastStepOf(earlier) && newer.step_ms === stepMs && newer.covered_ms.length > 0;
   const hasNewUncounted = newer.uncounted_nodes.some((node) => !earlier.uncounted_nodes.includes(node));
-  // The time of late events becomes known when they arrive, and can begin in any earlier step.
-  const isLate = newer.shards.some((row) => row.late_steps?.includes(0));
+  // A late time is not covered. It becomes known when its events arrive, and can begin in any earlier step.
+  const [firstMs] = newer.covered_ms;
+  const isLate = newer.covered_ms.length > 1 ? firstMs < stepMs : firstMs <= earlier.covered_ms.at(-1);
   if (!continues || newer.truncated || newer.omitted_shards || hasNewUncounted || isLate) return undefined;
 
   const end = earlier.covered_ms.length - 1;
@@ -23,14 +24,9 @@ export function joinedHeat(earlier, newer, from) {
   const numbers = new Set([...earlier.shards, ...newer.shards].map((row) => row.shard));
   const shards = sortedBy([...numbers], (shard) => shard).map((shard) => {
     const [before, after] = [earlierRow(shard), newerRow(shard)];
-    const lateSteps = [
-      ...(before.late_steps ?? []).filter((step) => step >= first && step < end),
-      ...(after.late_steps ?? []).map((step) => step + end),
-    ];
     return {
       shard,
       counts: [...before.counts.slice(first, end), ...after.counts],
-      late_steps: lateSteps.map((step) => step - first),
       no_writes: joinTimes(before.no_writes, after.no_writes),
       at_risk: joinTimes(before.at_risk, after.at_risk),
     };
