@@ -21,7 +21,7 @@ Rows = Iterator[Sequence[object]]
 """The first row has the headings."""
 
 _EXAMPLE_VALUES = {"free": "less than 4 GiB",
-    "outcome": "get no answer",
+    "outcome": "end with an error",
     "percent": "at least 30 %", "address": "10.0.1.10:7447", "trouble": "refuses connections",
     "leaders": "nodes 1 and 4", "count": "6", "time": "25 s", "p99": "197 ms", "reason": "no compaction runs",
     "pressure": "92 %", "skew": "3 s ahead", "late": "12 s",
@@ -78,7 +78,8 @@ def _key(kind: Kind) -> str:
 def _rules() -> Rows:
     yield "rule", "Opens", "Closes", "Limits"
     for rule in RULES:
-        yield f"**`{rule.name}`** ({rule.severity})", rule.opens_when, rule.closes_when, rule.limitations
+        properties = f"{rule.severity}, adds up" if rule.adds_up else rule.severity
+        yield f"**`{rule.name}`** ({properties})", rule.opens_when, rule.closes_when, rule.limitations
 
 
 def _thresholds() -> Rows:

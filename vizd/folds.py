@@ -22,6 +22,7 @@ from vizd.insight.rules.shard_writes import ShardWithoutLeader
 from vizd.insight.thresholds import Thresholds
 from vizd.legacy import incidents_v1, insight_v1, tables_v1
 from vizd.legacy.running_compactions import with_open_spans
+from vizd.legacy.time_at_risk import with_recurrences
 from vizd.state.coverage import Coverage
 from vizd.state.newest.keyframe import encode_view, restore_projection
 from vizd.state.newest.projection import Projection
@@ -300,7 +301,7 @@ class Folds:
             stored = insight_v1.read_insight(pieces, incident_pieces=partial(_optional_part, newest, _INCIDENTS))
             self.insight.restore_converted(with_open_spans(stored))
         else:
-            self.insight.restore(pieces, upgrade=with_open_spans)
+            self.insight.restore(pieces, upgrade=lambda stored: with_recurrences(with_open_spans(stored)))
 
     def _restore_incidents(self, newest: _PartReader) -> None:
         pieces = list(_optional_part(newest, _INCIDENTS))

@@ -140,3 +140,16 @@ class GroupingTests(ScriptedTests):
             cluster.start(node)
             cluster.wait(15)
         self.assertEqual(cluster.one().title, "db-a, db-b and db-c restarted in turn.")
+
+    def test_a_node_without_replicas_that_has_left_is_no_part_of_a_later_outage(self) -> None:
+        cluster = self.cluster = ScriptedCluster(4, leaders=[1, 2, 3], has_storage=False)
+        cluster.open_shards(1, 2, 3)
+        cluster.wait(40)
+        cluster.kill(4)
+        cluster.report("Leave", [4], [1])
+        cluster.wait(45)
+        cluster.close(1, 2, 3)
+        failed_ms = cluster.now_ms
+        cluster.wait(20)
+        [incident] = cluster.incidents.open_incidents()
+        self.assertEqual((incident.title, incident.from_ms), ("Nodes 1, 2 and 3 disconnected.", failed_ms))

@@ -19,23 +19,22 @@ def incidents_of(recording: RecordedLog) -> dict[str, Incident]:
 class RecordedTests(SynchronousTestCase):
     def test_three_nodes_of_which_two_are_killed_on_a_busy_machine(self) -> None:
         incidents = incidents_of(three_nodes())
-        outage = "Node 2 died; fsyncs had stopped on node 1."
+        outage = "Fsyncs have stopped on node 0."
         self.assertEqual(
             {title: incident.cause for title, incident in incidents.items()},
-            {
-                "Shards 0 and 1 have had repeated elections.": "election-storm",
-                outage: "node-dead",
-                "Fsyncs have stopped on node 0.": "fsync-stopped",
-                "fsync was slow on node 0.": "fsync-slow",  # It was over 17 s before the outage.
-            },
+            {outage: "fsync-stopped", "Node 2 died.": "node-dead"},
         )
         with (REAL / "three-nodes.viz").open("rb") as file:
             [coverage] = (item for kind, item in IncidentReader(file).items() if kind == "coverage")
         away = {node["name"]: node["disconnected"][-1] for node in coverage["nodes"] if node["disconnected"]}
-        # Node 1 has no fsyncs after its restart, so no majority stores writes while node 2 is dead.
+        # The shards go through 500 terms in two minutes, and begin to do so long before node 2 dies.
         self.assertEqual(incidents[outage].impact.unknown_shards, 2)
+        self.assertLess(incidents[outage].from_ms, away["node2"]["from_ms"] - 60_000)
+        steps = sorted(
+            (step for incident in incidents.values() for step in incident.steps), key=lambda step: step.at_ms
+        )
         for name in ("node1", "node2"):
-            steps_ms = [step.at_ms for step in incidents[outage].steps if step.text.startswith(f"Node {name[-1]}")]
+            steps_ms = [step.at_ms for step in steps if step.text.startswith(f"Node {name[-1]}")]
             self.assertLess(abs(steps_ms[0] - away[name]["from_ms"]), 1_000, name)
             self.assertLess(abs(steps_ms[-1] - away[name]["to_ms"]), 1_000, name)
 

@@ -430,7 +430,8 @@ class OtherScenarioTests(SynchronousTestCase):
 
     def test_busy_machine(self) -> None:
         simulated = run("busy-machine", 30, as_of_today=True)
-        self.assertRegex(simulated.one().title, r"Shards \d+ and \d+ have had repeated elections\.")
+        self.assertRegex(simulated.one().title, r"Shards \d+ and \d+ probably take no writes\.")
+        self.assertIn("Check the CPU load of the replicas", simulated.one().advice[0].text)
 
     def test_memory_stall(self) -> None:
         simulated = run("memory-stall", 12, as_of_today=True)

@@ -54,6 +54,9 @@ class KilledNodesTests(SynchronousTestCase):
                 ("node-dead", "node1"),
                 # The leader of shard 0 was killed, and the sample lacks the next elections.
                 ("shard-without-leader", "0"),
+                # Around the death of node 2, both shards go through 200 terms in 45 s.
+                ("shard-at-risk", "0"),
+                ("shard-at-risk", "1"),
             },
         )
         self.assertEqual(recording.folds.insight.open_findings(), [])

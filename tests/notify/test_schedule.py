@@ -80,7 +80,6 @@ class ContentTests(ScheduleCase):
         self.assertEqual(
             first.body.splitlines(),
             [
-                "12 shards take no writes.",
                 "Impact: 12 shards have 1 of 3 replicas and take no writes.",
                 "It began at 05:46:40 UTC on 2025-12-06.",
                 "What to do: Start db-2 or db-3. One of them is enough for all 12 shards to take writes again.",
@@ -115,7 +114,7 @@ class ContentTests(ScheduleCase):
         cluster.wait(2)
         worse = self.message()
         self.assertEqual(worse.kind, "failure")
-        self.assertIn("This incident has become worse.\n12 shards take no writes.", worse.body)
+        self.assertIn("This incident has become worse.\nImpact: 12 shards have 1 of 3 replicas and take no", worse.body)
 
     def test_a_message_does_not_deny_the_stop_that_its_title_names(self) -> None:
         stall = replace(ended("x"), title="Shard 5 on node 2 took no writes.")
@@ -181,10 +180,11 @@ class StakeTests(ScheduleCase):
         [better] = self.during(20, opened("x", stopped=3))
         self.assertIn("Fewer shards are affected.\n3 shards take no writes.", better.body)
 
-    def test_a_dip_of_the_verdicts_is_no_news_but_a_short_recovery_separates_two_stops(self) -> None:
+    def test_a_dip_of_the_verdicts_is_no_news_and_a_stop_after_a_short_recovery_only_if_it_is_long(self) -> None:
         self.tick(opened("x", stopped=12))
         self.assertEqual(self.kinds(2, opened("x")) + self.kinds(20, opened("x", stopped=12)), [])
-        self.assertEqual(self.kinds(4, opened("x")) + self.kinds(1, opened("x", stopped=12)), ["failure"])
+        self.assertEqual(self.kinds(4, opened("x")) + self.kinds(15, opened("x", stopped=12)), [])
+        self.assertEqual(self.kinds(3), ["failure"])
 
     def test_shards_that_are_only_unseen_are_not_back(self) -> None:
         self.tick(opened("x", stopped=12))
@@ -199,10 +199,9 @@ class StakeTests(ScheduleCase):
         messages = []
         for _ in range(100):
             messages += self.during(5, opened("x", stopped=12)) + self.during(12, opened("x"))
-        self.assertEqual([each.kind for each in messages].count("failure"), 4)
-        self.assertLessEqual(len(messages), 7)
-        self.assertIn("Writes keep stopping.", messages[-1].body)
-        self.assertEqual(self.kinds(11, opened("x", stopped=12)), ["failure"])
+        # After the first return, writes have to work for 20 s.
+        self.assertEqual([each.kind for each in messages], ["failure", "info", "failure"])
+        self.assertEqual(self.kinds(18, opened("x", stopped=12)), ["failure"])
 
     def test_a_critical_incident_is_repeated_also_across_a_restart(self) -> None:
         self.tick(opened("x"))

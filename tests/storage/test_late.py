@@ -113,6 +113,9 @@ class GroupingTests(SynchronousTestCase):
     def test_an_election_that_is_restated_counts_once(self) -> None:
         cluster = timed_cluster()
         cluster.send(*(cluster.election(2, shard=0, term=term, age_ms=900 - term) for term in (2, 3)))
+        cluster.send(
+            *(cluster.event("Raft.LeaderElected", 3, 900 - term, shard=0, term=term, node=2) for term in (2, 3))
+        )
         cluster.send(cluster.election(1, shard=0, term=1, age_ms=1_000), restated=True)
         self.assertEqual(elections(cluster), 2)
 

@@ -52,3 +52,19 @@ class MovedReplicaTests(SynchronousTestCase):
         cluster.write(3, 1, 2)
         cluster.kill(2, 4)
         self.assertNotEqual(cluster.statuses.shards[0].writes, "yes")
+
+
+class NewGroupTests(SynchronousTestCase):
+    def replicas_after_30_s(self, *reporting: int) -> tuple[int, ...]:
+        """Let four nodes report a shard in its first seconds, and then only some of them."""
+        cluster = ScriptedCluster(4, shards=1)
+        for _ in range(6):
+            cluster.wait(5)
+            cluster.open_shards(*reporting)
+        return cluster.statuses.shards[0].replicas
+
+    def test_a_replica_that_moves_while_the_group_forms_is_no_fourth_one(self) -> None:
+        self.assertEqual(self.replicas_after_30_s(1, 2, 4), (1, 2, 4))
+
+    def test_four_replicas_that_keep_reporting_stay(self) -> None:
+        self.assertEqual(self.replicas_after_30_s(1, 2, 3, 4), (1, 2, 3, 4))

@@ -11,7 +11,7 @@ FIRST_ALARMS = {
     "disk-full-at-night": (350, "Writes fail on node 0.", "free disk space"),
     "disk-full-flush-loses-keys": (180, "flush", "disk"),
     "frozen-leader-at-night": (47, "Node 1 does not answer.", "Check the host"),
-    "rolling-restart-false-partition": (82, "Shards 1 and 2 probably take no writes.", UNOPENED),
+    "rolling-restart-false-partition": (82, "Shards 0, 1 and 2 probably take no writes.", UNOPENED),
     "rolling-restart-shards-not-reopened": (126, "Shard 1 probably takes no writes.", UNOPENED),
     "two-killed-at-night": (35, "Nodes 1 and 2 disconnected.", "Start node 1 or node 2."),
 }
@@ -21,7 +21,12 @@ FIRST_ALARMS = {
 class PairTests(SynchronousTestCase):
     def check_first_alarm(self, name: str, messages: Messages) -> None:
         latest_s, title, advice = FIRST_ALARMS[name]
-        at_ms, message = messages.received[0]
+        alarms = list(messages.received)
+        # There, shard 0 elects one leader after another, some seconds before the other shards stop.
+        if name == "rolling-restart-false-partition":
+            _, about_storm = alarms.pop(0)
+            self.assertIn("Shard 0 probably takes no writes.", about_storm.title)
+        at_ms, message = alarms[0]
         self.assertLessEqual(at_ms, latest_s * 1_000, name)
         self.assertIn(title, message.title)
         self.assertIn(advice, message.body)

@@ -102,6 +102,7 @@ class Impact:
     at_risk_now: int = 0
     outages: tuple[tuple[int, int | None], ...] = ()
     has_failed_writes: bool = False
+    stops: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,6 +119,9 @@ class Headline:
     :ivar hold_ms: for how long the summary keeps these sentences, so that they can be read; 0: it follows each change.
     :ivar has_timed_out: it has ended without evidence of a recovery, as when a node was away for too long.
     :ivar totals: sentences that count all shards without writes or at risk; empty unless several effects have these.
+    :ivar about_writes: the sentence of the title or the rest that says which shards take no writes; empty if none does.
+    :ivar is_recurring: writes keep stopping, so a recovery does not count yet.
+    :ivar stop_ms: the start of the longest stop that a shard has now; 0 if all take writes.
     """
 
     clause: str = ""
@@ -130,6 +134,9 @@ class Headline:
     hold_ms: int = 0
     has_timed_out: bool = False
     totals: tuple[str, ...] = ()
+    about_writes: str = ""
+    is_recurring: bool = False
+    stop_ms: int = 0
 
 
 @dataclass(frozen=True, slots=True)

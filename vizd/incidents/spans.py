@@ -87,6 +87,15 @@ class Stopwatch(NamedTuple):
             return Stopwatch(total_ms, running_since_ms=None, paused_ms=now_ms)
         return self
 
+    def adding(self, from_ms: int, to_ms: int) -> "Stopwatch":
+        """Return the stopwatch with a past time added, as far as that lies within its last pause."""
+        from_ms = max(from_ms, self.paused_ms)
+        if self.running_since_ms is not None:
+            to_ms = min(to_ms, self.running_since_ms)
+        if to_ms <= from_ms:
+            return self
+        return self._replace(total_ms=self.total_ms + to_ms - from_ms, paused_ms=to_ms)
+
     def including(self, other: "Stopwatch") -> "Stopwatch":
         """Return one stopwatch in place of two. Their times may overlap, so only the larger total counts.
 

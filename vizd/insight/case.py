@@ -9,6 +9,7 @@ import msgspec
 
 from vizd.eventlog.window import Position
 from vizd.insight.finding import Finding
+from vizd.insight.recurrence import Recurrence
 
 __all__ = ["LAPSED", "OVER", "SETTLING_MS", "Case", "CaseChange"]
 
@@ -47,6 +48,7 @@ class Case(msgspec.Struct, array_like=True, eq=False):
     :ivar due_ms: when the case has to be checked again; ``None``: only when the rule reports a change.
     :ivar turn: the place of the case among those that are due at the same time.
     :ivar values: the texts for the placeholders in the ``Wording`` of the rule.
+    :ivar recurrence: the spells of the condition, if the times of its rule add up.
     """
 
     key: str
@@ -66,15 +68,23 @@ class Case(msgspec.Struct, array_like=True, eq=False):
     due_ms: int | None = None
     turn: int = 0
     values: dict[str, str] = {}
+    recurrence: Recurrence | None = None
 
     @property
     def finding_id(self) -> str | None:
         """The id of its finding; ``None`` if it has none yet."""
         return self.finding.id if self.finding else None
 
+    @property
+    def is_recurring(self) -> bool:
+        """Whether its condition has returned after a recovery, and is therefore expected to do so again."""
+        return self.recurrence is not None and self.recurrence.returns > 0
+
     def has_ceased(self, now_ms: int) -> bool:
-        """Return whether the condition has ceased for good, as incidents see it: at least ``SETTLING_MS`` ago."""
-        return self.ceased_ms is not None and now_ms >= self.ceased_ms + SETTLING_MS
+        """Return whether incidents treat the condition as past: after ``SETTLING_MS``, or at once if it recurs."""
+        if self.ceased_ms is None:
+            return False
+        return self.is_recurring or now_ms >= self.ceased_ms + SETTLING_MS
 
     def add_evidence(self, position: Position) -> None:
         """Add a position to the evidence, unless it is the newest one already."""

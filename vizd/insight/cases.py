@@ -9,6 +9,8 @@ A ``Case`` starts when the rule reports the condition for a subject. It is then 
 A waiting or open case is a *problem*. A case is removed when its condition ends or lapses, or the rule closes it. After
 the end of its condition, an open case first stays for ``closes_after_ms``, and continues if the condition returns.
 
+If the times of a rule add up, each case has a ``Recurrence``. That outlasts the case, and the next one continues it.
+
 Findings open only in ``Cases.update_findings``, at the end of a window. A subject therefore never gets two findings in
 one window, and the sequence number of the window makes the id of a finding unique.
 """
@@ -16,9 +18,12 @@ one window, and the sequence number of the window makes the id of a finding uniq
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from msgspec.structs import replace
+
 from vizd.eventlog.window import Position
 from vizd.insight.case import LAPSED, OVER, SETTLING_MS, Case, CaseChange
 from vizd.insight.finding import Finding, FindingStore
+from vizd.insight.recurrence import Recurrence
 from vizd.insight.schedule import Schedule
 from vizd.state.snapshots import CopiedDict
 from vizd.verdicts.cluster import Cluster
@@ -49,6 +54,7 @@ class Cases:
         store: FindingStore,
         opens_after_ms: int = 0,
         closes_after_ms: int = 0,
+        recurrences: CopiedDict[str, Recurrence] | None = None,
     ) -> None:
         """
         :param rule: the name of the rule.
@@ -56,6 +62,8 @@ class Cases:
         :param store: receives each version of its findings.
         :param opens_after_ms: how long the condition must hold before a finding opens.
         :param closes_after_ms: how long after the end of the condition a finding closes.
+        :param recurrences: keeps the spells of removed cases, by key and the oldest first; ``None``: the times of the
+            rule do not add up.
         """
         self.of_window: list[CaseChange] = []
         self._rule = rule
@@ -64,6 +72,7 @@ class Cases:
         self._finding_store = store
         self._opens_after_ms = opens_after_ms
         self._closes_after_ms = closes_after_ms
+        self._recurrences = recurrences
         self._cases: CopiedDict[str, Case] = CopiedDict(tuple[str, Case])
         """All cases by key. A case must be looked up by its key before it changes: that saves its old content for a
         keyframe that is being written."""
@@ -79,6 +88,11 @@ class Cases:
     def __len__(self) -> int:
         """Return the number of cases, with or without a finding. So ``if cases`` asks whether there are any."""
         return len(self._cases)
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether ``end_condition`` and ``close_case`` would have no effect, for any subject."""
+        return not (self._cases or self._recurrences)
 
     def __contains__(self, subject: Mapping[str, Any]) -> bool:
         """Return whether a subject has a case, with or without a finding."""
@@ -98,6 +112,10 @@ class Cases:
         key = _key(subject)
         return key in self._open or key in self._waiting
 
+    def is_current_problem(self, subject: Mapping[str, Any]) -> bool:
+        """Return whether a subject is a problem, and not only kept as one in case its condition returns."""
+        return self.is_problem(subject) and self._cases[_key(subject)].ceased_ms is None
+
     def problems(self) -> list[Case]:
         """Return the cases that have an open finding, or wait for one."""
         return [*self._open.values(), *self._waiting.values()]
@@ -113,6 +131,7 @@ class Cases:
         witnesses: Iterable[int] = (),
         conclusive: bool = True,
         since_ms: int | None = None,
+        cause_ms: int | None = None,
         lapses_after_ms: int | None = None,
         evidence: Iterable[Position] = (),
     ) -> None:
@@ -125,6 +144,8 @@ class Cases:
             since the start of the condition are missing.
         :param conclusive: ``False`` if the rule already knows that events are missing which could contradict it.
         :param since_ms: when the condition started to hold, for a new case; default: now.
+        :param cause_ms: when the fault probably began, if that was before ``since_ms``. The wait for a finding does not
+            start earlier, but a fault that is noticed late each time adds up with its whole length.
         :param lapses_after_ms: the case ends after this time unless the condition is reported again; default: it ends
             with ``end_condition``.
         :param evidence: positions after earlier windows that show the condition, in order. Only the first report of a
@@ -142,8 +163,12 @@ class Cases:
                 return
             case = Case(key, dict(subject), since_ms, witnessed_from_ms, seen_ms=time.now_ms)
             self._cases[key] = case
+            if self._recurrences is not None:
+                case.recurrence = self._recurrences.pop(key, None)
+            self._begin_spell(case, since_ms, cause_ms)
         elif case.ceased_ms is not None:
             self._resume_case(case, since_ms, witnessed_from_ms)
+            self._begin_spell(case, since_ms, cause_ms)
 
         if detail != case.detail:
             is_first_report = not case.detail
@@ -160,13 +185,27 @@ class Cases:
         self._changed[key] = case
 
     def _resume_case(self, case: Case, since_ms: int, witnessed_from_ms: int) -> None:
-        """Continue a case whose condition holds again. If it has no finding yet, the wait for one starts from zero."""
+        """Continue a case whose condition holds again. If it has no finding yet, a new wait for one starts."""
         case.ceased_ms = None
         if case.finding is None:
             case.since_ms = since_ms
             case.witnessed_from_ms = witnessed_from_ms
-        else:
+        if case.key in self._open or case.key in self._waiting:
             self.of_window.append(CaseChange(case))
+
+    def _begin_spell(self, case: Case, since_ms: int, cause_ms: int | None) -> None:
+        """Add a spell to the recurrence of a case. Without a finding, the case dates from the first one that counts."""
+        if self._recurrences is None:
+            return
+        now_ms = self._cluster.time.now_ms
+        began_ms = min(cause_ms or since_ms, since_ms)
+        spell = Recurrence(began_ms, lead_ms=since_ms - began_ms)
+        if case.recurrence is None or case.recurrence.is_forgotten(now_ms):
+            case.recurrence = spell
+        else:
+            case.recurrence = case.recurrence.resumed(spell, now_ms)
+        if case.finding is None:
+            case.since_ms = case.recurrence.first_ms
 
     def restart_condition(self, subject: Mapping[str, Any], detail: str, *, witnesses: Iterable[int] = ()) -> None:
         """As ``report_condition``, but the earlier time does not count: a problem ends, and the case starts again."""
@@ -180,23 +219,43 @@ class Cases:
         self.report_condition(subject, detail, witnesses=witnesses)
 
     def end_condition(self, subject: Mapping[str, Any]) -> None:
-        """Report that the condition no longer holds. No effect if it did not hold."""
+        """Report that the subject has recovered: the condition does not hold."""
         # This is hot, and most rules have no cases most of the time.
-        if not self._cases:
+        if self.is_idle:
             return
-        case = self._cases.get(_key(subject))
-        if case is not None and case.ceased_ms is None:
-            case.ceased_ms = self._cluster.time.now_ms
+        key = _key(subject)
+        case = self._cases.get(key)
+        if case is not None:
+            self._cease(case, has_recovered=True)
+        elif self._recurrences and key in self._recurrences:
+            # The case was closed for lack of evidence, and the recovery shows only now.
+            self._recurrences[key] = replace(self._recurrences[key], has_recovered=True)
+
+    def _cease(self, case: Case, *, has_recovered: bool) -> None:
+        now_ms = self._cluster.time.now_ms
+        if case.recurrence is not None:
+            case.recurrence = case.recurrence.ended(now_ms, has_recovered=has_recovered)
+        if case.ceased_ms is None:
+            case.ceased_ms = now_ms
             self._changed[case.key] = case
 
-    def close_case(self, subject: Mapping[str, Any]) -> None:
-        """Remove the case of a subject, and close its finding at once. Incidents do not call this a recovery."""
+    def close_case(self, subject: Mapping[str, Any], *, may_return: bool = True) -> None:
+        """Report that there is no evidence of the condition any more. Incidents do not call this a recovery.
+
+        The finding closes at once, unless the condition keeps returning.
+
+        :param may_return: ``False`` if the subject is out of use, so that the finding closes in any case.
+        """
         case = self._cases.get(_key(subject))
-        if case is not None:
+        if case is None:
+            return
+        if may_return and case.is_recurring:
+            self._cease(case, has_recovered=False)
+        else:
             self._remove_case(case, self._cluster.time.now_ms)
 
     def close_cases_of_node(self, node: int) -> None:
-        """Do what ``close_case`` does for all cases about a node, including those about its engines."""
+        """Remove all cases about a node, including those about its engines, and close their findings at once."""
         node_cases = [case for case in self._cases.values() if case.subject.get("node") == node]
         for case in node_cases:
             self._remove_case(case, self._cluster.time.now_ms)
@@ -232,9 +291,10 @@ class Cases:
 
     def update_findings(self) -> None:
         """Open, update and close the findings that are due. Fast if there are none."""
-        if not (self._changed or self._schedule or self._waiting):
+        if not (self._changed or self._schedule or self._waiting or self._recurrences):
             return
         now_ms = self._cluster.time.now_ms
+        self._forget_recurrences(now_ms)
         changed = self._changed
         self._changed = {}
         for case in changed.values():
@@ -244,6 +304,14 @@ class Cases:
         while self._waiting and len(self._open) < self.MAX_OPEN:
             longest_waiting = next(iter(self._waiting.values()))
             self._open_finding(longest_waiting, now_ms)
+
+    def _forget_recurrences(self, now_ms: int) -> None:
+        while self._recurrences:
+            oldest_key = next(iter(self._recurrences))
+            is_excess = len(self._recurrences) > self.MAX_SUBJECTS
+            if not is_excess and not self._recurrences[oldest_key].is_forgotten(now_ms):
+                return
+            del self._recurrences[oldest_key]
 
     def check_missing_events(self) -> None:
         """Find the open findings that missing events have made inconclusive. ``update_findings`` then updates them."""
@@ -270,12 +338,16 @@ class Cases:
             self._open_if_due(case, now_ms)
 
     def _update_ceased(self, case: Case, ceased_ms: int, now_ms: int) -> None:
-        """Remove a case whose condition no longer holds; if it has a finding, only after ``closes_after_ms``."""
+        """Remove a case whose condition no longer holds; a problem only when the condition is unlikely to return."""
+        recurrence = case.recurrence
         closes_ms = ceased_ms
         if case.finding is not None:
             closes_ms += self._closes_after_ms
+        if recurrence is not None and (case.finding is not None or case.key in self._waiting):
+            closes_ms += recurrence.hold_ms
         if now_ms >= closes_ms:
-            self._remove_case(case, ceased_ms, OVER)
+            has_recovered = recurrence is None or recurrence.has_recovered
+            self._remove_case(case, ceased_ms, OVER if has_recovered else "")
         elif case.has_ceased(now_ms):
             # Incidents treat the problem as past from now on, although its finding stays open.
             self.of_window.append(CaseChange(case))
@@ -286,9 +358,16 @@ class Cases:
     def _open_if_due(self, case: Case, now_ms: int) -> None:
         """Open the finding of a case if its condition has held for long enough, or else schedule a check."""
         # Time in which the daemon did not run does not show that the condition held.
-        if self._opens_after_ms:
-            case.since_ms = max(case.since_ms, self._cluster.time.listening_ms)
-        opens_ms = case.since_ms + self._opens_after_ms
+        listening_ms = self._cluster.time.listening_ms
+        if self._opens_after_ms and case.since_ms < listening_ms:
+            case.since_ms = listening_ms
+            if case.recurrence is not None:
+                began_ms = max(case.recurrence.began_ms, listening_ms)
+                case.recurrence = Recurrence(began_ms, returns=case.recurrence.returns)
+        if case.recurrence is None:
+            opens_ms = case.since_ms + self._opens_after_ms
+        else:
+            opens_ms = case.recurrence.covers_at_ms(self._opens_after_ms)
         if now_ms >= opens_ms:
             self._open_finding(case, now_ms)
         else:
@@ -329,8 +408,12 @@ class Cases:
         :param end: ``OVER`` or ``LAPSED``; empty: there was no recovery.
         """
         ended_ms = max(last_ms, case.since_ms)
-        if case.key in self._open or case.key in self._waiting:
+        is_problem = case.key in self._open or case.key in self._waiting
+        if is_problem:
             self.of_window.append(CaseChange(case, ended_ms, end))
+        if self._recurrences is not None and case.recurrence is not None:
+            recurrence = case.recurrence.ended(ended_ms, has_recovered=end == OVER)
+            self._recurrences[case.key] = replace(recurrence, is_reported=is_problem)
         del self._cases[case.key]
         self._open.pop(case.key, None)
         self._waiting.pop(case.key, None)

@@ -12,6 +12,7 @@ from typing import Any, ClassVar, TypeVar
 from vizd.eventlog.marks import PublisherMark
 from vizd.insight.cases import Cases
 from vizd.insight.finding import FindingStore
+from vizd.insight.recurrence import Recurrence
 from vizd.insight.traits import Traits
 from vizd.state.snapshots import CopiedDict
 from vizd.verdicts.cluster import Cluster
@@ -73,7 +74,7 @@ class Wording:
     - ``{node}``, ``{shard}`` and ``{engine}`` name the subjects, such as "node 2" or "nodes 2 and 3".
     - ``[is|are]`` has the words for one subject, and for several.
     - ``<in {time}|>`` has two forms. The first uses the ``values`` that the rule has reported with its condition. The
-      second, here empty, is for problems without values, or with different ones.
+      second, here empty, is for problems that lack these values, or have different ones.
 
     :ivar title: the title of the incident while the problem lasts.
     :ivar ended: the title after the problem has ended.
@@ -133,6 +134,7 @@ class Rule:
         ``Hello`` for any stream of a node, or ``sent_ms`` for a message with the node's time.
     :cvar thresholds: what users can configure. ``after_s`` is how long the condition must hold before a finding opens.
     :cvar closes_after_ms: how long after the end of the condition a finding closes.
+    :cvar adds_up: a condition that returns is one fault, see ``Recurrence``.
     :cvar named_after_ms: the summary of the cluster names a case that has lasted this long, before its finding opens;
         ``None``: it waits for the finding.
     :cvar stops_engine: while the rule has a finding about an engine, that replica does not count for a majority.
@@ -155,6 +157,7 @@ class Rule:
     inputs: ClassVar[tuple[str, ...]]
     thresholds: ClassVar[tuple[Threshold, ...]] = ()
     closes_after_ms: ClassVar[int] = 0
+    adds_up: ClassVar[bool] = False
     named_after_ms: ClassVar[int | None] = None
     stops_engine: ClassVar[bool] = False
 
@@ -164,6 +167,8 @@ class Rule:
         """
         self.cluster = cluster
         self.threshold_values = threshold_values
+        self.subjects_by_name: dict[str, Subjects[Any, Any]] = {}
+        recurrences = self.create_subjects("recurrences", tuple[str, Recurrence]) if self.adds_up else None
         self.cases = Cases(
             rule=self.name,
             severity=self.severity,
@@ -171,8 +176,8 @@ class Rule:
             store=store,
             opens_after_ms=threshold_values.get("after_s", 0) * 1_000,
             closes_after_ms=self.closes_after_ms,
+            recurrences=recurrences,
         )
-        self.subjects_by_name: dict[str, Subjects[Any, Any]] = {}
         self.prepare_subjects()
 
     @property
@@ -232,8 +237,9 @@ class Rule:
 
 
 def is_engine_stopped(rules: Iterable[Rule], node: int, shard: int) -> bool:
-    """Return whether a rule with ``stops_engine`` has a problem of an engine."""
-    return any(rule.stops_engine and rule.cases.is_problem({"node": node, "shard": shard}) for rule in rules)
+    """Return whether a rule with ``stops_engine`` has a current problem of an engine."""
+    engine = {"node": node, "shard": shard}
+    return any(rule.stops_engine and rule.cases.is_current_problem(engine) for rule in rules)
 
 
 class NodeRule(Rule):

@@ -99,6 +99,9 @@ class Impact(TypedDict):
     has_failed_writes: NotRequired[
         Annotated[bool, ALWAYS, "nodes counted many failed writes; other writes to the shards at risk may have worked"]
     ]
+    stops: NotRequired[
+        Annotated[int, ALWAYS, "how often at least this happened; the two times are sums; 0 if not recorded"]
+    ]
 
 
 class IncidentUpdate(msgspec.Struct, tag_field="type", tag="incident", frozen=True, kw_only=True):

@@ -29,6 +29,7 @@ class Situation:
     :ivar count_unseen: returns how many of some shards are neither known to take writes nor known to take none.
     :ivar count_threatened: returns how many shards take no writes, or may soon turn out to take none.
     :ivar failing_nodes: the nodes on which writes fail, whichever shards these are for.
+    :ivar log_ms: the time of the log; 0 if it is not known.
     :ivar is_silenced: an operator has silenced the whole cluster.
     :ivar silenced_nodes: the nodes that operators have silenced.
     :ivar caveat: a sentence which says that the daemon's knowledge is old; empty if it is not.
@@ -40,6 +41,7 @@ class Situation:
     count_unseen: Callable[[Collection[int]], int] = lambda shards: 0
     count_threatened: Callable[[], int] = lambda: 0
     failing_nodes: frozenset[int] = frozenset()
+    log_ms: int = 0
     is_silenced: bool = False
     silenced_nodes: frozenset[int] = frozenset()
     caveat: str = ""

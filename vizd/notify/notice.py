@@ -10,7 +10,7 @@ import msgspec
 
 from vizd.incidents.incident import Incident
 from vizd.incidents.tracking.impact import impact_sentences
-from vizd.notify.stake import CRITICAL, ENDED, LONG_RECOVERY_S, NOTHING, Outage, Stake, level_of
+from vizd.notify.stake import CRITICAL, ENDED, NOTHING, Outage, Stake, level_of
 from vizd.verdicts.phrases import duration_text
 
 __all__ = ["Knowledge", "Notice"]
@@ -99,8 +99,8 @@ class Notice(msgspec.Struct):
         digest = hashlib.sha256(msgspec.json.encode(identity)).hexdigest()
         return f"norikv-vizd-{digest[:20]}"
 
-    def update(self, incident: Incident, now_s: float) -> None:
-        """Process a new version of the incident."""
+    def update(self, incident: Incident, now_s: float, log_ms: int = 0) -> None:
+        """Process a new version of the incident. ``log_ms`` is the time of the log at ``now_s``; 0: not known."""
         impact = incident.impact
         if incident.open:
             self.level = max(self.level, level_of(incident.severity))
@@ -117,7 +117,9 @@ class Notice(msgspec.Struct):
         shards = 0
         if is_critical:
             shards = impact.stopped_now + impact.at_risk_now
-        self.outage.observe(shards, now_s)
+        headline = incident.headline
+        lasted_s = max(0, log_ms - headline.stop_ms) / 1_000 if headline.stop_ms else 0
+        self.outage.observe(shards, now_s, lasted_s=lasted_s, is_recurring=headline.is_recurring)
         # The text has to agree with the stake, which is lowered only after a wait.
         waits_for_lower_stake = incident.open and self.outage.has_halved
         if not waits_for_lower_stake:
@@ -127,10 +129,6 @@ class Notice(msgspec.Struct):
         """Take the sentences of a version of the incident."""
         self.title = incident.title
         self.lines = _impact_lines(incident)
-        if incident.open and self.outage.shards and self.outage.keeps_stopping:
-            self.lines.append(
-                f"Writes keep stopping. They count as back when they have worked for {LONG_RECOVERY_S} s."
-            )
         self.lines.append(_time_line(incident))
         if incident.advice:
             advice = incident.advice[0]
@@ -158,7 +156,7 @@ class Notice(msgspec.Struct):
     def include(self, part: "Notice") -> None:
         """Add the stake of an incident that has become a part of this one, and what the receivers know about it."""
         stake = self.stake.merged_with(part.stake)
-        # The times and the series of stops continue from the larger outage.
+        # The times of the stops continue from the larger outage.
         if part.outage.shards > self.outage.shards:
             self.outage = part.outage
         self.outage.shards = stake.shards
@@ -172,8 +170,13 @@ class Notice(msgspec.Struct):
 def _impact_lines(incident: Incident) -> list[str]:
     """Return a line with the sentences after the title, and one with the impact. No sentence is in both."""
     impact = _impact_sentences(incident)
+    about_writes = incident.headline.about_writes
+    if about_writes == incident.title:
+        impact = []
     rest = incident.rest
-    for sentence in impact:
+    # The impact says more than the sentence about the same shards.
+    repeated = [about_writes, *impact] if impact and _is_stopped(incident) else impact
+    for sentence in filter(None, repeated):
         rest = " ".join(rest.replace(sentence, "").split())
     lines = []
     if rest:
@@ -197,11 +200,14 @@ def _time_line(incident: Incident) -> str:
     return line
 
 
+def _is_stopped(incident: Incident) -> bool:
+    return incident.impact.stopped_now > 0 or incident.impact.at_risk_now > 0
+
+
 def _impact_sentences(incident: Incident) -> list[str]:
     """Return the sentences about what users notice now, or else about what they have noticed."""
     impact = incident.impact
-    is_stopped = impact.stopped_now > 0 or impact.at_risk_now > 0
     had_outage = impact.shards > 0 or impact.unknown_shards > 0
-    if incident.effects and (is_stopped or not had_outage):
+    if incident.effects and (_is_stopped(incident) or not had_outage):
         return list(incident.headline.totals) or [incident.effects[0].text]
     return impact_sentences(impact)

@@ -128,7 +128,7 @@ class Schedule:
     def _update_notice(self, incident: Incident) -> None:
         notice = self._state.notices.setdefault(incident.id, Notice(incident.id))
         stake_before = notice.stake
-        notice.update(incident, self.now_s)
+        notice.update(incident, self.now_s, self._situation.log_ms)
         self._versions[incident.id] = incident
         if notice.stake.is_worse_than(stake_before):
             self._hold(notice)
@@ -216,6 +216,7 @@ class Schedule:
         unseen_count = self._situation.count_unseen(incident.shards)
         still_fail = not outage.current and not self._situation.failing_nodes.isdisjoint(incident.nodes)
         has_evidence = unseen_count <= incident.impact.at_risk_now and not still_fail and not self._situation.caveat
+        has_evidence = has_evidence and not incident.headline.is_recurring
         is_worse = outage.raise_stake_if_due(self.now_s)
         is_better = outage.lower_stake_if_due(self.now_s, has_evidence=has_evidence, is_ending=notice.is_ending)
         if is_worse:

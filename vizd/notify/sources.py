@@ -31,6 +31,7 @@ def cluster_situation(folds: Folds) -> Situation:
         count_unseen=cluster.statuses.count_unknown,
         count_threatened=lambda: cluster.shards.count_threatened(_UNDECIDED_MS),
         failing_nodes=frozenset(cluster.client_writes.failing),
+        log_ms=cluster.time.now_ms,
     )
 
 

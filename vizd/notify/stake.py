@@ -4,15 +4,14 @@ A receiver gets a message for each change of the ``Stake``. The real number of s
 for that. So ``Outage`` debounces it: the stake rises when writes stop or the number doubles, and falls when the number
 has been at most half as high for some time.
 
-A *stop* is a time in which shards take no writes. A *series* consists of stops that follow each other closely, as in a
-restart loop. Times are seconds.
+A *stop* is a time in which shards take no writes. Times are seconds.
 """
 
 import msgspec
 
 from vizd.insight.finding import SEVERITIES
 
-__all__ = ["CRITICAL", "ENDED", "LONG_RECOVERY_S", "NOTHING", "Outage", "Stake", "level_of", "severity_of"]
+__all__ = ["CRITICAL", "ENDED", "NOTHING", "Outage", "Stake", "level_of", "severity_of"]
 
 # A level is a severity as a number that grows with it, from 1 to ``CRITICAL``. The end of an incident follows these.
 CRITICAL = len(SEVERITIES)
@@ -22,19 +21,19 @@ _DIP_S = 3
 """While verdicts change, no shard may count as stopped for a second or two. A longer pause separates two stops."""
 _GROWTH_S = 5
 """The verdicts of shards follow each other within seconds. A growing outage is reported at most this often."""
+_RECURRING_GROWTH_S = 60
+"""The same while writes keep stopping. Each stop is noticed for other shards, although the fault stays the same."""
 _RECOVERY_S = 10
-"""For how long writes must work before they count as back. The last node often follows within this time."""
-LONG_RECOVERY_S = 45
-"""The same for writes that keep stopping, and for an incident that is about to end.
+"""For how long writes must work before they count as back. The last node often follows within this time. It doubles
+each time that they have stopped again afterwards."""
+_LONG_RECOVERY_S = 45
+"""The limit of that time, and its value for an incident that is about to end.
 
 It is longer than an incident waits for its end by default, so that only the end is sent.
 """
-_SEPARATE_STOPS = 4
-"""So many stops of a series are reported one by one. More are a loop, and the receiver is awake by then."""
-_SERIES_GAP_S = 300
-"""A series ends when writes have worked for this time, the longest delay of a restart in Kubernetes."""
-_LONG_STOP_S = 10
-"""After ``_SEPARATE_STOPS``, a stop is reported only if it lasts for this time, and twice as long as any before it."""
+_LONG_STOP_S = 16
+"""A stop is news after this time, even if writes never counted as back before it. Its start is known only within some
+seconds, and one of 20 s must be reported while it lasts."""
 
 
 def level_of(severity: str) -> int:
@@ -90,66 +89,60 @@ class Outage(msgspec.Struct):
         doubled or halved.
     :ivar stops: how often a stop or a doubling was reported. Each time, receivers are alerted.
     :ivar current: the real number.
-    :ivar series: the number of stops that have followed each other closely. A partial recovery also counts as one.
-    :ivar longest_s: the length of the longest finished stop of the series.
+    :ivar returns: how often writes have stopped after they counted as back.
     :ivar began_s: when the newest stop started.
     :ivar ended_s: when ``current`` last fell to 0.
     :ivar reported_s: when ``stops`` last grew.
     :ivar lower_s: since when there is evidence that the real number has halved.
+    :ivar is_recurring: writes keep stopping.
     """
 
     shards: int = 0
     stops: int = 0
     current: int = 0
-    series: int = 0
-    longest_s: float = 0
+    returns: int = 0
     began_s: float = 0
     ended_s: float | None = None
     reported_s: float = 0
     lower_s: float | None = None
-
-    @property
-    def keeps_stopping(self) -> bool:
-        """Whether writes stop again and again, as in a restart loop."""
-        return self.series >= _SEPARATE_STOPS
+    is_recurring: bool = False
 
     @property
     def has_halved(self) -> bool:
         """Whether the real number is at most half of what receivers are told."""
         return self.shards > 0 and 2 * self.current <= self.shards
 
-    def observe(self, shards: int, now_s: float) -> None:
-        """Process the number of shards that take no writes now, and raise the stake if that is due."""
-        if shards and not self.current:
-            self._note_stop(now_s)
+    def observe(self, shards: int, now_s: float, *, lasted_s: float = 0, is_recurring: bool = False) -> None:
+        """Process the number of shards that take no writes now, and raise the stake if that is due.
+
+        :param lasted_s: the longest time for which one of them has taken none.
+        """
+        has_stopped = shards > 0 and not self.current
+        follows_pause = self.ended_s is None or now_s - self.ended_s >= _DIP_S
+        # While writes keep stopping, even a short pause is real, and the stops of different shards are not one.
+        if (has_stopped and follows_pause) or (shards and is_recurring):
+            self.began_s = max(self.began_s, now_s - lasted_s)
+        if has_stopped:
+            self.lower_s = None
         elif self.current and not shards:
             self.ended_s = now_s
         self.current = shards
+        self.is_recurring = is_recurring
         self.raise_stake_if_due(now_s)
 
-    def _note_stop(self, now_s: float) -> None:
-        """Start a series of stops, continue it with a further stop, or continue the last stop."""
-        self.lower_s = None
-        if self.ended_s is None or now_s - self.ended_s >= _SERIES_GAP_S:
-            self.series = 1
-            self.longest_s = 0
-            self.began_s = now_s
-        elif now_s - self.ended_s >= _DIP_S:
-            self.series += 1
-            self.longest_s = max(self.longest_s, self.ended_s - self.began_s)
-            self.began_s = now_s
-
     def raise_stake_if_due(self, now_s: float) -> bool:
-        """Raise the stake for a new stop, or for an outage that has doubled. Return whether it was raised."""
+        """Raise the stake if writes stop after a recovery, for long, or for twice as many shards. Return whether."""
         if not self.current:
             return False
         is_reported = self.reported_s >= self.began_s
-        is_long = now_s - self.began_s >= max(_LONG_STOP_S, 2 * self.longest_s)
-        is_new_stop = not is_reported and (self.series <= _SEPARATE_STOPS or is_long)
-        has_doubled = self.current >= 2 * self.shards and now_s - self.reported_s >= _GROWTH_S
+        is_long = now_s - self.began_s >= _LONG_STOP_S
+        growth_s = _RECURRING_GROWTH_S if self.is_recurring else _GROWTH_S
+        has_doubled = self.current >= 2 * self.shards and now_s - self.reported_s >= growth_s
         counts_as_recovered = self.shards == 0
-        if not (counts_as_recovered or is_new_stop or has_doubled):
+        if not (counts_as_recovered or (is_long and not is_reported) or has_doubled):
             return False
+        if counts_as_recovered and self.stops:
+            self.returns += 1
         self.shards = self.current
         self.stops += 1
         self.reported_s = now_s
@@ -166,12 +159,9 @@ class Outage(msgspec.Struct):
             return False
         if self.lower_s is None:
             self.lower_s = now_s
-        wait_s = LONG_RECOVERY_S if self.keeps_stopping or is_ending else _RECOVERY_S
+        wait_s = _LONG_RECOVERY_S if is_ending else min(_RECOVERY_S << self.returns, _LONG_RECOVERY_S)
         if now_s - self.lower_s < wait_s:
             return False
-        # A partial recovery continues the series, so that an outage that keeps growing and shrinking counts as a loop.
-        if self.current:
-            self.series += 1
         self.shards = self.current
         self.lower_s = None
         return True

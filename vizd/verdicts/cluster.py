@@ -33,7 +33,8 @@ __all__ = ["Cluster"]
 
 _DECODED_TYPES = ("Swim", "Raft", "Requests", "Watch")
 """Of most other events the verdicts need only the kind, the node and the shard, which are known without decoding."""
-_DECODED_KINDS = kind_table(lambda kind: kind.type.name in _DECODED_TYPES or str(kind) in (*SPAN_KINDS, *PROBE_KINDS))
+_DECODED_NAMES = (*SPAN_KINDS, *PROBE_KINDS, "Lsm.Operations")
+_DECODED_KINDS = kind_table(lambda kind: kind.type.name in _DECODED_TYPES or str(kind) in _DECODED_NAMES)
 _KINDS_OF_SPANS = frozenset(kind for kind in KINDS if str(kind) in (*SPAN_KINDS, "Lsm.L0Stall"))
 _ROLE_CHANGES = ("Leads", "Follows", "LeaderElected", "StepDown")
 """The kinds that show that a node has opened a shard, or has started or ceased to lead one."""
@@ -143,6 +144,8 @@ class Cluster:
             self.spans.process_event(event)
         elif type_name == "Requests":
             self.client_writes.process_requests(event)
+        elif event.kind == "Operations":
+            self.shards.events.process_operations(event)
         elif type_name == "Lsm":
             self.shards.disks.probes.process_event(event)
         else:

@@ -133,7 +133,10 @@ class WritesFailingTests(RuleTests):
 
     def test_repeated_writes_do_not_prolong_an_outage(self) -> None:
         self.report(15, writes_unanswered=5)
-        self.assertEqual(self.one().detail, "Writes fail on node-1: all of them get no answer.")
+        self.assertEqual(
+            self.one().detail,
+            "Writes have no outcome on node-1: either they hang, or clients send only invalid or repeated writes.",
+        )
         self.report(20, writes_succeeded=5, writes_unanswered=5)
         self.assertClosed()
 

@@ -18,7 +18,7 @@ from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.labels import Labels
 from vizd.verdicts.nodes.partitions import Sides
 from vizd.verdicts.phrases import MAX_LISTED
-from vizd.verdicts.status import LEFT, PARTITIONED
+from vizd.verdicts.status import LEFT, PARTITIONED, ShardStatus
 
 __all__ = ["past_advice", "present_advice"]
 
@@ -26,6 +26,7 @@ _MAX_ADVICE = 3
 """An incident has at most this many items of advice. The runbook has more for each cause."""
 _AROUND_MS = 30_000
 """A command shows the events of this time before and after the start of a problem."""
+_SEE_TROUBLESHOOTING = 'See "Writes stop although a majority is up" in docs/howto/troubleshooting.md.'
 _TERMS_GUIDANCE = Guidance(
     action="", check="Look at the terms of {shard} around {since}. They rise while elections fail.", event_types="watch"
 )
@@ -44,7 +45,13 @@ def present_advice(
     not_looping = [absence for absence in absences if absence.node not in looping_nodes]
     # A node that has left in order is needed only if shards have no majority without it.
     missed = [absence for absence in not_looping if absence.kind != LEFT or lost.shard_count]
-    actions = [*node_actions(cluster, missed, sides, lost), *_shard_actions(cluster, lasting)]
+    outages = _outage_statuses(cluster, lasting)
+    actions = [
+        *_progress_actions(cluster, outages),
+        *node_actions(cluster, missed, sides, lost),
+        *_shard_actions(cluster, outages),
+        *_storm_actions(cluster, outages),
+    ]
 
     has_cause = bool(actions or looping_nodes) or any(problem.harms_writes_of_node for problem in lasting)
     uncovered = _uncovered_problems(cluster, lasting, has_cause=has_cause)
@@ -177,12 +184,45 @@ def _node_argument(node: int, labels: Labels) -> str:
 # The advice about known faults of NoriKV.
 
 
-def _shard_actions(cluster: Cluster, lasting: Sequence[Problem]) -> Iterator[Advice]:
+def _outage_statuses(cluster: Cluster, lasting: Sequence[Problem]) -> list[ShardStatus]:
+    """Return the statuses of the shards that have a problem with their writes."""
+    shards = shards_of(problem for problem in lasting if problem.traits.is_outage)
+    return [cluster.statuses.shards[shard] for shard in shards if shard in cluster.statuses.shards]
+
+
+def _progress_actions(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Iterator[Advice]:
+    """Yield which processes keep shards from committing, although these have a majority."""
+    shards = cluster.shards
+    hanging: set[int] = set()
+    leaving: set[int] = set()
+    for status in statuses:
+        leader = status.last_leader
+        if status.writes_reason == "stalled" and shards.evidence[status.shard].progress.is_blocked:
+            hanging.update(filter(shards.disks.hanging_since_ms, status.replicas))
+        elif (
+            status.is_stopped and status.reason == "left" and leader is not None and cluster.members.is_talking(leader)
+        ):
+            leaving.add(leader)
+    nodes_by_reason = {
+        "NoriKV waits for a follower that hangs": hanging,
+        "a leader that leaves delays the election": leaving,
+    }
+    for reason, nodes in nodes_by_reason.items():
+        if nodes:
+            action = cluster.members.labels.clause("End the [process|processes] of {node}", nodes)
+            yield Advice(f"{action}: {reason}. {_SEE_TROUBLESHOOTING}")
+
+
+def _storm_actions(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Iterator[Advice]:
+    """Yield what to do if a shard elects one leader after another, and writes nothing."""
+    evidence = cluster.shards.evidence
+    if any(evidence[status.shard].progress.is_in_storm(cluster.time.now_ms) for status in statuses):
+        yield Advice(f"Check the CPU load of the replicas, and whether one has restarted. {_SEE_TROUBLESHOOTING}")
+
+
+def _shard_actions(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Iterator[Advice]:
     """Yield what to do about shards whose nodes are up, if their verdicts show the cause."""
     evidence = cluster.shards.evidence
-    shards = shards_of(problem for problem in lasting if problem.traits.is_outage)
-    statuses = [cluster.statuses.shards[shard] for shard in shards if shard in cluster.statuses.shards]
-
     is_leaderless = any(status.writes_reason == "no-leader" and len(status.replicas) > 1 for status in statuses)
     if is_leaderless and all(shard.leadership.election is None for shard in evidence.values()):
         yield Advice(

@@ -64,10 +64,12 @@ class AffectedShards:
     :ivar at_risk: those that probably take none.
     :ivar electing: those of the others that wait for an election.
     :ivar unseen: those of the others whose leader or majority the daemon can't see.
+    :ivar recurring: those whose writes keep stopping, whatever their verdicts are now.
     """
 
-    def __init__(self, cluster: Cluster, shards: Iterable[int]) -> None:
+    def __init__(self, cluster: Cluster, shards: Iterable[int], recurring: Collection[int] = ()) -> None:
         self._cluster = cluster
+        self.recurring = recurring
         self.alike: dict[tuple[WritesReason, tuple[int, ...]], list[int]] = {}
         self.at_risk: list[int] = []
         for shard in sorted(shards):
@@ -87,7 +89,8 @@ class AffectedShards:
         """Return the shards whose writes some problems and absences can stop."""
         nodes = nodes_of(problem for problem in lasting if problem.harms_writes_of_node)
         nodes.update(absence.node for absence in absences)
-        return cls(cluster, shards_of(lasting) | cluster.shards.affected_by(nodes))
+        recurring = shards_of(problem for problem in lasting if problem.is_recurring and problem.traits.is_outage)
+        return cls(cluster, shards_of(lasting) | cluster.shards.affected_by(nodes), recurring)
 
     def with_reason(self, *reasons: WritesReason) -> list[int]:
         """Return those that have one of these values of ``writes_reason``, and are not at risk."""
@@ -101,7 +104,7 @@ class AffectedShards:
     @property
     def is_any_in_doubt(self) -> bool:
         """Whether one of them takes no writes, or may take none."""
-        return bool(self.stopped or self.at_risk or self.unseen or self.electing)
+        return bool(self.stopped or self.at_risk or self.unseen or self.electing or self.recurring)
 
     def count_long_at_risk(self, *, with_failing: bool) -> int:
         """Return how many have been at risk for ``SILENCE_MS``, even if their rule has no finding yet.
@@ -119,8 +122,14 @@ class AffectedShards:
             for shard in self.at_risk
         )
 
+    def longest_stop_ms(self) -> int:
+        """Return the earliest time since which one of them has taken no writes, or probably none; 0 if none has."""
+        shards = [self._cluster.shards.evidence[shard] for shard in (*self.stopped, *self.at_risk)]
+        # A short recovery may end before the verdict can follow, and show only as a write.
+        return min((max(shard.trouble_ms or 0, shard.progress.written_ms) for shard in shards), default=0)
+
     def clause(self) -> str:
-        """Return the worst that can be said about their writes; an empty string unless ``is_any_in_doubt``."""
+        """Return the worst that can be said about their writes; an empty string if all take writes now."""
         if self.stopped:
             clause = shard_count("{shards} [takes|take] no writes", len(self.stopped))
             if self.at_risk:

@@ -16,7 +16,7 @@ from vizd.incidents.text.changes import current_changes, describe_change
 from vizd.incidents.text.effects import MAX_NUMBERS, effects_of, total_sentences
 from vizd.incidents.text.node_advice import lost_majorities
 from vizd.incidents.text.steps import steps_of
-from vizd.incidents.text.titles import Text, past_text, present_text, recovery_text
+from vizd.incidents.text.titles import Text, past_text, present_text, recovery_text, recurrence_clause
 from vizd.incidents.tracking.absence import EXPIRED, Absence
 from vizd.incidents.tracking.impact import impact_clauses, impact_of
 from vizd.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, cause_of, nodes_of, shards_of, worst
@@ -142,19 +142,28 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     lasting = record.lasting
     affected = AffectedShards.of_problems(cluster, lasting, cause.absences)
     rule, text = _present_rule_and_text(cluster, record, cause, absences, affected)
+    text = text._replace(rest=[*text.rest, recurrence_clause(cause, affected)])
 
     severity = CRITICAL if affected.stopped else worst(record.lasting_rules)
     is_urgent = severity == CRITICAL or affected.is_any_in_doubt
     hold_ms = 0 if is_urgent else _hold_ms(cause.absences)
     impact = impact_of(record, cluster.statuses)
     at_risk_now = max(impact.at_risk_now, affected.count_long_at_risk(with_failing=impact.has_failed_writes))
-    totals = total_sentences(cluster, affected)
+    headline = Headline(
+        clause=text.title,
+        since_ms=text.since_ms,
+        severity=severity,
+        stake=affected.stake,
+        hold_ms=hold_ms,
+        totals=total_sentences(cluster, affected),
+        about_writes=cluster.members.labels.sentence(text.about_writes) if affected.stake else "",
+        is_recurring=bool(affected.recurring),
+        stop_ms=affected.longest_stop_ms(),
+    )
     return _Parts(
         cause=rule,
         text=text,
-        headline=Headline(
-            text.title, text.since_ms, severity=severity, stake=affected.stake, hold_ms=hold_ms, totals=totals
-        ),
+        headline=headline,
         impact=replace(impact, at_risk_now=at_risk_now),
         advice=present_advice(cluster, lasting, cause.absences, text.sides, lost_majorities(cluster, affected)),
         measured=current_changes(record.measured, cluster),
@@ -172,8 +181,9 @@ def _present_rule_and_text(
     rule = _current_outage_rule(cluster, cause, affected)
     text = present_text(cluster, cause._replace(rule=rule), affected)
     # The shards recover some seconds after their nodes. The incident must not get another name for that time.
-    may_be_recovering = not text.absences and not affected.stopped and affected.is_any_in_doubt
-    if may_be_recovering:
+    # The same holds between two returns of a fault.
+    may_be_recovering = not affected.stopped and affected.is_any_in_doubt
+    if not text.absences and (may_be_recovering or affected.recurring):
         now_ms = cluster.time.now_ms
         original = past_cause(record, absences, now_ms)
         if _has_just_ended(original, now_ms):

@@ -47,6 +47,7 @@ _PAST_TEMPLATES = {
 }
 _FORMS = r"\[[^\]]*\]"
 """Matches ``[is|are]`` as a whole, so that its bar does not count as that of ``_OPTIONAL``."""
+_PLACEHOLDER = re.compile(r"\{(\w+)\}")
 _OPTIONAL = re.compile(rf"<(?P<with_values>(?:[^<>|\[]|{_FORMS})*)\|(?P<without_values>(?:[^<>\[]|{_FORMS})*)>")
 """Matches ``<in {time}|>``: a text for problems that all have the same values, and one for those that differ."""
 _MAX_CLAUSES = 3
@@ -90,8 +91,11 @@ def subjects_clause(
     is_about_nodes = "{node}" in template or not shards
     count = len(nodes) if is_about_nodes else len(shards)
 
-    form = "with_values" if are_values_shared else "without_values"
-    template = _OPTIONAL.sub(lambda match: match[form], template)
+    def choose_form(match: re.Match[str]) -> str:
+        has_values = all(name in values or name in subjects for name in _PLACEHOLDER.findall(match["with_values"]))
+        return match["with_values" if are_values_shared and has_values else "without_values"]
+
+    template = _OPTIONAL.sub(choose_form, template)
     return inflected(template, count).format_map(values | subjects)
 
 

@@ -23,7 +23,7 @@ from vizd.verdicts.nodes.partitions import Link, Sides
 from vizd.verdicts.phrases import duration_text, inflected, shard_count
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNOPENED_REASONS, UNREACHABLE
 
-__all__ = ["Text", "past_text", "present_text", "recovery_text"]
+__all__ = ["Text", "past_text", "present_text", "recovery_text", "recurrence_clause"]
 
 _DOUBTS: Mapping[str, str] = {
     UNREACHABLE: "[it is|they are] down, frozen or cut off",
@@ -46,6 +46,7 @@ class Text(NamedTuple):
     :ivar lasted_ms: how long that problem lasted; 0 if it lasts, or has no single duration.
     :ivar suffix: a duration at the end of the title. The summary leaves it out, because it says how long it lasted.
     :ivar is_notable: the summary repeats ``rest`` when it names this as the last incident.
+    :ivar about_writes: the title or the clause of ``rest`` that says which shards take no writes now, if one does.
     """
 
     title: str
@@ -56,6 +57,7 @@ class Text(NamedTuple):
     lasted_ms: int = 0
     suffix: str = ""
     is_notable: bool = False
+    about_writes: str = ""
 
 
 # For both tenses.
@@ -145,7 +147,7 @@ def _present_absences(
     # After several clauses, it would not be clear which nodes a sentence with "they" is about.
     if not _has_several_clauses(title):
         rest.insert(0, _nodes_clause(cluster, absences, affected))
-    return Text(title, rest, since_ms, absences=absences, sides=sides_of(links))
+    return Text(title, rest, since_ms, absences=absences, sides=sides_of(links), about_writes=affected.clause())
 
 
 def _nodes_clause(cluster: Cluster, absences: Sequence[Absence], affected: AffectedShards) -> str:
@@ -173,7 +175,7 @@ def _shards_clause(
         return shard_count("{shards} that the daemon can't see probably [takes|take] writes", len(affected.unseen))
     clause = affected.clause() or _new_leaders_clause(cluster, absences, is_past=False)
     # Nodes that only seem partitioned may be frozen, and their shards about to notice it.
-    if not clause and not links and _do_all_shards_work(cluster):
+    if not clause and not links and not affected.recurring and _do_all_shards_work(cluster):
         return "all shards have a leader" if cluster.shards.has_unproven_disks else "all shards take writes"
     return clause
 
@@ -210,7 +212,7 @@ def _present_outage(cluster: Cluster, rule: type[Rule], problems: Sequence[Probl
     rest = affected.clause()
     if not current:
         # The verdicts have changed, but the problems last until their shards are known to take writes.
-        return Text(problem_clause(rule.wording.ended, problems, labels), [rest], start_of(problems))
+        return Text(problem_clause(rule.wording.ended, problems, labels), [rest], start_of(problems), about_writes=rest)
 
     template = rule.wording.title
     if rule.traits.writes_reason == "no-leader" and _is_no_shard_led(cluster):
@@ -218,7 +220,8 @@ def _present_outage(cluster: Cluster, rule: type[Rule], problems: Sequence[Probl
     elif len(current) == len(affected.stopped) + len(affected.at_risk):
         # The title has counted all affected shards.
         rest = inflected("[it takes|they take] no writes", len(current)) if rule.traits.writes_reason else ""
-    return Text(problem_clause(template, current, labels), [rest], start_of(current))
+    title = problem_clause(template, current, labels)
+    return Text(title, [rest], start_of(current), about_writes=rest or title)
 
 
 def _is_no_shard_led(cluster: Cluster) -> bool:
@@ -245,13 +248,25 @@ def _present_problems(labels: Labels, rule: type[Rule], problems: Sequence[Probl
         rest = [detail]
     else:
         rest = [detail, affected.clause()]
-    return Text(title, rest, start_of(problems))
+    return Text(title, rest, start_of(problems), about_writes=affected.clause())
 
 
 def recovery_text(past: Text, affected: AffectedShards) -> Text:
     """Return the sentences for the time in which the cause has ended, and its shards have not recovered yet."""
-    rest = ["this has ended, and the shards have to recover", affected.clause()]
-    return Text(past.title, rest, past.since_ms, sides=past.sides)
+    rest = [affected.clause()]
+    # A cause that keeps returning has only paused.
+    if not affected.recurring:
+        rest.insert(0, "this has ended, and the shards have to recover")
+    return Text(past.title, rest, past.since_ms, sides=past.sides, about_writes=affected.clause())
+
+
+def recurrence_clause(cause: Cause, affected: AffectedShards) -> str:
+    """Return that a fault keeps returning; an empty string if it does not."""
+    if affected.recurring:
+        return shard_count("writes to {shards} keep stopping", len(affected.recurring))
+    if any(problem.is_recurring and problem.rule == cause.rule for problem in cause.problems):
+        return "this keeps happening"
+    return ""
 
 
 # After the problems have ended.

@@ -98,9 +98,7 @@ class Groups:
                     new_problems[case_id] = Problem.of_case(rule, case)
             elif ended_ms is None:
                 _, problem = self._lasting[case_id]
-                problem.finding = case.finding_id
-                problem.values = case.values
-                problem.has_ceased = case.has_ceased(now_ms)
+                problem.follow_case(case, now_ms)
             else:
                 self._end_problem(case_id, ended_ms, end)
         if new_problems:

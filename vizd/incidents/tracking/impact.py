@@ -23,18 +23,35 @@ def count_outages(record: Record, statuses: Statuses, now_ms: int) -> None:
     if not has_had_outage:
         return
     lasting = _lasting_outages(record, statuses)
+    for problem, _ in lasting:
+        _add_earlier_spells(record, problem)
+        record.most_stops = max(record.most_stops, problem.spells)
+    current = [(problem, status) for problem, status in lasting if not problem.has_ceased]
     stopped_since_ms = []
     at_risk_since_ms = []
     # A problem can outlast its verdict. Its time counts only while the two agree.
-    for problem, status in lasting:
+    for problem, status in current:
         is_about_stop = problem.traits.writes_reason is not None
         if is_about_stop and status.writes == "no":
-            stopped_since_ms.append(problem.from_ms)
+            stopped_since_ms.append(problem.current_from_ms)
         elif not is_about_stop and status.at_risk:
-            at_risk_since_ms.append(problem.from_ms)
+            at_risk_since_ms.append(problem.current_from_ms)
     record.time_stopped = record.time_stopped.follow(stopped_since_ms, now_ms)
     record.time_at_risk = record.time_at_risk.follow(at_risk_since_ms, now_ms)
-    _update_spans(record, [problem for problem, _ in lasting], now_ms)
+    _update_spans(record, [problem for problem, _ in current], now_ms)
+
+
+def _add_earlier_spells(record: Record, problem: Problem) -> None:
+    """Count the short outages of a shard that have added up to its problem."""
+    if not problem.earlier:
+        return
+    record.outages = join_spans([*record.outages, *problem.earlier])
+    for from_ms, to_ms in problem.earlier:
+        if problem.traits.writes_reason is None:
+            record.time_at_risk = record.time_at_risk.adding(from_ms, to_ms)
+        else:
+            record.time_stopped = record.time_stopped.adding(from_ms, to_ms)
+    problem.earlier = ()
 
 
 def _lasting_outages(record: Record, statuses: Statuses) -> list[tuple[Problem, ShardStatus]]:
@@ -46,7 +63,7 @@ def _lasting_outages(record: Record, statuses: Statuses) -> list[tuple[Problem, 
 def _update_spans(record: Record, lasting: Sequence[Problem], now_ms: int) -> None:
     """Keep the last of ``record.outages`` open while a problem lasts, and end it when none does."""
     if lasting:
-        from_ms = min(problem.from_ms for problem in lasting)
+        from_ms = min(problem.current_from_ms for problem in lasting)
         record.outages = join_spans([*record.outages, (from_ms, None)])
     elif record.outages:
         from_ms, to_ms = record.outages[-1]
@@ -71,6 +88,7 @@ def impact_of(record: Record, statuses: Statuses) -> Impact:
         at_risk_now=sum(status.at_risk for status in status_by_shard.values()),
         outages=tuple(record.outages),
         has_failed_writes=any(rule.traits.fails_writes for rule in rules),
+        stops=max(len(record.outages), record.most_stops),
     )
 
 
@@ -79,11 +97,12 @@ def impact_clauses(impact: Impact, format_duration: Callable[[int], str] = durat
 
     :param format_duration: receives milliseconds.
     """
+    in_all = " in all" if impact.stops > 1 else ""
     if impact.shards:
-        stopped_for = format_duration(impact.no_writes_ms)
+        stopped_for = format_duration(impact.no_writes_ms) + in_all
         yield shard_count(f"{{shards}} took no writes for [|up to ]{stopped_for}", impact.shards)
 
-    at_risk_for = format_duration(impact.unknown_ms)
+    at_risk_for = format_duration(impact.unknown_ms) + in_all
     if impact.unknown_shards and impact.has_failed_writes:
         yield shard_count(f"writes to {{shards}} may have failed for [|up to ]{at_risk_for}", impact.unknown_shards)
     elif impact.unknown_shards:
@@ -91,6 +110,9 @@ def impact_clauses(impact: Impact, format_duration: Callable[[int], str] = durat
     elif impact.unknown_ms:
         # Each shard that was at risk has also stopped, so the first clause has counted it.
         yield inflected(f"writes had probably also stopped for [|up to ]{at_risk_for}", impact.shards)
+
+    if impact.stops > 1:
+        yield f"this happened at least {impact.stops:,} times"
 
 
 def impact_sentences(impact: Impact, format_duration: Callable[[int], str] = duration_text) -> list[str]:

@@ -55,6 +55,10 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
     :ivar end: how it ended, see ``CaseChange``.
     :ivar end_position: the position after the window in which it ended.
     :ivar needs_steps: false once ``Record.series`` has its steps, or those of a problem that describes it better.
+    :ivar is_recurring: its condition has returned after a recovery.
+    :ivar resumed_ms: when its condition last began to hold again; 0 if it has held since ``from_ms``.
+    :ivar spells: the number of separate times in which its condition has held.
+    :ivar earlier: the times in which the condition held before it became a problem, until the impact includes them.
     """
 
     rule: str
@@ -71,6 +75,10 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
     end: str = ""
     end_position: Position | None = None
     needs_steps: bool = True
+    is_recurring: bool = False
+    resumed_ms: int = 0
+    spells: int = 1
+    earlier: tuple[tuple[int, int], ...] = ()
 
     @property
     def rule_class(self) -> type[Rule]:
@@ -88,6 +96,11 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
         return self.from_ms, self.to_ms
 
     @property
+    def current_from_ms(self) -> int:
+        """Since when its condition has held without a break."""
+        return max(self.from_ms, self.resumed_ms)
+
+    @property
     def harms_writes_of_node(self) -> bool:
         """Whether its node stores no writes, or writes to the shards of this node fail."""
         return self.traits.stops_node or self.traits.fails_writes
@@ -97,6 +110,16 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
         """Whether it harms the writes of its node, and can't be the result of an outage."""
         return self.harms_writes_of_node and not self.traits.shows_outage
 
+    def follow_case(self, case: Case, now_ms: int) -> None:
+        """Take over what can change while its case lasts."""
+        self.finding = case.finding_id
+        self.values = case.values
+        self.has_ceased = case.has_ceased(now_ms)
+        self.is_recurring = case.is_recurring
+        if case.recurrence is not None and case.recurrence.began_ms > max(case.since_ms, self.resumed_ms):
+            self.spells = max(self.spells, len(self.earlier)) + 1
+            self.resumed_ms = case.recurrence.began_ms
+
     @classmethod
     def of_case(cls, rule: Rule, case: Case) -> "Problem":
         """Return the problem of a case."""
@@ -105,16 +128,17 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
         from_ms = case.seen_ms if starts_when_seen else case.since_ms
         # A case keeps the positions of its first and its last evidence.
         positions = (position for position in (*case.first, *case.last) if (position.end_ms or 0) >= from_ms)
-        return cls(
+        problem = cls(
             rule=rule.name,
             key=case.key,
             node=case.subject.get("node"),
             shard=case.subject.get("shard"),
             from_ms=from_ms,
             position=next(positions, START),
-            finding=case.finding_id,
-            values=case.values,
+            earlier=case.recurrence.earlier if case.recurrence else (),
         )
+        problem.follow_case(case, case.seen_ms)
+        return problem
 
     @classmethod
     def of_finding(cls, finding: Finding) -> "Problem":

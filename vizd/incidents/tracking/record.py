@@ -69,6 +69,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     :ivar no_writes_ms: with ``stopped_ms`` and ``resumed_ms``, the stored form of ``time_stopped``.
     :ivar unknown_ms: with ``at_risk_ms`` and ``risk_resumed_ms``, the stored form of ``time_at_risk``.
     :ivar outages: the times in which shards took no writes or were at risk, in order.
+    :ivar most_stops: the most stops of one shard. Those of several shards can overlap, and then are one of ``outages``.
 
     What ``measurements`` has found:
 
@@ -115,6 +116,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     series: list[Series] = []
     dropped_findings: int = 0
     condense_ms: int = 0
+    most_stops: int = 0
 
     @property
     def time_stopped(self) -> Stopwatch:
@@ -229,6 +231,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         self.risk_shards |= other.risk_shards
         self.time_at_risk = self.time_at_risk.including(other.time_at_risk)
         self.outages = join_spans([*self.outages, *other.outages])
+        self.most_stops = max(self.most_stops, other.most_stops)
         self._keep_if_steadiest(other.steadiest_links)
         # Its next version is not delayed, because the other one ends now.
         self.shown_ms = 0

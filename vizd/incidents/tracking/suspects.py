@@ -12,7 +12,7 @@ from vizd.incidents.tracking.absences import Absences
 from vizd.incidents.tracking.problem import Problem
 from vizd.incidents.tracking.related import NOTICED_LATE_MS, TOGETHER_MS
 from vizd.verdicts.cluster import Cluster
-from vizd.verdicts.status import ShardStatus
+from vizd.verdicts.status import LEFT, ShardStatus
 
 __all__ = ["Suspects"]
 
@@ -29,8 +29,15 @@ class Suspects:
     def __init__(self, cluster: Cluster, absences: Absences) -> None:
         self._cluster = cluster
         self._absences = absences
-        away_nodes = sorted(node for node, absence in absences.newest.items() if absence.end is None)
-        self._away_nodes = away_nodes[:_MAX_SUSPECTS]
+        self._missed = [absence for absence in absences.newest.values() if self._is_missed(absence)]
+        self._away_nodes = sorted(absence.node for absence in self._missed)[:_MAX_SUSPECTS]
+
+    def _is_missed(self, absence: Absence) -> bool:
+        """Return whether a node is away, and has not left some time ago without being needed."""
+        if absence.end is not None:
+            return False
+        is_old = absence.since_ms < self._cluster.time.now_ms - TOGETHER_MS
+        return not (absence.kind == LEFT and is_old) or self._cluster.shards.has_replicas(absence.node)
 
     def complete(self, problem: Problem) -> None:
         """Correct ``from_ms`` of a new problem, and set its ``suspects``."""
@@ -71,8 +78,9 @@ class Suspects:
         if not problem.traits.is_absence or problem.to_ms is not None:
             return []
         # Without a node, the problem is that all nodes are away.
-        nodes = self._absences.newest if problem.node is None else [problem.node]
-        return [absence for absence in self._absences.of_nodes(nodes) if absence.end is None]
+        if problem.node is None:
+            return self._missed
+        return [absence for absence in self._absences.of_nodes([problem.node]) if absence.end is None]
 
     def _outage_start_ms(self, problem: Problem, status: ShardStatus) -> int:
         # A risk counts from the trouble that has just caused it. Older trouble is an outage that was already known.

@@ -75,6 +75,7 @@ class DiskHanging(_DiskStateRule):
     opens_when = f"A probe of the disk has not returned for `after_s`, and for at least {duration_text(HANGING_MS)}."
     thresholds = (after_s(10),)
     named_after_ms = HANGING_MS
+    adds_up = True
     state = HANGING
     finding_text = "The disk of {node} hangs: its probe has not returned."
 
@@ -98,6 +99,7 @@ class DiskFull(_DiskStateRule):
     )
     opens_when = "The probes of the disk fail for `after_s`, because no space or quota is left."
     thresholds = (after_s(3),)
+    adds_up = True
     state = FULL
     finding_text = "The disk of {node} is full."
 
@@ -119,6 +121,7 @@ class DiskFailing(_DiskStateRule):
     )
     opens_when = "The probes of the disk have worked, and now fail with another error for `after_s`."
     thresholds = (after_s(5),)
+    adds_up = True
     state = FAILING
     finding_text = "{node} can't write to its disk: {error!a}."
 

@@ -56,6 +56,7 @@ class FsyncStopped(NodeRule):
     inputs = ("Wal.Fsync",)
     # After 7 s, a node that sends nothing at all no longer counts as up, and so gets no finding from this rule.
     thresholds = (after_s(7),)
+    adds_up = True
 
     def process_second(self) -> None:
         cluster = self.cluster
@@ -73,7 +74,7 @@ class FsyncStopped(NodeRule):
                 values = {"disk": WORKING} if probe and probe.state == WORKING else {}
                 self.cases.report_condition(subject, detail, values=values, witnesses=(node,), since_ms=since_ms)
             # Usually no node has a case, and there is nothing to end.
-            elif self.cases:
+            elif not self.cases.is_idle:
                 self._end_case(node, disk.fsync_ms)
 
     def _end_case(self, node: int, last_fsync_ms: int) -> None:
@@ -97,7 +98,7 @@ class FsyncStopped(NodeRule):
         if not shards.disks.has_missed_writes(node) and shards.disks.evidence[node].pause != BLOCKED:
             return False
         # Writes that others have stored without the node are proof. A problem that is already open needs no new proof.
-        if shards.disks.has_missed_writes(node) or self.cases.is_problem({"node": node}):
+        if shards.disks.has_missed_writes(node) or self.cases.is_current_problem({"node": node}):
             return True
         # A node whose shards have all lost their majority has nothing to store, and its disk is not to blame.
         return do_others_write and any(self._is_majority_up(shard) for shard in shards.of_node(node))

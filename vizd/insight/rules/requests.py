@@ -17,16 +17,21 @@ __all__ = ["WritesFailing", "RequestsFailing"]
 
 _OUTCOME_TEXTS = {
     FAILED: "end with an error",
-    UNANSWERED: "get no answer",
     NOT_LEADER: 'are answered with "not leader", and no other node serves them',
 }
 """What happens to failing writes, by their outcome."""
 _CHECK_TEXTS = {
     FAILED: "the free disk space, and the log for errors",
-    UNANSWERED: "whether the disks hang, and whether the other replicas have the shards open",
     NOT_LEADER: "the free disk space (a shard needs 256 MiB to open), and that clients know all nodes",
 }
 """What the operator should check, by the outcome of the failing writes."""
+_UNANSWERED_VALUES = {
+    "lack": "have no outcome",
+    "lacked": "had no outcome",
+    "readings": "either they hang, or clients send only invalid or repeated writes",
+    "check": "whether a new write succeeds. If it hangs, check the disks, and that the replicas have the shards open",
+}
+"""NoriKV counts no outcome for some writes that it has answered. So the sentences do not say that such writes fail."""
 _STEADY_MS = 30_000
 """A share in a sentence rises only when it has been higher for this time, so that the sentence does not flicker."""
 _PERCENT_STEP = 10
@@ -121,10 +126,10 @@ class WritesFailing(Rule):
     symbol = "limit"
     traits = Traits(precedence=42, explains_shards=True, shows_outage=True, fails_writes=True)
     wording = Wording(
-        title="writes fail on {node}",
-        ended="writes failed on {node}",
-        rest="<{percent} of them {outcome}|>",
-        began="writes began to fail on {node}",
+        title="writes <{lack}|fail> on {node}",
+        ended="writes <{lacked}|failed> on {node}",
+        rest="<{percent} of them {outcome}|><{readings}|>",
+        began="writes began to <{lack}|fail> on {node}",
         over="writes succeed again on {node}",
     )
     advice = Guidance(
@@ -135,7 +140,8 @@ class WritesFailing(Rule):
     opens_when = "For `for_s`, at least 10 % of the writes to a node [fail](watching.md#failing-writes)."
     closes_when = (
         "Its writes succeed again, or fewer than 5 % fail; or its clients have moved to other nodes; or it restarts or"
-        " dies. Clients that give up do not close it."
+        " dies. If its writes only had no outcome, also when any shard commits one. Clients that give up do not close"
+        " it."
     )
     limitations = "Only watched nodes report requests, and only those over gRPC."
     inputs = ("Requests",)
@@ -148,6 +154,7 @@ class WritesFailing(Rule):
             meaning="seconds for which writes must keep failing",
         ),
     )
+    adds_up = True
 
     def prepare_subjects(self) -> None:
         self._shares = _Shares(self)
@@ -174,14 +181,16 @@ class WritesFailing(Rule):
                 self.cases.close_case(case.subject)
 
     def _report(self, node: int, failures: Failures) -> None:
-        share = self._shares.update(node, failures.outcome_percent)
-        outcome = _OUTCOME_TEXTS[failures.outcome]
-        self.cases.report_condition(
-            {"node": node},
-            f"Writes fail on {self.cluster.node_text(node)}: {share} of them {outcome}.",
-            values={"percent": share, "outcome": outcome, "check": _CHECK_TEXTS[failures.outcome]},
-            since_ms=failures.since_ms,
-        )
+        name = self.cluster.node_text(node)
+        if failures.outcome == UNANSWERED:
+            values = _UNANSWERED_VALUES
+            detail = f"Writes have no outcome on {name}: {values['readings']}."
+        else:
+            share = self._shares.update(node, failures.outcome_percent)
+            outcome = _OUTCOME_TEXTS[failures.outcome]
+            values = {"percent": share, "outcome": outcome, "check": _CHECK_TEXTS[failures.outcome]}
+            detail = f"Writes fail on {name}: {share} of them {outcome}."
+        self.cases.report_condition({"node": node}, detail, values=values, since_ms=failures.since_ms)
 
 
 class RequestsFailing(NodeRule):

@@ -3,9 +3,7 @@
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
 
-from typing import NamedTuple
-
-from vizd.insight.rule import Guidance, Rule, Subjects, Wording, after_s
+from vizd.insight.rule import Guidance, Rule, Wording, after_s
 from vizd.insight.traits import Traits
 from vizd.verdicts.status import FORGOTTEN, ShardStatus
 
@@ -32,6 +30,8 @@ class _ShardRule(Rule):
     Once a shard has a finding, its problem also lasts while it is not known whether the shard takes writes.
     """
 
+    adds_up = True
+
     def describe(self, status: ShardStatus) -> str | None:
         """Return the detail of the finding; ``None`` if the shard does not have the problem."""
         raise NotImplementedError
@@ -44,14 +44,14 @@ class _ShardRule(Rule):
             self.cases.report_condition(subject, detail, since_ms=since_ms, evidence=(position,))
             return
         # Thousands of shards can change in one window, and usually none has a case.
-        if not self.cases:
+        if self.cases.is_idle:
             return
         if status.writes == "yes":
             self.cases.end_condition(subject)
-        elif self.cases.is_problem(subject) and not _is_out_of_use(status):
+        elif self.cases.is_current_problem(subject) and not _is_out_of_use(status):
             self._continue_problem(status)
         else:
-            self.cases.close_case(subject)
+            self.cases.close_case(subject, may_return=not _is_out_of_use(status))
 
     def _continue_problem(self, status: ShardStatus) -> None:
         """Keep the finding of a shard that has another verdict now, and has not shown that it takes writes."""
@@ -148,28 +148,6 @@ class ShardWithoutLeader(_ShardRule):
         return f"Shard {status.shard} has no leader: {reason}."
 
 
-class _TimeAtRisk(NamedTuple):
-    """How much of ``after_s`` a shard has already spent at risk: its *collected time*.
-
-    Short times at risk add up, because nodes that crash after each start never fail for long.
-
-    :ivar collected_ms: the collected time at ``changed_ms``.
-    :ivar changed_ms: when the status of the shard last changed.
-    :ivar is_at_risk: the shard has been at risk since ``changed_ms``.
-    """
-
-    collected_ms: int
-    changed_ms: int
-    is_at_risk: bool
-
-    def collected_until(self, now_ms: int) -> int:
-        """Return the collected time at a later instant. Each second without a risk subtracts half a second."""
-        passed_ms = now_ms - self.changed_ms
-        if self.is_at_risk:
-            return self.collected_ms + passed_ms
-        return max(0, self.collected_ms - passed_ms // 2)
-
-
 class ShardAtRisk(Rule):
     """A shard probably takes no writes.
 
@@ -190,9 +168,7 @@ class ShardAtRisk(Rule):
         action="Check whether clients can write to {shard}, and the hosts and disks of [its|their] replicas.",
         check="Look at the logs of the replicas of {shard} around {since}.",
     )
-    opens_when = (
-        "A shard is `at_risk` for `after_s`. Shorter times add up, and each second without a risk subtracts 0.5 s."
-    )
+    opens_when = "A shard is `at_risk` for `after_s`."
     closes_when = "It takes writes again; or it is neither at risk nor known to take no writes."
     limitations = (
         "The shard may take writes. If the daemon alone is cut off from the nodes, it can't tell this from a failure of"
@@ -200,42 +176,26 @@ class ShardAtRisk(Rule):
     )
     inputs = ("Raft", "Lsm.WritePressureUpdate", "Wal.Fsync", "Watch.Leads", "Watch.Follows")
     thresholds = (after_s(10),)
-
-    def prepare_subjects(self) -> None:
-        self._times: Subjects[int, _TimeAtRisk] = self.create_subjects("times", tuple[int, _TimeAtRisk])
-
-    def _update_time(self, status: ShardStatus) -> int:
-        """Store the ``_TimeAtRisk`` of a shard with a new status, and return its collected time in milliseconds."""
-        now_ms = self.cluster.time.now_ms
-        before = self._times.get(status.shard)
-        if before is None and not status.at_risk:
-            return 0
-        collected_ms = before.collected_until(now_ms) if before else 0
-        # After an outage the time starts from zero. Late suspicions would otherwise open another finding at once.
-        if not status.at_risk and self.cases.is_problem({"shard": status.shard}):
-            collected_ms = 0
-        if collected_ms or status.at_risk:
-            self._times.set_newest(status.shard, _TimeAtRisk(collected_ms, now_ms, status.at_risk))
-        else:
-            del self._times[status.shard]
-        return collected_ms
+    adds_up = True
 
     def process_shard_status(self, status: ShardStatus) -> None:
         subject = {"shard": status.shard}
-        collected_ms = self._update_time(status)
         if status.at_risk:
             risk = "may fail to take writes" if status.writes_reason == "failing" else "probably takes no writes"
             detail = f"Shard {status.shard} {risk}. {status.writes_detail}"
-            self.cases.report_condition(subject, detail, since_ms=self.cluster.time.now_ms - collected_ms)
+            shard = self.cluster.shards.evidence[status.shard]
+            # Trouble in which the shard was known to take no writes belongs to the other rules.
+            is_new_trouble = shard.noticed_ms == self.cluster.time.now_ms
+            self.cases.report_condition(subject, detail, cause_ms=shard.trouble_ms if is_new_trouble else None)
             return
         # As in ``_ShardRule``, this saves the work for thousands of shards without a case.
-        if not self.cases:
+        if self.cases.is_idle:
             return
         if status.writes == "yes":
             self.cases.end_condition(subject)
-        elif status.is_stopped and self.cases.is_problem(subject):
+        elif status.is_stopped and self.cases.is_current_problem(subject):
             # The risk has become a certainty. The rule for that needs some seconds to open its finding, and the outage
             # must not end in between.
             self.cases.report_condition(subject, f"Shard {status.shard} takes no writes. {status.writes_detail}")
         else:
-            self.cases.close_case(subject)
+            self.cases.close_case(subject, may_return=not _is_out_of_use(status))

@@ -56,6 +56,7 @@ class WritesOverdue(Rule):
     kinds = (_OVERDUE, "Lsm.Operations")
     inputs = kinds
     thresholds = (after_s(10),)
+    adds_up = True
     stops_engine = True
 
     def prepare_subjects(self) -> None:
@@ -81,11 +82,11 @@ class WritesOverdue(Rule):
             subject = subject_of((node, shard))
             has_moved = shard is not None and shard not in cluster.shards.of_node(node)
             if has_moved:
-                self.cases.close_case(subject)
+                self.cases.close_case(subject, may_return=False)
             is_clear = cluster.time.now_ms - overdue.at_ms >= _CLEAR_MS
             has_recovered = is_clear and overdue.has_succeeded
             is_observed = self._has_all_counters(node, overdue.at_ms)
-            may_have_recovered_in_time = is_clear and not is_observed and not self.cases.is_problem(subject)
+            may_have_recovered_in_time = is_clear and not is_observed and not self.cases.is_current_problem(subject)
             if has_recovered or may_have_recovered_in_time or subject not in self.cases:
                 del self._engines[node, shard]
                 self.cases.end_condition(subject)

@@ -67,6 +67,7 @@ class StallWithoutCompaction(NodeRule):
     kinds = ("Lsm.L0Stall",)
     inputs = ("Lsm.L0Stall", "Lsm.FlushTriggered", "Lsm.FlushStart", "Lsm.FlushComplete", "Lsm.WritePressureUpdate")
     thresholds = (after_s(5),)
+    adds_up = True
     named_after_ms = 4_000
     stops_engine = True
 

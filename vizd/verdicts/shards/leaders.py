@@ -129,7 +129,7 @@ class RaftEvidence(msgspec.Struct, array_like=True):
     :ivar voted_ms: when a vote was last requested or granted.
     :ivar claims: one for each watched node that says that it leads the shard, the oldest first.
     :ivar commit: the leader that has last reported its commit index, and that index.
-    :ivar committed_s: the last second in which the commit index of a leader rose.
+    :ivar committed_s: the last second in which a leader applied a write, or its commit index rose.
     :ivar challenger: the node that has last requested votes in a higher term than ``election``, which still counts.
     :ivar wins: the newest election that each node has won, the oldest first.
     """
@@ -184,6 +184,15 @@ class RaftEvidence(msgspec.Struct, array_like=True):
         self.rival = None
         self.candidates = frozenset()
         self.challenger = None
+        # A new leader commits an empty entry, which is no write.
+        self.commit = None
+
+    @property
+    def winner(self) -> int | None:
+        """The node that was elected last; ``None`` if it has stepped down, or none was."""
+        if self.election is None or self.election.is_step_down:
+            return None
+        return self.election.node
 
     def add_claim(self, new: Election) -> None:
         """Process that a watched node says that it leads the shard or, with ``is_step_down``, that it follows."""
@@ -199,16 +208,16 @@ class RaftEvidence(msgspec.Struct, array_like=True):
         elif self.election is not None and self.election.is_won_by(new.node, new.incarnation):
             self.add_election(new)
 
-    def add_commit_index(self, node: int, index: int, second: int) -> None:
-        """Process the commit index of a watched node, if it is the leader. Its index rises only with a majority."""
-        election = self.election
-        if election is None or election.is_step_down or election.node != node:
-            return
-        if self.commit is not None:
-            last_node, last_index = self.commit
-            if node == last_node and index > last_index:
-                self.committed_s = second
+    def add_commit_index(self, node: int, index: int) -> bool:
+        """Process the commit index of a watched node. Return whether it is the leader's, and has risen in its term."""
+        if node != self.winner:
+            return False
+        before = self.commit
         self.commit = (node, index)
+        if before is None:
+            return False
+        last_node, last_index = before
+        return node == last_node and index > last_index
 
     def add_vote(self, candidate: int, at_ms: int, *, is_led: bool) -> None:
         """Process a VoteReq or a VoteGranted. A vote ends no leadership, because an isolated node asks in vain.
@@ -247,7 +256,8 @@ def _follows(new: Election, last: Election, *, is_restated: bool) -> bool:
         return True
     # Terms can start again, as those of NoriKV do at each restart.
     is_other = new.term < last.term or last.incarnation not in (None, new.incarnation)
-    return is_other and new.at_ms > last.at_ms and not is_restated
+    # A follower may report an election after the winner has reported its next one.
+    return is_other and new.reporter == new.node and new.at_ms > last.at_ms and not is_restated
 
 
 def _may_replace(new: Election, known: Election | None) -> bool:

@@ -284,7 +284,8 @@ def _count_quorum(members: Members, replicas: _Replicas) -> Quorum:
 def _working_voters(members: Members, replicas: _Replicas) -> list[int]:
     not_storing = (*replicas.stalled, *replicas.unopened)
     storing = [node for node in replicas.voters if members.liveness(node) == SEEN and node not in not_storing]
-    return [node for node in storing if _reaches_leader(members, node, replicas.leader)]
+    # A node that has left may still publish, but takes no part any more.
+    return [node for node in storing if not members[node].has_left and _reaches_leader(members, node, replicas.leader)]
 
 
 def _count_followers(members: Members, seen: list[int], unseen: list[int], unknown_count: int) -> dict[int, int]:

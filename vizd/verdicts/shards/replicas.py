@@ -38,12 +38,14 @@ class ReplicaEvidence(msgspec.Struct, array_like=True):
     :ivar seen_s: the second in which the node last reported the shard.
     :ivar fsync_s: the second of the replica's last fsync; 0 if it has reported none.
     :ivar missed: in how many seconds since then the leader has had an fsync.
+    :ivar counts_writes: the replica reports the writes that it applies.
     """
 
     first_s: int
     seen_s: int
     fsync_s: int = 0
     missed: int = 0
+    counts_writes: bool = False
 
 
 class Group(msgspec.Struct, array_like=True):
@@ -66,6 +68,15 @@ class Group(msgspec.Struct, array_like=True):
     def is_formed(self) -> bool:
         """Whether the group has reported for so long that each of its replicas should be known."""
         return any(replica.seen_s - self.first_s >= _FORMED_S for replica in self.replicas.values())
+
+    def may_count_a_move(self, second: int) -> bool:
+        """Return whether it is new, and its even size may come from a replica that has moved while it formed."""
+        return self.size > DEFAULT_SIZE and self.size % 2 == 0 and second - self.first_s < _GROWN_S
+
+    def stopped_replicas(self) -> list[int]:
+        """Return the nodes that no longer report the shard, while others do."""
+        newest_s = max((replica.seen_s for replica in self.replicas.values()), default=0)
+        return [node for node, replica in self.replicas.items() if newest_s - replica.seen_s > _STOPPED_S]
 
     @property
     def last_fsync_s(self) -> int:
@@ -114,11 +125,10 @@ class Group(msgspec.Struct, array_like=True):
         :param gone: the part of ``away`` whose processes have ended.
         """
         excess = len(self.replicas) - size
-        newest_s = max(replica.seen_s for replica in self.replicas.values())
         joined_s = max(replica.first_s for replica in self.replicas.values())
         # A replica has "stopped" if its node is not away, but no longer reports this shard.
         present = [node for node in self.replicas if node not in away]
-        stopped = [node for node in present if newest_s - self.replicas[node].seen_s > _STOPPED_S]
+        stopped = [node for node in self.stopped_replicas() if node not in away]
         if not stopped and not away:
             self._grow_if_due(since_joined_s=second - joined_s)
             return []

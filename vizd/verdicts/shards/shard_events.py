@@ -19,12 +19,15 @@ from vizd.verdicts.shards.shard_evidence import Shard
 from vizd.verdicts.shards.shard_leader import LeaderJudge
 from vizd.verdicts.shards.shard_store import ShardStore
 from vizd.verdicts.status import Statuses
+from vizd.verdicts.storage.client_writes import ClientWrites
 from vizd.verdicts.storage.replica_fsyncs import FSYNC, ReplicaFsyncs
 
 __all__ = ["NewLeader", "ShardEvents"]
 
 _ENGINE_REPORT = next(kind for kind in KINDS if str(kind) == "Lsm.WritePressureUpdate")
 """Each open engine of NoriKV sends this every 10 s."""
+_CHANGED_BY_COMMITS = ("majority-unseen", "stalled", "quiet", "recovering", "electing", "no-leader")
+"""The values of ``writes_reason`` that can end because the leader commits a write."""
 
 
 class NewLeader(NamedTuple):
@@ -42,12 +45,19 @@ class ShardEvents:
     """
 
     def __init__(
-        self, time: LogTime, statuses: Statuses, members: Members, store: ShardStore, fsyncs: ReplicaFsyncs
+        self,
+        time: LogTime,
+        statuses: Statuses,
+        members: Members,
+        client_writes: ClientWrites,
+        store: ShardStore,
+        fsyncs: ReplicaFsyncs,
     ) -> None:
         self.new_leaders: list[NewLeader] = []
         self._time = time
         self._statuses = statuses
         self._members = members
+        self._client_writes = client_writes
         self._store = store
         self._fsyncs = fsyncs
         self._leader_judge = LeaderJudge(time, statuses, members)
@@ -103,6 +113,29 @@ class ShardEvents:
         if is_fsync and replica.fsync_s != second:
             self._fsyncs.process_fsync(number, shard, node)
 
+    def process_operations(self, event: Event) -> None:
+        """Process the counters of an engine. It applies a write only after its shard has committed that."""
+        number = event.shard
+        if number is None or not event.data["writes_ended"] or event.restated:
+            return
+        shard = self._store.evidence.get(number)
+        node = event.subject_node
+        if shard is None or node not in shard.group.replicas:
+            return
+        shard.group.replicas[node].counts_writes = True
+        # A follower may be catching up on old writes.
+        if node == shard.leadership.winner:
+            self._process_commit(number, shard, node)
+
+    def _process_commit(self, number: int, shard: Shard, leader: int) -> None:
+        """Process direct evidence that a write has got through."""
+        shard.leadership.committed_s = self._time.second
+        shard.progress.note_write(self._time.now_ms)
+        self._client_writes.process_commit(leader)
+        status = self._statuses.shards.get(number)
+        if status is not None and status.writes_reason in _CHANGED_BY_COMMITS:
+            self._store.to_judge.add(number)
+
     # Evidence about leaders.
 
     def process_raft_event(self, event: Event) -> None:
@@ -137,6 +170,9 @@ class ShardEvents:
         shard.leadership.add_election(election)
         if shard.leadership.election is election:
             self._store.elected.add(number)
+            # A restated election can have happened at any earlier time.
+            if not election.is_step_down and not event.restated:
+                shard.progress.note_election(event.data["term"], election.at_ms)
         if self._members.is_watched(election.node):
             self._note_watched_leader(number, shard, known)
         elif is_new:
@@ -153,11 +189,9 @@ class ShardEvents:
         if shard is None:
             return
         if event.kind == "Position":
-            shard.leadership.add_commit_index(event.node, event.data["commit_index"], self._time.second)
-            # A commit index that rises shows the majority that could not be seen.
-            status = self._statuses.shards.get(number)
-            if status is not None and status.writes_reason == "majority-unseen":
-                self._store.to_judge.add(number)
+            has_risen = shard.leadership.add_commit_index(event.node, event.data["commit_index"])
+            if has_risen:
+                self._process_commit(number, shard, event.node)
         elif event.kind in ("Leads", "Follows"):
             self._process_claim(number, shard, event)
 

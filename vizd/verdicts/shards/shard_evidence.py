@@ -7,6 +7,7 @@ import msgspec
 
 from vizd.eventlog.window import Position
 from vizd.verdicts.shards.leaders import RaftEvidence
+from vizd.verdicts.shards.progress import Progress
 from vizd.verdicts.shards.replicas import Group
 
 __all__ = ["Recovery", "Shard"]
@@ -40,6 +41,7 @@ class Shard(msgspec.Struct, array_like=True):
     :ivar trouble_ms: since when the shard has taken no writes or has been at risk; ``None`` if neither holds.
     :ivar recovery: the count of its fsyncs after an outage; ``None`` unless its ``writes_reason`` is ``recovering``.
     :ivar noticed_ms: when the daemon noticed the trouble. This can be some seconds after ``trouble_ms``.
+    :ivar progress: its recent writes and elections.
     """
 
     seen_s: int
@@ -51,6 +53,7 @@ class Shard(msgspec.Struct, array_like=True):
     trouble_ms: int | None = None
     recovery: Recovery | None = None
     noticed_ms: int = 0
+    progress: Progress = msgspec.field(default_factory=Progress)
 
     @property
     def nodes(self) -> set[int]:

@@ -16,6 +16,8 @@ __all__ = ["LeaderJudge", "LeaderState", "LeaderStatus"]
 
 _UNKNOWN_LEADER_REASONS = ("restarted", "disconnected", "unreported")
 """The only reasons that the API has for the state ``unknown``. Any other becomes ``disconnected``."""
+_COUNTED_LATE_MS = 2_000
+"""The writes that a leader reports up to this long after it has left may be from before."""
 
 
 class LeaderState(NamedTuple):
@@ -46,10 +48,11 @@ class LeaderJudge:
 
     def is_led(self, shard: Shard) -> bool:
         """Return whether the winner of the last election still leads a shard."""
-        return self._after_election(shard.leadership.election).leader is not None
+        return self._after_election(shard).leader is not None
 
-    def _after_election(self, election: Election | None) -> LeaderState:
+    def _after_election(self, shard: Shard) -> LeaderState:
         """Return what has become of the node of the last election. The first case that applies decides."""
+        election = shard.leadership.election
         if election is None:
             return LeaderState("unknown", "unreported")
         members = self._members
@@ -60,6 +63,9 @@ class LeaderJudge:
             return LeaderState("unknown", "restarted")
         if election.is_step_down:
             return LeaderState("none", "stepped-down")
+        # NoriKV closes its ports when it leaves, and publishes for about 30 s more.
+        if member is not None and member.left_ms is not None and not self._writes_after(shard, member.left_ms):
+            return LeaderState("none", "left")
         if members.is_talking(node) or members.liveness(node) == VOUCHED:
             return LeaderState("led", "elected", leader=node)
         if member is None or member.has_left:
@@ -71,9 +77,18 @@ class LeaderJudge:
             return LeaderState("none", "disconnected")
         return LeaderState("unknown", "disconnected")
 
+    def _writes_after(self, shard: Shard, left_ms: int) -> bool:
+        """Return whether a shard still writes although its leader has left. If so, ask for a verdict at their end."""
+        progress = shard.progress
+        ends_ms = progress.written_ms + progress.longest_pause_ms
+        if progress.written_ms <= left_ms + _COUNTED_LATE_MS or self._time.now_ms >= ends_ms:
+            return False
+        shard.judge_again(ends_ms)
+        return True
+
     def judge_leader(self, shard: Shard, quorum: Quorum) -> LeaderState:
         """Return who leads a shard, or why no leader is known. If it has a leader, also forget its candidates."""
-        current = self._after_election(shard.leadership.election)
+        current = self._after_election(shard)
         if current.leader is not None:
             # Votes are evidence of a lost leader only until there is one again.
             shard.leadership.candidates = frozenset()

@@ -56,6 +56,8 @@ class RiskJudge:
         if reason == "leader-unseen" and election is not None and self._has_errors(election.node):
             return True
         if reason in ("leader-unseen", "majority-unseen"):
+            if shard.progress.is_blocked and any(map(self._disks.hanging_since_ms, quorum.voters)):
+                return True
             return self._lacks_probable_majority(shard, quorum) or self._continues_outage(shard, quorum, leader)
         # An election is no risk by itself, and does not end one.
         if reason == "electing":
@@ -151,7 +153,9 @@ class RiskJudge:
         """Set ``shard.trouble_ms`` when a shard becomes stopped or at risk, and clear it when it is neither."""
         if not (status.at_risk or status.is_stopped):
             shard.trouble_ms = None
-        elif shard.trouble_ms is None:
+            return
+        shard.progress.had_trouble = True
+        if shard.trouble_ms is None:
             shard.trouble_ms = self._trouble_start_ms(shard, quorum)
             shard.noticed_ms = self._time.now_ms
 
@@ -162,5 +166,7 @@ class RiskJudge:
         causes_ms = [quorum.away_ms]
         causes_ms += [self._disks.stopped_ms(node) for node in quorum.stalled if node not in shard.stalled]
         causes_ms += [failing[node].since_ms for node in quorum.voters if node in failing]
+        if shard.progress.is_used:
+            causes_ms.append(shard.progress.written_ms)
         recent_ms = [cause_ms for cause_ms in causes_ms if now_ms - cause_ms < _RECENT_CAUSE_MS]
         return max(recent_ms, default=now_ms)

@@ -16,7 +16,7 @@ from vizd.verdicts.shards.shard_recovery import RecoveryJudge
 from vizd.verdicts.status import LEFT, ShardStatus, Statuses, WritesReason
 from vizd.verdicts.storage.client_writes import ClientWrites
 from vizd.verdicts.storage.disks import Disks
-from vizd.verdicts.storage.write_failures import NOT_LEADER
+from vizd.verdicts.storage.write_failures import NOT_LEADER, UNANSWERED
 
 __all__ = ["WRITING_CHECK_MS", "Writes", "WritesJudge", "majority_lost_ms", "writing_replicas"]
 
@@ -104,10 +104,10 @@ class WritesJudge:
         writes = self._with_leader(shard, quorum, leader)
         failing = self._failing_nodes(shard, leader)
         if failing and _do_failures_outrank(writes, quorum):
-            return self._verdict("failing", "many writes to {node} fail, and it is not known for which shards", failing)
+            return self._with_failures(failing)
         # While only writes failed, the shard had its majority, so no replica has to catch up.
         was_failing = before is not None and before.writes_reason == "failing"
-        if writes.reason == "majority" and has_outage and not was_failing:
+        if writes.reason == "majority" and has_outage and not was_failing and not self._has_committed(shard):
             shard.recovery = self._recovery_judge.continue_recovery(shard, quorum, leader, recovery)
             if shard.recovery is not None:
                 return self._verdict("recovering", "it has a leader again, but its replicas may still be catching up")
@@ -161,6 +161,8 @@ class WritesJudge:
             return self._verdict("stalled", "its leader, {node}, stores no writes", (leader,))
         if shard.leadership.challenger is not None and self._ignores_challenger(shard, quorum, leader):
             return self._verdict("stalled", "its leader, {node}, does not react to a new election", (leader,))
+        if self._is_in_storm(shard):
+            return self._verdict("stalled", "it elects one leader after another, and no write is seen")
         if quorum.is_majority(quorum.working):
             return self._with_majority(shard, quorum, leader)
         if self._is_seen_committing(shard, quorum, leader):
@@ -201,25 +203,78 @@ class WritesJudge:
             return False
         return True
 
+    def _is_in_storm(self, shard: Shard) -> bool:
+        """Return whether a shard elects one leader after another, and writes nothing in between."""
+        progress = shard.progress
+        # If its nodes report neither writes nor fsyncs, their absence shows nothing.
+        if not progress.is_in_storm(self._time.now_ms) or not (progress.written_ms or shard.group.last_fsync_s):
+            return False
+        shard.judge_again(progress.storm_ends_ms)
+        return True
+
+    def _blocking_replicas(self, shard: Shard, quorum: Quorum, leader: int) -> tuple[int, ...]:
+        """Return the replicas that began to hang or froze when the writes of a shard ended.
+
+        Raft can do without them, but a leader of NoriKV waits for all its followers.
+        """
+        progress = shard.progress
+        if not progress.is_used:
+            return ()
+        hanging_ms = {node: since_ms for node in quorum.voters if (since_ms := self._disks.hanging_since_ms(node))}
+        blocking = tuple(node for node, since_ms in hanging_ms.items() if progress.may_be_blocked_by(since_ms))
+        if not blocking:
+            return ()
+        now_ms = self._time.now_ms
+        has_majority_without = quorum.is_majority(quorum.working.difference(blocking))
+        allowed_ms = progress.longest_pause_ms if has_majority_without else progress.overdue_after_ms
+        # A leader that loses events or has to wait may have written unseen. That is no recovery from a known block.
+        missing_ms = allowed_ms - self._members[leader].observed_ms(self._time, progress.written_ms)
+        if missing_ms > 0 and not progress.is_blocked:
+            shard.judge_again(now_ms + missing_ms)
+            return ()
+        progress.blocked_ms = now_ms
+        # Any event shows that a node which still counts as talking is not frozen, and causes no new verdict by itself.
+        if not quorum.working.isdisjoint(blocking):
+            shard.judge_again(now_ms + WRITING_CHECK_MS)
+        return blocking
+
     def _with_majority(self, shard: Shard, quorum: Quorum, leader: int) -> Writes:
         """Judge a shard whose leader and majority talk to the daemon. They can still store nothing."""
         with_errors = set(filter(self._disks.has_errors, quorum.working)) if self._disks.probes.evidence else set()
         if with_errors and _are_needed(with_errors, quorum, leader):
             return self._verdict("failing", "{node} can't write to [its disk|their disks]", tuple(sorted(with_errors)))
+        blocking = self._blocking_replicas(shard, quorum, leader)
+        if blocking:
+            return self._verdict("stalled", "its writes ended when {node} began to hang", blocking)
         quiet = {node for node, replica in shard.group.replicas.items() if self._disks.is_quiet(node, replica.fsync_s)}
-        if quiet and _are_needed(quiet, quorum, leader):
+        # An election after an outage does not show that writes get through again.
+        awaits_write = self._time.now_ms < shard.progress.expected_until_ms
+        if awaits_write:
+            shard.judge_again(shard.progress.expected_until_ms)
+        if awaits_write or (quiet and _are_needed(quiet, quorum, leader)):
             return self._verdict("quiet", "it has a leader and a majority, and has stored no write for some time")
         return _MAJORITY
 
     def _is_seen_committing(self, shard: Shard, quorum: Quorum, leader: int) -> bool:
         """Return whether recent writes show a majority, whatever Swim reports."""
-        # The commit index of a leader rises only with a majority.
-        if self._time.second - shard.leadership.committed_s <= _WRITING_S:
+        if self._has_committed(shard):
             return True
         writing = writing_replicas(shard, self._time)
         if leader not in writing:
             return False
         return quorum.is_majority(quorum.working | writing.difference(quorum.stalled))
+
+    def _has_committed(self, shard: Shard) -> bool:
+        """Return whether the leader has just applied a write, or raised its commit index. Both need a majority."""
+        return self._time.second - shard.leadership.committed_s <= _WRITING_S
+
+    def _with_failures(self, nodes: tuple[int, ...]) -> Writes:
+        """Judge a shard by the result of ``_failing_nodes``."""
+        if all(self._client_writes.failing[node].outcome == UNANSWERED for node in nodes):
+            return self._verdict(
+                "failing", "writes to {node} have no outcome: they hang, or are invalid or repeated", nodes
+            )
+        return self._verdict("failing", "many writes to {node} fail, and it is not known for which shards", nodes)
 
     def _failing_nodes(self, shard: Shard, leader: int) -> tuple[int, ...]:
         """Return the nodes of a shard on which writes fail that may have been meant for this shard."""

@@ -30,6 +30,8 @@ _SWEEP_S = 60
 """The interval of the search for ``Departures``. It visits all shards, and finds only what is minutes old."""
 _REFRESH_S = 10
 """An engine reports at least this often. The open shards of a watched node count as reported at this interval."""
+_NEW_GROUP_CHECK_MS = 5_000
+"""A new group that may count a moved replica is examined at this interval."""
 _UNDECIDED = ("electing", "leader-unseen", "majority-unseen", "quiet")
 """The values of ``writes_reason`` that a shard has in the first seconds of an outage."""
 _CAUSED_BY_ANY_MEMBER = ("no-majority", "majority-unseen", "leader-unseen")
@@ -67,7 +69,7 @@ class Shards:
         self.disks = Disks(time, members)
         self.quorums = Quorums(members, self.disks, replication_factor)
         self._fsyncs = ReplicaFsyncs(time, statuses, members, self.disks, self._store)
-        self.events = ShardEvents(time, statuses, members, self._store, self._fsyncs)
+        self.events = ShardEvents(time, statuses, members, client_writes, self._store, self._fsyncs)
         self._departures = Departures(time, statuses, members)
         self._pause_judge = PauseJudge(time, members, self.disks, timeline)
         self._judge = ShardJudge(
@@ -216,7 +218,10 @@ class Shards:
             return False
         if self.disks.probes.evidence and any(map(self.disks.has_errors, status.replicas)):
             return False
-        return self.quorums.has_working_majority(self.evidence[number])
+        shard = self.evidence[number]
+        if shard.progress.is_used and any(map(self.disks.hanging_since_ms, status.replicas)):
+            return False
+        return self.quorums.has_working_majority(shard)
 
     # Replicas that have moved, and shards that were deleted. No event reports either.
 
@@ -230,6 +235,17 @@ class Shards:
         removed = group.remove_replaced(size, self._time.second, away=away, gone=gone)
         if removed:
             # If a removed replica reports again within this second, that has to be noticed.
+            self.events.forget_facets()
+
+    def _remove_moved_early(self, group: Group) -> None:
+        """Remove the old replica of a move that happened while a group formed. It was taken for a further replica."""
+        stopped = group.stopped_replicas()
+        if len(stopped) != 1 or not all(map(self._members.is_up, group.replicas)):
+            return
+        [node] = stopped
+        # Only a node that reports each open engine shows a move by its silence, and not just after its restart.
+        if self._members[node].reports_engines and self._members.has_open(node, group.replicas[node].seen_s):
+            group.remove_moved(node)
             self.events.forget_facets()
 
     def _remove_departed(self) -> None:
@@ -304,13 +320,11 @@ class Shards:
         outages_ms = set()
         for number, status in statuses.shards.items():
             lacks_majority = status.at_risk and 2 * len(reported.intersection(status.replicas)) >= len(status.replicas)
-            if not (status.is_stopped or lacks_majority):
-                continue
-            outage_ms = self.evidence[number].trouble_ms or status.changed_ms
-            # A shard counts as stopped only after the wait for an election, but it has had no leader since before.
-            if status.state == "none":
-                outage_ms = min(outage_ms, status.since_ms)
-            outages_ms.add(outage_ms)
+            if status.is_stopped:
+                since_ms, _ = self.stopped_since(status)
+                outages_ms.add(since_ms)
+            elif lacks_majority:
+                outages_ms.add(self.evidence[number].trouble_ms or status.changed_ms)
         return outages_ms
 
     def _is_new_interval(self, interval_s: int) -> bool:
@@ -327,7 +341,12 @@ class Shards:
     def _judge_shard(self, number: int) -> None:
         shard = self.evidence[number]
         self._remove_replaced(shard.group)
+        may_count_a_move = shard.group.may_count_a_move(self._time.second)
+        if may_count_a_move:
+            self._remove_moved_early(shard.group)
         self._judge.update_status(number, shard, is_elected=number in self._store.elected)
+        if may_count_a_move:
+            shard.judge_again(self._time.now_ms + _NEW_GROUP_CHECK_MS)
         self._store.index.place(number, shard)
         self._store.index.classify(number, shard, self.quorums.size_of(shard.group))
 

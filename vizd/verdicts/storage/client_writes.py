@@ -60,6 +60,7 @@ class NodeWrites(msgspec.Struct, array_like=True):
     :ivar failures: the current series; ``None`` if there is none.
     :ivar succeeded_ms: when a write last succeeded; 0 if none has.
     :ivar pause_ms: about the longest recent pause between two successes.
+    :ivar committed_ms: when a shard that the node leads last committed a write, of whichever client; 0 if none has.
     """
 
     recent: tuple[WriteReport, ...] = ()
@@ -68,6 +69,7 @@ class NodeWrites(msgspec.Struct, array_like=True):
     failures: Failures | None = None
     succeeded_ms: int = 0
     pause_ms: int = 0
+    committed_ms: int = 0
 
     def note_success(self, now_ms: int) -> None:
         """Record that writes have succeeded."""
@@ -121,6 +123,11 @@ class ClientWrites:
         writes.recent = (*writes.recent[-MAX_REPORTS:], report)
         writes.waiting = (*writes.waiting[-MAX_REPORTS:], report)
 
+    def process_commit(self, leader: int) -> None:
+        """Process that a shard has committed a write. The request counters miss those that come by HTTP."""
+        if self._nodes:
+            self._nodes.setdefault(leader, NodeWrites()).committed_ms = self._time.now_ms
+
     def process_role_change(self, node: int) -> None:
         """Process that a node has opened a shard, or has started or ceased to lead one."""
         if node in self._nodes:
@@ -144,13 +151,18 @@ class ClientWrites:
             return set()
         self._remove_old()
         all_successes = sum(writes.recent_successes for writes in self._nodes.values())
-        do_any_succeed = any(writes.succeeds_as_usual(self._time.now_ms) for writes in self._nodes.values())
+        committed_ms = max((writes.committed_ms for writes in self._nodes.values()), default=0)
+        do_any_commit = self._time.now_ms - committed_ms <= _SERVED_MS
+        do_any_succeed = do_any_commit or any(
+            writes.succeeds_as_usual(self._time.now_ms) for writes in self._nodes.values()
+        )
         have_all_reported = self._have_all_reported()
         for node, writes in self._nodes.items():
             other_successes = all_successes - writes.recent_successes
             served_by_others = other_successes if have_all_reported else None
             self._judge_reports(node, writes, served_by_others, is_explained, do_any_succeed=do_any_succeed)
             self._end_past_failures(node, writes, do_others_write=other_successes > 0)
+            self._end_refuted_failures(node, writes, committed_ms)
         outcomes_before = self._outcomes()
         self._find_failing()
         outcomes = self._outcomes()
@@ -234,6 +246,15 @@ class ClientWrites:
             self.recovered.add(node)
         elif idle_ms >= self._idle_limit_ms(node, failures, do_others_write=do_others_write):
             writes.failures = None
+
+    def _end_refuted_failures(self, node: int, writes: NodeWrites, committed_ms: int) -> None:
+        """End a series of writes without an outcome if a shard has committed since, because not all writes hang."""
+        failures = writes.failures
+        if failures is None or not failures.is_only_unanswered or committed_ms <= failures.last_ms:
+            return
+        writes.failures = None
+        if writes.committed_ms > failures.last_ms:
+            self.recovered.add(node)
 
     def _idle_limit_ms(self, node: int, failures: Failures, *, do_others_write: bool) -> int:
         """Return after how long without a write a series ends. Clients that give up are no recovery."""

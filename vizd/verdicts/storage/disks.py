@@ -12,7 +12,7 @@ from collections.abc import Iterable
 import msgspec
 
 from vizd.verdicts.event import LogTime
-from vizd.verdicts.nodes.members import Members
+from vizd.verdicts.nodes.members import UNSEEN, Members
 from vizd.verdicts.storage.disk_probes import FAILING, FULL, HANGING, DiskProbes
 
 __all__ = ["BLOCKED", "IDLE", "QUIET", "Disks", "NodeFsyncs"]
@@ -81,6 +81,22 @@ class Disks:
         if self.probes.state(node) == HANGING:
             return self.probes.evidence[node].since_ms
         return self.evidence[node].fsync_ms if node in self.evidence else 0
+
+    def hanging_since_ms(self, node: int) -> int | None:
+        """Return since when the disk of a node hangs by its probe, or the node is frozen by Swim; else ``None``."""
+        members = self._members
+        is_talking = members.is_talking(node)
+        if is_talking and self.probes.state(node) == HANGING:
+            return self.stopped_ms(node)
+        reports = members.reports.about(node).values()
+        if not reports or node not in members:
+            return None
+        member = members[node]
+        if not is_talking:
+            return member.away_ms if member.is_away and members.liveness(node) == UNSEEN else None
+        # A frozen node counts as talking for some seconds. One that is only cut off would have reported the others.
+        is_mute = all(member.heard_ms < report.since_ms for report in reports)
+        return member.heard_ms if is_mute and member.reports_swim and not member.is_behind else None
 
     def has_errors(self, node: int) -> bool:
         """Return whether the probe of a node can't write. Writes to files that have their space may still succeed."""

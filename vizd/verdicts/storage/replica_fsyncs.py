@@ -24,7 +24,9 @@ __all__ = ["FSYNC", "ReplicaFsyncs"]
 FSYNC = next(kind for kind in KINDS if str(kind) == "Wal.Fsync")
 _REOPENING_GRACE_MS = 20_000
 """A node that has restarted has this time to open its shards. After that, their writes count as missed."""
-_CHANGED_BY_FSYNCS = ("leader-unseen", "majority-unseen", "stalled", "electing", "no-leader")
+_ELECTION_FSYNCS_MS = 1_000
+"""For this time after a vote or an election, fsyncs may store the vote, or the empty entry of the new leader."""
+_CHANGED_BY_FSYNCS = ("leader-unseen", "majority-unseen", "stalled", "quiet", "electing", "no-leader")
 """The values of ``writes_reason`` that can end because replicas are seen writing."""
 
 
@@ -47,6 +49,8 @@ class ReplicaFsyncs:
         replica = shard.group.replicas[node]
         replica.fsync_s = self._time.second
         replica.missed = 0
+        if shard.progress.written_ms // 1_000 != self._time.now_ms // 1_000 and self._shows_write(shard):
+            shard.progress.note_write(self._time.now_ms)
         was_disk_doubted = self._disks.count_fsync(node)
         if was_disk_doubted:
             self._store.to_judge |= self._store.index.of_node(node)
@@ -56,6 +60,23 @@ class ReplicaFsyncs:
         is_leader = status is not None and status.leader == node
         if is_leader and number not in self._store.index.oversized and self._members.is_up(node):
             self._expect_fsyncs(number, shard.group, node)
+
+    def _shows_write(self, shard: Shard) -> bool:
+        """Return whether a leader that counts no writes has just stored one together with a majority."""
+        leadership = shard.leadership
+        election = leadership.election
+        if election is None or election.is_step_down:
+            return False
+        replicas = shard.group.replicas
+        leader = replicas.get(election.node)
+        recent_s = self._time.second - 1
+        if leader is None or leader.counts_writes or leader.fsync_s < recent_s:
+            return False
+        if self._time.now_ms - max(election.at_ms, leadership.voted_ms) < _ELECTION_FSYNCS_MS:
+            return False
+        # The followers that send no data may have stored it too.
+        lacking = [node for node, replica in replicas.items() if replica.fsync_s < recent_s]
+        return not lacking or 2 * sum(not self._members.is_still_reached(node) for node in lacking) < len(replicas)
 
     def _note_contacts(self, shard: Shard, leader: int) -> None:
         """Record that the replicas which store writes together with their leader have contact with the cluster."""

@@ -1,0 +1,152 @@
+"""A shard takes writes only if they get through. Tests of ``vizd.verdicts.shards.progress`` and its users."""
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.folds.notified_cluster import NotifiedCluster
+from tests.support.sim.recordings import played
+
+TROUBLESHOOTING = 'See "Writes stop although a majority is up" in docs/howto/troubleshooting.md.'
+
+
+class ProgressTests(SynchronousTestCase):
+    """Node 1 leads the only shard."""
+
+    def setUp(self) -> None:
+        self.cluster = NotifiedCluster(shards=1)
+
+    def apply(self, seconds: int, *nodes: int) -> None:
+        """Let nodes count an applied write in each second."""
+        cluster = self.cluster
+        for _ in range(seconds):
+            counts = {"writes_begun": 1, "writes_ended": 1}
+            cluster.send(*(cluster.event("Lsm.Operations", node, owner=0, node=node, **counts) for node in nodes))
+            cluster.wait(0.95)
+
+    def freeze(self, node: int) -> None:
+        self.cluster.fall_silent(node)
+        self.cluster.report("Suspect", [node], self.cluster.talking())
+
+    def elect(self, *terms: int) -> None:
+        """Elect node 1 every 2 s. Each election is stored by all replicas."""
+        for term in terms:
+            self.cluster.send(self.cluster.election(1, 0, term))
+            self.cluster.write(1, 1, 2, 3)
+            self.cluster.wait(1)
+
+    def verdict(self) -> tuple[str, bool]:
+        status = self.cluster.statuses.shards[0]
+        return status.writes_reason, status.at_risk
+
+    def test_writes_that_end_when_a_follower_freezes_are_at_risk_until_one_is_applied(self) -> None:
+        self.apply(15, 1, 2, 3)
+        self.freeze(3)
+        self.assertEqual(self.cluster.statuses.shards[0].writes_detail, "Its writes ended when node 3 began to hang.")
+        self.cluster.report("Confirm", [3], [1, 2])
+        self.cluster.wait(100)
+        self.assertEqual(self.verdict(), ("stalled", True))
+        self.assertIn(TROUBLESHOOTING, self.cluster.one().advice[0].text)
+        self.apply(2, 2)
+        self.assertEqual(self.verdict(), ("stalled", True), "a follower may only be catching up")
+        self.apply(1, 1)
+        self.assertEqual(self.verdict(), ("majority", False))
+
+    def test_fsyncs_stand_in_for_counters_and_the_end_of_the_process_ends_the_risk(self) -> None:
+        self.cluster.write(15, 1, 2, 3)
+        self.freeze(3)
+        self.assertEqual(self.verdict(), ("stalled", True))
+        self.cluster.reconnect(3)
+        self.cluster.kill(3)
+        self.assertFalse(self.cluster.statuses.shards_at_risk)
+
+    def test_writes_that_ended_earlier_or_end_later_than_the_freeze_are_no_risk(self) -> None:
+        self.apply(15, 1, 2, 3)
+        self.cluster.wait(20)
+        self.freeze(3)
+        self.assertEqual(self.verdict(), ("majority", False))
+        self.apply(20, 1, 2)
+        self.cluster.wait(30)
+        self.assertEqual(self.verdict(), ("majority", False))
+
+    def test_writes_that_end_beside_a_planned_restart_page_nobody(self) -> None:
+        self.apply(15, 1, 2, 3)
+        self.cluster.leave(3)
+        self.cluster.wait(40)
+        self.cluster.revive(3)
+        self.cluster.wait(40)
+        self.assertEqual((self.cluster.received, self.cluster.all_incidents()), ([], []))
+
+    def test_the_fsyncs_of_repeated_elections_are_no_writes(self) -> None:
+        self.elect(2)
+        self.assertEqual(self.verdict(), ("majority", False))
+        self.elect(3, 4)
+        self.assertEqual(self.verdict(), ("stalled", True))
+        self.elect(*range(5, 12))
+        self.assertEqual(self.cluster.kinds(), ["failure"])
+
+    def test_elections_after_which_writes_resume_page_nobody(self) -> None:
+        for term in range(2, 30):
+            self.elect(term)
+            self.apply(1, 1, 2, 3)
+        self.assertEqual((self.cluster.received, self.cluster.rules()), ([], {"election-storm"}))
+
+    def test_a_leader_that_has_left_leads_only_while_it_applies_writes(self) -> None:
+        self.apply(15, 1, 2, 3)
+        self.cluster.report("Leave", [1], [1, 2, 3])
+        self.cluster.wait(4)
+        self.assertEqual(self.verdict(), ("no-leader", False))
+        self.apply(5, 1, 2, 3)
+        self.assertEqual(self.verdict(), ("majority", False))
+        self.cluster.wait(20)
+        self.assertEqual(self.verdict(), ("no-leader", False))
+
+    def test_counted_writes_refute_writes_without_an_outcome(self) -> None:
+        self.cluster.answer(15, 1, writes_unanswered=5)
+        self.assertEqual(
+            self.cluster.said(),
+            "[critical] Writes have no outcome on node 1. Either they hang, or clients send only invalid or repeated"
+            " writes. Writes to 1 shard may fail.",
+        )
+        for _ in range(20):
+            self.apply(1, 1, 2, 3)
+            self.cluster.answer(1, 1, writes_unanswered=5)
+        self.assertEqual(self.cluster.kinds(), ["failure", "success"])
+
+    def test_a_commit_index_refutes_them_only_if_it_rises_within_a_term(self) -> None:
+        cluster = self.cluster
+
+        def report_commit(index: int) -> None:
+            cluster.send(cluster.event("Watch.Position", 1, owner=0, node=1, commit_index=index))
+            cluster.wait(2)
+
+        report_commit(7)
+        cluster.answer(15, 1, writes_unanswered=5)
+        cluster.send(cluster.election(1, 0, 2))
+        report_commit(8)
+        self.assertEqual(self.verdict(), ("failing", True))
+        report_commit(9)
+        self.assertEqual(self.verdict(), ("majority", False))
+
+
+class RecordedTests(SynchronousTestCase):
+    """NoriKV with a majority that commits nothing."""
+
+    def test_a_follower_that_hangs_or_is_frozen_stops_all_shards(self) -> None:
+        recording = played("blocked/follower-hangs")
+        self.assertEqual(recording.score.errors, [])
+        alarms = [message for _, message in recording.messages.received if message.kind == "failure"]
+        self.assertEqual(len(alarms), 2)
+        for alarm in alarms:
+            self.assertEqual(alarm.body.count("4 shards probably take no writes"), 1, alarm.body)
+        periods = recording.folds.availability.record.periods
+        at_risk_ms = sum(period.to_ms - period.from_ms for period in periods if period.state == "risk")
+        self.assertApproximates(at_risk_ms, 75_000 + 50_000, 3_000)
+
+    def test_a_leader_that_has_left_and_still_publishes_leads_nothing(self) -> None:
+        recording = played("blocked/leader-leaves")
+        self.assertEqual(recording.score.errors, [])
+        _, alarm = recording.messages.received[0]
+        self.assertEqual(alarm.title, "CRITICAL: Node 0 has left.")
+        self.assertIn(TROUBLESHOOTING, alarm.body)
+
+    def test_a_replica_that_does_not_catch_up_is_an_outage(self) -> None:
+        self.assertEqual(played("blocked/rolling-restart").score.errors, [])

@@ -1,0 +1,119 @@
+"""Whether the writes of a shard get through. A majority is a reason to expect that, and no proof of it.
+
+A shard has *written* if its leader has applied a write, or its commit index has risen. If the leader reports neither,
+the fsyncs of a majority stand in for these. Writes that only end show nothing, because the clients may have stopped. So
+a shard counts as blocked only if a replica began to hang at that time, or if it elects one leader after another.
+"""
+
+import msgspec
+
+__all__ = ["Progress"]
+
+_MAX_GAP_MS = 20_000
+_USED_GAP_MS = 10_000
+"""If the usual gap between the writes of a shard is longer than this, their end can't be dated."""
+_GAP_DECAY = 0.75
+"""Each second with a write shortens the usual gap by this factor. Steady writes undo the longest one in 10 s."""
+_USUAL_GAPS = 3
+_MIN_PAUSE_MS = 4_000
+"""Writes have ended after ``_USUAL_GAPS`` usual gaps without one, and at least after this time."""
+_OVERDUE_MS = 1_000
+"""If other evidence makes an outage probable, writes have ended when the next one is late by this time."""
+_RESUMING_MS = 10_000
+"""After an election, the writes that had ended before it are expected back for this time."""
+_BEFORE_MS = 10_000
+"""A replica that began to hang up to this long before the last write can explain their end."""
+_AFTER_MS = 3_000
+"""So can one that began up to this long after the next write was due. Its probe runs only once a second."""
+_RESUMED_MS = 20_000
+"""If a hanging replica has blocked the writes, it explains each further pause until they have gone on for this time."""
+_STORM_ELECTIONS = 3
+"""So many elections in a row are a storm. A restart or a transfer of leadership causes one or two."""
+_TERM_MS = 5_000
+_MAX_TERMS_MS = 20_000
+"""Elections are in a row if they are at most ``_TERM_MS`` apart for each term, up to this time. Terms in which no
+leader is elected are not reported."""
+
+
+class Progress(msgspec.Struct, array_like=True):
+    """The recent writes and elections of one shard. Keyframes store the fields by position.
+
+    :ivar written_ms: when it has last written; 0 if it never has.
+    :ivar gap_ms: about the longest recent time between two writes that was due to the clients.
+    :ivar blocked_ms: until when a hanging replica was last found to block its writes; 0 if none ever was.
+    :ivar elections: the number of elections in a row since ``written_ms``.
+    :ivar elected_ms: when the last election was, and ``term`` in which term.
+    :ivar storm_ends_ms: until when the next election is expected, if these are a storm.
+    :ivar had_trouble: since ``written_ms``, the shard has been at risk, or has been known to take no writes.
+    """
+
+    written_ms: int = 0
+    gap_ms: int = _MAX_GAP_MS
+    blocked_ms: int = 0
+    elections: int = 0
+    elected_ms: int = 0
+    term: int = 0
+    storm_ends_ms: int = 0
+    had_trouble: bool = False
+
+    def note_write(self, now_ms: int) -> None:
+        """Record that the shard has written."""
+        pause_ms = min(now_ms - self.written_ms, _MAX_GAP_MS)
+        # An outage says nothing about the clients. If they had stopped before it, the usual gap is outdated too.
+        was_outage = self.had_trouble or (self.elections > 0 and pause_ms < _MAX_GAP_MS)
+        if self.is_blocked:
+            self.blocked_ms = now_ms
+        if not was_outage and now_ms // 1_000 != self.written_ms // 1_000:
+            self.gap_ms = max(pause_ms, int(self.gap_ms * _GAP_DECAY))
+        self.written_ms = now_ms
+        self.elections = 0
+        self.had_trouble = False
+
+    def note_election(self, term: int, at_ms: int) -> None:
+        """Record an election. Further reports of the same term have no effect."""
+        if term == self.term:
+            return
+        # Terms start again after a restart of all nodes.
+        allowed_ms = min(max(1, term - self.term) * _TERM_MS, _MAX_TERMS_MS)
+        is_in_row = at_ms - self.elected_ms <= allowed_ms
+        self.elections = self.elections + 1 if is_in_row else 1
+        self.elected_ms = at_ms
+        self.term = term
+        self.storm_ends_ms = at_ms + allowed_ms
+
+    def is_in_storm(self, now_ms: int) -> bool:
+        """Return whether the shard elects one leader after another, and writes nothing in between."""
+        return self.elections >= _STORM_ELECTIONS and now_ms < self.storm_ends_ms
+
+    @property
+    def is_blocked(self) -> bool:
+        """Whether a hanging replica was found to block its writes, and none has followed."""
+        return self.blocked_ms > self.written_ms
+
+    @property
+    def is_used(self) -> bool:
+        """Whether its last writes were so regular that their end would be noticed."""
+        return self.gap_ms <= _USED_GAP_MS
+
+    @property
+    def longest_pause_ms(self) -> int:
+        """The writes have ended if there is none for this time."""
+        return max(_MIN_PAUSE_MS, _USUAL_GAPS * self.gap_ms)
+
+    @property
+    def overdue_after_ms(self) -> int:
+        """The next write is overdue if there is none for this time."""
+        return max(self.gap_ms, _OVERDUE_MS) + _OVERDUE_MS
+
+    @property
+    def expected_until_ms(self) -> int:
+        """Until when a write is expected as proof that the last election has ended an outage; 0 if none is."""
+        pause_ms = self.elected_ms - self.written_ms
+        follows_outage = self.elections > 0 and self.longest_pause_ms <= pause_ms <= _MAX_GAP_MS
+        return self.elected_ms + _RESUMING_MS if self.is_used and follows_outage else 0
+
+    def may_be_blocked_by(self, hanging_ms: int) -> bool:
+        """Return whether a replica that has hung since this time would explain that no further write follows."""
+        if hanging_ms <= self.blocked_ms and self.written_ms - self.blocked_ms <= _RESUMED_MS:
+            return True
+        return self.written_ms - _BEFORE_MS <= hanging_ms <= self.written_ms + self.gap_ms + _AFTER_MS
