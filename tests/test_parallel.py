@@ -1,5 +1,6 @@
 """Tests of ``tests.parallel``."""
 
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -7,7 +8,8 @@ from pathlib import Path
 from twisted.python.modules import getModule
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.parallel import groups_of, module_groups
+from tests.parallel import Progress, groups_of, module_groups
+from tests.support.paths import ROOT
 
 _TESTS = """
 import unittest
@@ -81,6 +83,28 @@ class ParallelTests(SynchronousTestCase):
         self.assertEqual((ran.returncode, ran.stdout.splitlines()[-1]), (1, "1 passed, 2 failed"))
         self.assertIn("1 != 2", ran.stdout)
         self.assertIn("what_is_missing", ran.stdout)
+
+
+class ProgressTests(SynchronousTestCase):
+    def test_the_time_left_follows_the_pace_of_this_machine(self) -> None:
+        progress = Progress([("long",), ("short",)], {"long": 300, "short": 100}, process_count=2)
+        progress.add(("short",), seconds=200)
+        self.assertEqual(progress.text(elapsed_s=200), " 25 %,  3:20 left")
+
+
+class PlainTrialTests(SynchronousTestCase):
+    def test_programs_get_the_signals_that_a_background_job_ignores(self) -> None:
+        code = "import signal, twisted.scripts.trial, tests; print(signal.getsignal(signal.SIGINT).name)"
+        ran = subprocess.run(
+            [sys.executable, "-c", code],
+            preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_IGN),
+            cwd=ROOT,
+            capture_output=True,
+            text=True,
+            timeout=60,
+            check=True,
+        )
+        self.assertEqual(ran.stdout, "SIG_DFL\n")
 
 
 class NameTests(SynchronousTestCase):

@@ -21,7 +21,7 @@ from twisted.trial.unittest import TestCase
 from websockets.sync.client import connect
 
 from tests.support.certificates import Authority
-from tests.support.processes.daemon import TWISTD, Daemon, hear
+from tests.support.processes.daemon import TWISTD, Daemon, hear, hear_events
 from vizd.cli.main import main, vizctl
 from vizd.client.messages import Connected
 from vizd.client.tx.subscriber import TxSubscriber
@@ -62,6 +62,13 @@ class SmokeTests(TestCase):
                 self.assertIsInstance(await anext(aiter(stream)), Connected)
 
         return ensureDeferred(watch())
+
+    def test_events_go_from_grpc_to_a_websocket(self) -> None:
+        context = ssl.create_default_context(cafile=self.ca)
+        context.maximum_version = ssl.TLSVersion.TLSv1_2  # See below.
+        with connect(f"wss{self.url.removeprefix('https')}/ws/events?types=wal&nodes=2&state=false", ssl=context) as ws:
+            event, *_ = hear_events(ws, 1)
+        self.assertEqual((event["node"], event["event"]["type"]), (2, "Wal"))
 
     def test_metrics_are_readable_and_invalid_input_is_answered(self) -> None:
         context = ssl.create_default_context(cafile=self.ca)

@@ -10,7 +10,8 @@ from typing import Any
 
 from websockets.sync.client import connect
 
-from tests.support.processes.daemon import TIMEOUT_S, Daemon, hear
+from tests.support.processes.child import Child
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, close_of, hear
 from tests.support.processes.vizctl import VIZCTL, VizctlCase, environment
 from tests.support.programs import program
 from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent
@@ -28,7 +29,7 @@ class OpenTests(VizctlCase):
 
     def shell(self, script: str, **extra: str) -> subprocess.Popen[str]:
         """Run a script in which ``$V`` is ``vizctl``."""
-        process = subprocess.Popen(
+        process = Child(
             [program("bash"), "-o", "pipefail", "-c", script], stdout=subprocess.PIPE, stderr=subprocess.PIPE,
             text=True, env=environment(V=VIZCTL, VIZCTL_URL=self.url, **extra),
         )  # fmt: skip
@@ -53,8 +54,9 @@ class OpenTests(VizctlCase):
             self.assertEqual(connected["file"], get(f"{url}api/stats")["file"])
             self.assertEqual(connected["server_time_ms"], connected["file"]["to_ms"])
             process.send_signal(signal.SIGINT)
-            self.assertLessEqual({"batch", "summary", "incident"}, {json.loads(each)["type"] for each in ws})
-            self.assertEqual(ws.close_code, 1001)
+            last_messages, close_code, _ = close_of(ws)
+            self.assertLessEqual({"batch", "summary", "incident"}, {each["type"] for each in last_messages})
+            self.assertEqual(close_code, 1001)
         messages = process.communicate(timeout=TIMEOUT_S)[1].splitlines()
         self.assertEqual((process.returncode, len(messages)), (0, 2), messages)
         self.assertRegex(messages[1], r"^4 events and 1 incident from 20.*Z; Ctrl-C ends$")

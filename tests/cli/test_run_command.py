@@ -8,6 +8,7 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.processes.signals import signal_other_thread
 
@@ -28,7 +29,7 @@ class SignalTests(SynchronousTestCase):
         self.folder = Path(self.mktemp())
         self.folder.mkdir()
         program = PROGRAM.format(body=textwrap.indent(textwrap.dedent(body), "    "))
-        process = subprocess.Popen(
+        process = Child(
             [sys.executable, "-c", program], cwd=self.folder, stdout=subprocess.PIPE, stderr=subprocess.PIPE
         )
         self.addCleanup(process.communicate)

@@ -5,7 +5,6 @@ import os
 import pty
 import signal
 import struct
-import subprocess
 import sys
 import termios
 import threading
@@ -19,6 +18,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.durations import timed
 from tests.support.incident_maps import incident, step
+from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.processes.vizctl import NAME, VIZCTL, VizctlCase, environment
 from tests.support.search import given
@@ -386,7 +386,7 @@ class Terminal:
         self._far, near = pty.openpty()
         self.resize(columns, rows)
         self.before = termios.tcgetattr(near)
-        self.process = subprocess.Popen(
+        self.process = Child(
             command or [VIZCTL, "--url", case.url, "top", *arguments],
             stdin=near, stdout=near, stderr=near, close_fds=True, start_new_session=True,
             env=environment(**({"TERM": "xterm-256color", "LC_ALL": "C.UTF-8"} | extra)),

@@ -46,9 +46,13 @@ class ReconnectTests(TestCase):
 
     def test_an_invalid_host_or_port_counts_as_a_closed_port(self) -> None:
         """Python refuses both addresses before it opens a connection or looks up a name."""
+
+        async def ends_early(target: str) -> bool:
+            reconnect = Reconnect(target, Backoff(LONG_S, LONG_S, Random(1)))
+            return await is_done_within(asyncio.ensure_future(reconnect.wait(UNAVAILABLE, 0)), 0.2)
+
         for target in ("127.0.0.1:65536", "a..invalid:9091"):
-            reconnect = Reconnect(target, Backoff(0.2, 0.2, Random(1)))
-            asyncio.run(reconnect.wait(UNAVAILABLE, 0))
+            self.assertFalse(asyncio.run(ends_early(target)), "neither an error nor an open port ends the wait")
 
     def test_after_a_long_stream_the_delays_are_short_again(self) -> None:
         async def scenario() -> list[bool]:

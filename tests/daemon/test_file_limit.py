@@ -8,6 +8,7 @@ from pathlib import Path
 
 from twisted.trial.unittest import TestCase
 
+from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment
 from vizd.daemon.file_limits import SELECT_CLIENTS
 
@@ -60,7 +61,7 @@ class DaemonTests(TestCase):
         command = ["sh", "-c", 'ulimit -n 700; exec "$@"', "sh", *TWISTD, "vizd", "--port=0", "--grpc-port=0"]
         directory = self.mktemp()
         Path(directory).mkdir()
-        daemon = subprocess.Popen(command, cwd=directory, env=environment(), text=True, stdout=subprocess.PIPE)
+        daemon = Child(command, cwd=directory, env=environment(), text=True, stdout=subprocess.PIPE)
         assert daemon.stdout is not None
         self.addCleanup(daemon.stdout.close)
         self.addCleanup(daemon.wait)

@@ -128,13 +128,24 @@ class SupervisorNotifierTests(SynchronousTestCase):
             notifier = SupervisorNotifier({"NOTIFY_SOCKET": address, "WATCHDOG_USEC": "1000000"}, self.clock)
             notifier.report_ready("", lambda: True)
             self.clock.pump([1] * 3)
+            self.assertEqual(len(self.clock.getDelayedCalls()), 1 if address else 0, "the watchdog goes on")
             notifier.report_stopping()
+            self.assertEqual(self.clock.getDelayedCalls(), [])
+
+    def test_a_supervisor_that_starts_late_gets_the_next_message(self) -> None:
+        self.sock.close()
+        self.notifier(WATCHDOG_USEC="3000000").report_ready("", lambda: True)
+        with supervisor(self.address) as sock:
+            self.clock.advance(1)
+            self.assertEqual(received(sock), ["WATCHDOG=1"])
 
     def test_a_supervisor_that_reads_nothing_does_not_block(self) -> None:
         notifier = self.notifier(WATCHDOG_USEC="3")
         notifier.report_ready("", lambda: True)
         self.clock.pump([0.1] * 2_000)  # More than any queue of datagrams holds.
+        self.assertIn(len(received(self.sock)), range(1, 2_000), "the rest was dropped")
         notifier.report_stopping()
+        self.assertEqual(received(self.sock), ["STOPPING=1\nSTATUS=draining"])
 
 
 class DaemonTests(SynchronousTestCase):

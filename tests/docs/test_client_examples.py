@@ -17,6 +17,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.docs import DOCS, ROOT
 from tests.support.certificates import Authority
+from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, Publisher
 from vizd.client.subscriber import Subscriber
 from vizd.client.timestamps import clock
@@ -101,7 +102,7 @@ class Examples(SynchronousTestCase):
     @contextmanager
     def running(self, name: str) -> Iterator[Output]:
         """Start a program, and stop it at the end of the block."""
-        process = subprocess.Popen(
+        process = Child(
             [sys.executable, "-c", program(name)],
             cwd=self.directory,
             env=os.environ | {"PYTHONUNBUFFERED": "1"},

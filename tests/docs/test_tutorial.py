@@ -17,6 +17,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.docs import DOCS
 from tests.support.processes import preloaded
+from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, environment
 from tests.support.sim.daemon import Simulation
 from tests.support.web.served_log import serve_log
@@ -45,7 +46,7 @@ class Tutorial(SynchronousTestCase):
 
     def start(self, command: str) -> subprocess.Popen[str]:
         """Start a command. It is killed at the end of the test, or if it hangs."""
-        process = subprocess.Popen(
+        process = Child(
             shlex.split(command),
             cwd=self.directory,
             env=self.variables() | {"PYTHONUNBUFFERED": "1"},

@@ -3,7 +3,7 @@
 ``trial --jobs`` distributes single tests. Each of its processes then starts its own browser, and repeats what the tests
 of a module share, such as a simulated hour. This program distributes whole modules.
 
-The last line is ``N passed, N failed``.
+Each line shows how far the run is, and about how long the rest will take. The last line is ``N passed, N failed``.
 """
 
 import argparse
@@ -11,15 +11,17 @@ import faulthandler
 import gc
 import importlib
 import io
+import json
 import multiprocessing
 import os
 import signal
 import sys
 import tempfile
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor, as_completed
 from dataclasses import dataclass
+from pathlib import Path
 from unittest import SkipTest
 
 from twisted.python.failure import Failure
@@ -28,6 +30,7 @@ from twisted.trial.runner import TestLoader, TrialRunner
 
 from tests.support.paths import ROOT
 from tests.support.programs import MissingProgramError
+from tests.support.runner import prepare_for_tests
 
 PROCESSES_PER_CORE = 2
 """More than one, because tests also wait for processes, sockets and browsers. With more, each needs more CPU time."""
@@ -70,11 +73,16 @@ SLOW_GROUPS = (
         "tests.test_tap",
     ),
 )
-"""These take longest, so they start first, and ``--quick`` leaves them out. The modules of a group share a process, and
+"""These take longest, so ``--quick`` leaves them out. The modules of a group share a process, and
 with it a browser and the scenarios that are already simulated."""
 _SLOW_MODULES = frozenset(name for group in SLOW_GROUPS for name in group)
-TEST_TIMEOUT_S = 600
-"""If a test or an import hangs for this time, the stacks of its process are printed and the run fails."""
+QUICK_WITH_DAEMON = ("tests.test_smoke",)
+"""``--quick`` runs this group although it starts a daemon, so that one event goes the whole way."""
+_COSTS_FILE = Path(__file__).with_name("costs.json")
+"""The seconds that the longer groups have taken, by their first module. ``--record-costs`` writes it."""
+_SHORT_S = 3
+_USUAL_SHORT_S = 0.8
+"""A group that takes less than ``_SHORT_S`` is not in that file, and is expected to take this time."""
 _STARTS_A_PROGRAM = frozenset({"subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn", "os.system"})
 """Python's audit events."""
 _SKIPPED_BY_QUICK = "--quick skips a test that starts another program"
@@ -111,21 +119,28 @@ def groups_of(name: str) -> list[tuple[str, ...]]:
     return [group for group in groups if group] or [(name,)]
 
 
-def _skip_if_program_starts(event: str, _arguments: object) -> None:
-    if event in _STARTS_A_PROGRAM:
-        raise SkipTest(_SKIPPED_BY_QUICK)
+class _ProgramGuard:
+    """An audit hook that skips a test when it starts a program. A hook can't be removed, only switched off."""
+
+    def __init__(self) -> None:
+        self.is_on = False
+
+    def __call__(self, event: str, _arguments: object) -> None:
+        if self.is_on and event in _STARTS_A_PROGRAM:
+            raise SkipTest(_SKIPPED_BY_QUICK)
+
+
+_program_guard = _ProgramGuard()
 
 
 def _prepare_process(is_quick: bool) -> None:
-    # A shell ignores these in background jobs, and the programs that tests start would inherit that.
-    for number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
-        signal.signal(number, signal.SIG_DFL)
-    # Many tests keep large numbers of parsed events. By default the collector visits them again and again.
-    gc.set_threshold(500_000, 50)
+    prepare_for_tests()
+    # Ctrl-C ends the process, and not only its current test.
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
     if is_quick:
         # At its first request, httpx would import Trio, which runs ldconfig.
         importlib.import_module("httpcore")
-        sys.addaudithook(_skip_if_program_starts)
+        sys.addaudithook(_program_guard)
 
 
 def _cpu_s() -> float:
@@ -137,11 +152,7 @@ def _run_trial(names: Sequence[str], directory: str, report: io.StringIO) -> Rep
     """Run these modules. Write the output of trial to ``report``, then the standard error."""
     with tempfile.TemporaryFile("a+", errors="replace") as errors, os.fdopen(os.dup(2), "w") as terminal:
 
-        class WatchedReporter(Reporter):
-            def startTest(self, test: object) -> None:
-                faulthandler.dump_traceback_later(TEST_TIMEOUT_S, file=terminal, exit=True)
-                super().startTest(test)
-
+        class QuickReporter(Reporter):
             def addFailure(self, test: object, failure: Failure) -> None:
                 # Inside of ``assertRaises``, trial turns a skip into a failure.
                 if _SKIPPED_BY_QUICK in str(failure):
@@ -149,11 +160,11 @@ def _run_trial(names: Sequence[str], directory: str, report: io.StringIO) -> Rep
                 else:
                     super().addFailure(test, failure)
 
-        runner = TrialRunner(WatchedReporter, stream=report, workingDirectory=f"{directory}/{names[0]}")
-        faulthandler.dump_traceback_later(TEST_TIMEOUT_S, file=terminal, exit=True)
+        runner = TrialRunner(QuickReporter, stream=report, workingDirectory=f"{directory}/{names[0]}")
         os.dup2(errors.fileno(), 2)  # gRPC prints a line for each connection that a test breaks.
         reporter = runner.run(TestLoader().loadByNames(names, recurse=True))
         os.dup2(terminal.fileno(), 2)
+        # The process may now wait for a long time, until the other groups have ended.
         faulthandler.cancel_dump_traceback_later()
         errors.seek(0)
         report.write(errors.read())
@@ -161,6 +172,7 @@ def _run_trial(names: Sequence[str], directory: str, report: io.StringIO) -> Rep
 
 
 def _run_group(names: Sequence[str], directory: str) -> Result:
+    _program_guard.is_on = tuple(names) != QUICK_WITH_DAEMON
     gc.collect()
     gc.freeze()  # The modules and the shared scenarios of earlier groups.
     started_s = time.monotonic()
@@ -179,30 +191,64 @@ def _run_group(names: Sequence[str], directory: str) -> Result:
     )
 
 
-def _print_result(names: Sequence[str], result: Result, *, is_quick: bool) -> None:
+class Progress:
+    """Estimates how far a run is, from the recorded costs of its groups and the pace so far."""
+
+    def __init__(self, groups: Sequence[Sequence[str]], costs_s: Mapping[str, float], process_count: int) -> None:
+        self._costs_s = {group[0]: costs_s.get(group[0], _USUAL_SHORT_S) for group in groups}
+        self._process_count = process_count
+        self._expected_s = 0.0
+        self._needed_s = 0.0
+
+    def add(self, group: Sequence[str], seconds: float) -> None:
+        """Note that a group has ended after so many seconds."""
+        self._expected_s += self._costs_s[group[0]]
+        self._needed_s += seconds
+
+    def text(self, elapsed_s: float) -> str:
+        """Return a text such as " 40 %, 5:10 left". Call ``add`` first."""
+        total_s = sum(self._costs_s.values())
+        pace = self._needed_s / self._expected_s
+        left_s = round(max(0, total_s * pace / self._process_count - elapsed_s))
+        return f"{self._expected_s / total_s * 100:3.0f} %, {left_s // 60:2}:{left_s % 60:02} left"
+
+
+def _print_result(names: Sequence[str], result: Result, progress: str, *, is_quick: bool) -> None:
     verdict = "FAILED" if result.failed else "ok"
     times = f"{result.seconds:5.1f} s, CPU {result.cpu_s:4.1f} s"
-    print(f"{verdict:6} {times}  {' '.join(names)}", flush=True)
+    print(f"[{progress}] {verdict:6} {times}  {' '.join(names)}", flush=True)
     has_unexpected_skips = result.skipped and not is_quick
     if result.failed or has_unexpected_skips:
         print(result.report, flush=True)
 
 
-def _run_groups(groups: Sequence[Sequence[str]], *, is_quick: bool) -> list[Result]:
+def _run_groups(groups: Sequence[Sequence[str]], *, is_quick: bool) -> dict[str, Result]:
+    """Run some groups, the longest first. Return the result of each, by its first module."""
+    process_count = PROCESSES_PER_CORE * len(os.sched_getaffinity(0))
     pool = ProcessPoolExecutor(
-        max_workers=PROCESSES_PER_CORE * len(os.sched_getaffinity(0)),
+        max_workers=process_count,
         mp_context=multiprocessing.get_context("spawn"),
         initializer=_prepare_process,
         initargs=(is_quick,),
     )
-    results = []
+    costs_s = json.loads(_COSTS_FILE.read_text())
+    progress = Progress(groups, costs_s, process_count)
+    longest_first = sorted(groups, key=lambda group: -costs_s.get(group[0], 0))
+    started_s = time.monotonic()
+    results = {}
     with tempfile.TemporaryDirectory(prefix="vizd-", ignore_cleanup_errors=True) as directory, pool:
-        running = {pool.submit(_run_group, group, directory): group for group in groups}
+        running = {pool.submit(_run_group, group, directory): group for group in longest_first}
         for future in as_completed(running):
-            result = future.result()
-            results.append(result)
-            _print_result(running[future], result, is_quick=is_quick)
+            group = running[future]
+            result = results[group[0]] = future.result()
+            progress.add(group, result.seconds)
+            _print_result(group, result, progress.text(time.monotonic() - started_s), is_quick=is_quick)
     return results
+
+
+def _record_costs(results: Mapping[str, Result]) -> None:
+    costs_s = {name: round(result.seconds) for name, result in sorted(results.items()) if result.seconds >= _SHORT_S}
+    _COSTS_FILE.write_text(json.dumps(costs_s, indent=0) + "\n")
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -211,17 +257,22 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("names", nargs="*", metavar="NAME", help="a package, a module or a test; default: all modules")
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--require-programs", action="store_true", help="fail if a test needs a missing program")
-    choice.add_argument("--quick", action="store_true", help="skip the slowest modules, and tests that start a program")
+    choice.add_argument("--quick", action="store_true", help="skip slow modules, and most tests that start a program")
+    choice.add_argument("--record-costs", action="store_true", help="store the times, for the estimates of later runs")
     options = parser.parse_args(arguments)
 
     groups = [group for name in options.names for group in groups_of(name)] or module_groups()
     if options.quick:
         groups = [group for group in groups if _SLOW_MODULES.isdisjoint(group)]
-    results = _run_groups(groups, is_quick=options.quick)
+    results_by_name = _run_groups(groups, is_quick=options.quick)
+    if options.record_costs:
+        _record_costs(results_by_name)
+    results = results_by_name.values()
 
     passed = sum(result.passed for result in results)
     failed = sum(result.failed for result in results)
     if options.require_programs:
         failed += sum(result.without_program for result in results)
+    print(f"CPU time: {sum(result.cpu_s for result in results):.0f} s")
     print(f"{passed} passed, {failed} failed")
     return 1 if failed or not passed else 0

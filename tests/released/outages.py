@@ -54,7 +54,9 @@ def notify_options(path: Path, webhooks: Sequence[Webhook]) -> list[str]:
 
 def export(daemon: Daemon, path: Path) -> None:
     """Write the whole log of a daemon as an incident file."""
-    subprocess.run([VIZCTL, "--url", f"http://127.0.0.1:{daemon.http_port}", "export", str(path)], check=True)
+    subprocess.run(
+        [VIZCTL, "--url", f"http://127.0.0.1:{daemon.http_port}", "export", str(path)], timeout=60, check=True
+    )
 
 
 def _describe(node: NodeServer, epoch: int, failed: Sequence[NodeServer] = ()) -> None:

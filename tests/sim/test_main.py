@@ -13,6 +13,7 @@ import grpc
 
 from tests.support.grpc.scripted_peer import PATIENCE_S, PeerTestCase, aborting, store_all
 from tests.support.ports import reserved_port
+from tests.support.processes.child import Child
 from tests.support.processes.signals import signal_other_thread
 from tests.support.processes.simulator import run_simulator
 from tests.support.tcp_proxy import Proxy
@@ -71,7 +72,7 @@ class CommandTests(PeerTestCase):
 
     def end_with(self, signal_number: int, send: Callable[[int, int], None] = os.kill) -> None:
         peer = self.converse(store_all)
-        process = subprocess.Popen(
+        process = Child(
             [*COMMAND, "--grpc", peer.target],
             env=ENVIRONMENT,
             stdout=subprocess.PIPE,

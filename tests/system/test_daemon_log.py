@@ -18,6 +18,7 @@ from websockets.sync.client import connect
 from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.grpc.channels import close_channel
+from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment, hear, run_to_end
 from vizd import __version__
 
@@ -99,7 +100,7 @@ class TextTests(JournalCase):
             "--log-level=warn",
             "--interface=::",
         ]
-        process = subprocess.Popen(command, cwd=place.name, env=environment(), stdout=subprocess.PIPE, text=True)
+        process = Child(command, cwd=place.name, env=environment(), stdout=subprocess.PIPE, text=True)
         self.addCleanup(process.stdout.close)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)

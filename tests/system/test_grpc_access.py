@@ -14,6 +14,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.certificates import Authority
 from tests.support.grpc.channels import close_channel
+from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, environment, run_to_end
 from vizd.client.credentials import tls_credentials
 
@@ -54,7 +55,7 @@ class AccessTests(SynchronousTestCase):
     def simulate(self, daemon: Daemon, token_file: Path, until: Callable[[dict[str, Any]], bool]) -> tuple[int, str]:
         """Run a simulation until ``until`` is true of the stats. Return its exit status and its output."""
         options = ("--grpc", f"127.0.0.1:{daemon.grpc_port}", "--token-file", str(token_file), "--nodes", "3")
-        with subprocess.Popen(
+        with Child(
             [sys.executable, "-m", "vizd.sim", *options, "--tls-ca", str(self.authority.path)],
             env=environment(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
         ) as process:  # fmt: skip

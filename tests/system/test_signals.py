@@ -8,6 +8,7 @@ from unittest import SkipTest
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment
 from tests.support.programs import program
 
@@ -23,9 +24,7 @@ class HangupTests(SynchronousTestCase):
 
     def test_a_log_file_that_logrotate_has_moved_is_created_again(self) -> None:
         path = Path(self.mktemp()).absolute()
-        process = subprocess.Popen(
-            [*TWISTD, "--logfile", str(path), "vizd", "--port=0", "--grpc-port=0"], env=environment()
-        )
+        process = Child([*TWISTD, "--logfile", str(path), "vizd", "--port=0", "--grpc-port=0"], env=environment())
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         Daemon.wait_until(lambda: path.exists() and "listening" in path.read_text())
@@ -39,7 +38,7 @@ class HangupTests(SynchronousTestCase):
     def test_the_end_of_its_terminal_starts_a_drain(self) -> None:
         terminal, its_input = os.openpty()
         # Not ``preexec_fn``: it forks this process, which is not safe beside threads of gRPC.
-        process = subprocess.Popen(
+        process = Child(
             [program("setsid"), "--ctty", *TWISTD, "vizd", "--port=0", "--grpc-port=0"],
             env=environment(), stdin=its_input, stdout=subprocess.PIPE, text=True,
         )  # fmt: skip
@@ -62,13 +61,13 @@ class FirstProcessTests(SynchronousTestCase):
 
     def test_sigterm_during_the_start_ends_it(self) -> None:
         unshare = [program("unshare"), "--user", "--map-root-user", "--pid", "--fork", "--kill-child"]
-        if subprocess.run([*unshare, "true"], capture_output=True, check=False).returncode != 0:
+        if subprocess.run([*unshare, "true"], capture_output=True, timeout=60, check=False).returncode != 0:
             raise SkipTest("this user may not create namespaces")
         # The daemon opens its log file during the start, and waits there for a reader.
         pipe = Path(self.mktemp()).absolute()
         os.mkfifo(pipe)
         command = [*unshare, *TWISTD, "--logfile", str(pipe), "vizd", "--port=0", "--grpc-port=0"]
-        process = subprocess.Popen(command, env=environment())
+        process = Child(command, env=environment())
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         children = Path(f"/proc/{process.pid}/task/{process.pid}/children")

@@ -5,6 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from tests.support.processes.child import Child
 from tests.support.processes.daemon import Daemon, environment
 from tests.support.processes.shared_case import SharedCase
 from tests.support.watch.answers import open_findings, wait_for_stream
@@ -52,7 +53,7 @@ class RestartTests(SharedCase):
         command = [str(vizctl), "watch", self.entry, f"--grpc=127.0.0.1:{daemon.grpc_port}"]
         for dns in ("up", "down"):
             variables = environment(PYTHONPATH=self.python_path, XDG_STATE_HOME=str(self.place), DNS=dns)
-            with subprocess.Popen(command, env=variables, stderr=subprocess.DEVNULL) as watcher:
+            with Child(command, env=variables, stderr=subprocess.DEVNULL) as watcher:
                 try:
                     wait_for_stream(daemon, "talking")
                 finally:

@@ -54,6 +54,7 @@ class FreeSpaceTests(SynchronousTestCase):
         mounted = subprocess.run(
             [program("mount"), "-t", "tmpfs", "-o", "size=64m", "vizd-test", str(self.mount_point)],
             capture_output=True,
+            timeout=60,
             check=False,
         )
         if mounted.returncode == 0:

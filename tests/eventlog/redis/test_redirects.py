@@ -12,6 +12,7 @@ from tests.support.eventlog.drafts import draft
 from tests.support.eventlog.redis import Logs, reactor
 from tests.support.paths import ROOT
 from tests.support.ports import reserved_port, wait_for_port
+from tests.support.processes.child import Child
 from tests.support.processes.redis_server import RedisServer
 from tests.support.programs import program
 from vizd.eventlog.redis import sentinel as sentinel_module
@@ -72,7 +73,7 @@ class SentinelTests(Logs):
         place.mkdir()
         file = place / "sentinel.conf"
         file.write_text(f"port {port}\nbind 127.0.0.1\ndir {place}\n{configuration}\n")
-        process = subprocess.Popen([program("redis-server"), str(file), "--sentinel"], stdout=subprocess.DEVNULL)
+        process = Child([program("redis-server"), str(file), "--sentinel"], stdout=subprocess.DEVNULL)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         wait_for_port(port)
@@ -85,7 +86,7 @@ class SentinelTests(Logs):
     def command(port: int, *words: str, group: str = "SENTINEL") -> str:
         """Send a command to a Sentinel and return its answer."""
         arguments = [program("redis-cli"), "-p", str(port), group, *words]
-        return subprocess.run(arguments, check=True, capture_output=True, text=True).stdout
+        return subprocess.run(arguments, check=True, capture_output=True, text=True, timeout=60).stdout
 
     async def test_the_log_is_on_the_primary_that_the_sentinel_names(self) -> None:
         server = self.redis(password="s3cret")

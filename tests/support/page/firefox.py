@@ -20,6 +20,7 @@ from typing import Any
 from websockets.sync.client import connect
 
 from tests.support.page.content import NOTE_FIRST_DATA, PATIENCE_S, PageContent
+from tests.support.processes.child import Child
 from tests.support.programs import program
 
 __all__ = ["FirefoxPage", "open_in_firefox"]
@@ -89,7 +90,7 @@ class Firefox:
         }
         lines = [f"user_pref({json.dumps(name)}, {json.dumps(value)});\n" for name, value in preferences.items()]
         Path(self._profile.name, "user.js").write_text("".join(lines))
-        self._process = subprocess.Popen(
+        self._process = Child(
             [path, "--headless", "--remote-debugging-port=0", "--profile", self._profile.name],
             env=os.environ | _ENVIRONMENT, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True,
         )  # fmt: skip

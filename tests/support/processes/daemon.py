@@ -22,6 +22,7 @@ from websockets.sync.client import ClientConnection, connect
 from tests.support.grpc.channels import close_channel
 from tests.support.ports import reserved_port
 from tests.support.processes import preloaded
+from tests.support.processes.child import Child
 from tests.support.processes.preloaded import PreloadedProcess
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, PublishResponse, VizEvent
 
@@ -80,7 +81,7 @@ class Daemon:
                 cwd=self._place.name, environment=environment(**extra), stdout=writing, stderr=writing,
             )  # fmt: skip
         else:
-            self.process = subprocess.Popen(
+            self.process = Child(
                 [*through, *twistd, *arguments],
                 cwd=self._place.name, env=environment(**extra), stdout=writing, stderr=writing,
             )  # fmt: skip

@@ -10,7 +10,6 @@ import ctypes
 import gc
 import importlib
 import json
-import math
 import os
 import runpy
 import signal
@@ -25,6 +24,8 @@ from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
 from typing import Any
+
+from tests.support.processes.child import WAIT_LIMIT_S, Child
 
 __all__ = ["PreloadedProcess", "can_run", "run"]
 
@@ -75,12 +76,12 @@ class PreloadedProcess:
                 self.returncode = os.waitstatus_to_exitcode(status)
         return self.returncode
 
-    def wait(self, timeout: float | None = None) -> int:
+    def wait(self, timeout: float = WAIT_LIMIT_S) -> int:
         """Wait for the end, and return the exit status."""
-        give_up_s = math.inf if timeout is None else time.monotonic() + timeout
+        give_up_s = time.monotonic() + timeout
         while (status := self.poll()) is None:  # Not each build of Python has ``os.pidfd_open``.
             if time.monotonic() > give_up_s:
-                raise subprocess.TimeoutExpired(f"process {self.pid}", timeout or 0)
+                raise subprocess.TimeoutExpired(f"process {self.pid}", timeout)
             time.sleep(0.005)
         return status
 
@@ -132,7 +133,7 @@ def _server() -> socket.socket:
     _set_process_option(_SET_CHILD_SUBREAPER, 1)
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     # Trial waits until all processes have closed the output of a worker.
-    process = subprocess.Popen(
+    process = Child(
         [sys.executable, "-m", "tests.support.processes.preloaded", str(there.fileno())],
         pass_fds=[there.fileno()], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
     )  # fmt: skip

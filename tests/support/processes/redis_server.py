@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from tests.support.ports import reserved_port
+from tests.support.processes.child import Child
 from tests.support.programs import program
 
 TIMEOUT_S = 60
@@ -55,7 +56,7 @@ class RedisServer:
         """Start the server and wait until it answers."""
         log = (self._place / "log").open("ab")
         with log:
-            self._process = subprocess.Popen(self._command, stdout=log, stderr=log)
+            self._process = Child(self._command, stdout=log, stderr=log)
         give_up_s = time.monotonic() + TIMEOUT_S
         while True:
             with suppress(OSError), socket.create_connection(("127.0.0.1", self.port), TIMEOUT_S) as probe:

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from tests.support.paths import ROOT
 from tests.support.ports import reserved_port, wait_for_port
+from tests.support.processes.child import Child
 from tests.support.processes.daemon import Daemon
 from tests.support.programs import program
 
@@ -47,7 +48,7 @@ class _Proxy:
 
     def start(self, name: str, *arguments: str) -> None:
         command = [program(name), *arguments]
-        self._process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self._process = Child(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         try:
             for port in self.ports:
                 wait_for_port(port)
@@ -131,7 +132,7 @@ class Balancer:
             assert address in text
             text = text.replace(address, f"127.0.0.1:@{port}")
         file.write_text(f"global\n    maxconn 200\n{text.replace('@', '')}", encoding="utf-8")
-        self._process = subprocess.Popen([program("haproxy"), "-db", "-f", str(file)], stderr=subprocess.DEVNULL)
+        self._process = Child([program("haproxy"), "-db", "-f", str(file)], stderr=subprocess.DEVNULL)
         for port in (self.http_port, self.grpc_port):
             wait_for_port(port)
 

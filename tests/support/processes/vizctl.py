@@ -14,6 +14,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.ports import reserved_port
 from tests.support.processes import preloaded
+from tests.support.processes.child import with_read_limit
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from vizd.wire.vizd_pb2 import (
     CacheEvt,
@@ -43,7 +44,7 @@ class RunningCommand:
 
     def __init__(self, *arguments: str) -> None:
         reading, writing = os.pipe()
-        self.stdout = os.fdopen(reading)
+        self.stdout = with_read_limit(os.fdopen(reading))
         self._messages = tempfile.TemporaryFile("w+")  # noqa: SIM115
         self._process = preloaded.PreloadedProcess(
             "vizctl", *arguments, cwd=str(Path.cwd()), environment=environment(),

@@ -96,7 +96,10 @@ class DirectWriteTests(TestCase):
         while not self.server.lost.called:
             write(b"x" * 1000)
             await deferToThread(lambda: None)  # One reactor iteration.
+        buffered = (transport.dataBuffer, list(transport._tempDataBuffer))
         write(b"after the end")
+        self.assertEqual((transport.dataBuffer, transport._tempDataBuffer), buffered)
+        self.assertNotIn(transport, reactor.getWriters())
 
     async def test_a_write_while_the_connection_closes_is_still_sent(self) -> None:
         transport = await self.connected()
