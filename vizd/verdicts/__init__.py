@@ -9,7 +9,7 @@ judged, in this order:
 - ``client_writes`` finds the nodes on which the writes of clients fail, with the help of ``write_failures``.
 - ``shard_store`` keeps the evidence about shards. ``shard_events`` collects it, with the help of ``leaders``,
   ``replicas``, ``replica_fsyncs`` and ``disks``. ``disk_pauses`` judges the disks that have no fsyncs, and
-  ``disk_probes`` has what the nodes report about them.
+  ``disk_probes`` has what the nodes report about them, with the trend of their ``free_space``.
 - ``shards`` decides which shards need a new verdict, and ``quorum`` counts their replicas. ``shard_verdict`` makes the
   verdict from the answers of ``shard_leader``, ``shard_writes`` with ``shard_recovery``, and ``shard_risk``.
 - ``status`` stores the verdicts, and ``status_history`` the earlier ones.

@@ -147,7 +147,7 @@ class Cluster:
         elif event.kind == "Operations":
             self.shards.events.process_operations(event)
         elif type_name == "Lsm":
-            self.shards.disks.probes.process_event(event)
+            self.shards.disks.probes.process_event(event, len(self.shards.of_node(event.subject_node)))
         else:
             self._watch_events.process_event(event)
             self.shards.events.process_watch_event(event)

@@ -9,6 +9,7 @@ import msgspec
 
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.nodes.members import GONE, Members
+from vizd.verdicts.storage.free_space import FreeSpace
 
 __all__ = ["FAILING", "FULL", "HANGING", "HANGING_MS", "PROBE_KINDS", "UNUSABLE", "WORKING", "DiskProbes", "Probe"]
 
@@ -35,12 +36,14 @@ class Probe(msgspec.Struct, array_like=True, frozen=True):
     :ivar since_ms: when the first probe in this state began.
     :ivar reported_ms: when the last report arrived.
     :ivar error: the text of the operating system; empty unless the last probe has failed.
+    :ivar space: as of the last probe that has measured it.
     """
 
     state: str
     since_ms: int
     reported_ms: int
     error: str = ""
+    space: FreeSpace = FreeSpace()
 
 
 class DiskProbes:
@@ -60,8 +63,13 @@ class DiskProbes:
         probe = self.evidence.get(node)
         return probe.state if probe else None
 
-    def process_event(self, event: Event) -> None:
-        """Process an event of one of ``PROBE_KINDS``."""
+    def free_space(self, node: int) -> FreeSpace | None:
+        """Return the free space of a node's disk, and its trend; ``None`` unless its probe works and measures it."""
+        probe = self.evidence.get(node)
+        return probe.space if probe and probe.state == WORKING and probe.space.total_bytes else None
+
+    def process_event(self, event: Event, shard_count: int) -> None:
+        """Process an event of one of ``PROBE_KINDS``, from a node with so many shards."""
         node = event.subject_node
         before = self.evidence.get(node)
         state = _state_after(event, self.state(node))
@@ -75,7 +83,10 @@ class DiskProbes:
             since_ms = max(now_ms - event.data["ms"], self._members[node].process_ms)
             error = event.data.get("error", "")
             self._changed.add(node)
-        self.evidence[node] = Probe(state, since_ms, now_ms, error)
+        space = before.space if before else FreeSpace()
+        if event.data.get("total_bytes"):
+            space = space.measured(now_ms, event.data["free_bytes"], event.data["total_bytes"], shard_count)
+        self.evidence[node] = Probe(state, since_ms, now_ms, error, space)
 
     def process_restart(self, node: int) -> None:
         """Process that a node has a new process. Its probe may be set up differently, but no disk is repaired."""

@@ -1,0 +1,125 @@
+"""The free space of a disk, and how fast it is used up.
+
+The trend follows the lowest free space so far, so space that compactions return again and again does not count. A
+*fall* is a time in which that value sinks without a break. A single fall, such as a copy, is a trend only while it goes
+on. Repeated falls are one, however short each is.
+"""
+
+from collections.abc import Sequence
+from itertools import groupby
+from typing import NamedTuple
+
+import msgspec
+
+from vizd.verdicts.phrases import duration_text
+
+__all__ = ["SHARD_BYTES", "TREND_MS", "FreeSpace"]
+
+SHARD_BYTES = 256 << 20
+"""NoriKV allocates this much when it opens a shard."""
+TREND_MS = 600_000
+"""The trend is that of this time."""
+_MIN_TREND_MS = 60_000
+_SAMPLE_MS = 10_000
+_FORESEEN_S = 86_400
+"""The trend of some minutes says nothing about a later time."""
+
+
+class _Sample(NamedTuple):
+    at_ms: int
+    free_bytes: int
+    shards: int
+
+
+class _Loss(NamedTuple):
+    """By how much the lowest free space has sunk in some time."""
+
+    size_bytes: int
+    duration_ms: int
+
+
+class FreeSpace(msgspec.Struct, array_like=True, frozen=True):
+    """What the probes of a disk have measured.
+
+    :ivar rate: the bytes per second that the disk loses; 0 if there is no such trend.
+    :ivar samples: those of ``TREND_MS``, the oldest first.
+    """
+
+    free_bytes: int = 0
+    total_bytes: int = 0
+    rate: float = 0
+    samples: tuple[_Sample, ...] = ()
+
+    @property
+    def lasts_s(self) -> int | None:
+        """The estimated seconds until the disk is full; ``None`` if that is not in sight."""
+        if self.free_bytes >= self.rate * _FORESEEN_S:
+            return None
+        return int(self.free_bytes / self.rate)
+
+    @property
+    def text(self) -> str:
+        """A clause such as "3.2 GiB are free, enough for about 5 min". It is rounded, so that it seldom changes."""
+        mib = self.free_bytes >> 20
+        size, unit = (mib, "MiB") if mib < 1_000 else (mib / 1_024, "GiB")
+        free = f"{float(f'{size:.2g}'):,g} {unit} are free" if mib > 1 else "less than 2 MiB are free"
+        if self.lasts_s is None:
+            return free
+        if self.lasts_s < 60:
+            return f"{free}, enough for less than a minute"
+        step_s = 60 if self.lasts_s < 900 else 300 if self.lasts_s < 5_400 else 3_600
+        return f"{free}, enough for about {duration_text(round(self.lasts_s / step_s) * step_s * 1_000)}"
+
+    def measured(self, at_ms: int, free_bytes: int, total_bytes: int, shards: int) -> "FreeSpace":
+        """Return it after a further probe. ``shards`` is the number of shards that the node has now."""
+        if self.samples and at_ms - self.samples[-1].at_ms < _SAMPLE_MS:
+            return FreeSpace(free_bytes, total_bytes, self.rate, self.samples)
+        kept = [sample for sample in self.samples if at_ms - sample.at_ms <= TREND_MS]
+        sizes = [sample.free_bytes for sample in kept]
+        # Far more is free than compactions have ever returned. The old values would hide a new trend.
+        if sizes and free_bytes - max(sizes) > max(sizes) - min(sizes):
+            kept = []
+        samples = (*kept, _Sample(at_ms, free_bytes, shards))
+        return FreeSpace(free_bytes, total_bytes, _rate(_losses(samples)), samples)
+
+
+def _losses(samples: Sequence[_Sample]) -> list[_Loss]:
+    """Return the loss between each two samples. The space for new shards is none: it is needed only once."""
+    losses = []
+    lowest_bytes = samples[0].free_bytes
+    for index, sample in enumerate(samples[1:], start=1):
+        # A shard is allocated and reported at slightly different times, so the neighbouring samples count too.
+        nearby = samples[max(0, index - 2) : index + 2]
+        allocated_bytes = max(0, nearby[-1].shards - nearby[0].shards) * SHARD_BYTES
+        lost_bytes = max(0, lowest_bytes - sample.free_bytes - allocated_bytes)
+        losses.append(_Loss(lost_bytes, sample.at_ms - samples[index - 1].at_ms))
+        lowest_bytes = min(lowest_bytes, sample.free_bytes)
+    return losses
+
+
+def _rate(losses: Sequence[_Loss]) -> float:
+    """Return the bytes per second of a fall that goes on, or of the time since the first fall, whichever is more."""
+    if not losses:
+        return 0
+    # Ordinary writes take a little space all the time. That must not join two falls.
+    least_bytes = _total(losses).size_bytes / len(losses) / 2
+    runs = [(falls, list(run)) for falls, run in groupby(losses, key=lambda loss: loss.size_bytes > least_bytes)]
+    is_falling, newest_run = runs[-1]
+    current_rate = _rate_without_largest(newest_run) if is_falling else 0
+    # The calm before the first fall says nothing about the time since.
+    if not runs[0][0]:
+        del runs[0]
+    return max(current_rate, _rate_without_largest([_total(run) for _, run in runs]))
+
+
+def _total(losses: Sequence[_Loss]) -> _Loss:
+    return _Loss(sum(loss.size_bytes for loss in losses), sum(loss.duration_ms for loss in losses))
+
+
+def _rate_without_largest(losses: Sequence[_Loss]) -> float:
+    """Return the bytes per second of some losses without the largest one; 0 if they are too short for a trend."""
+    total = _total(losses)
+    if total.duration_ms < _MIN_TREND_MS or len(losses) == 1:
+        return 0
+    largest = max(losses)
+    return 1_000 * (total.size_bytes - largest.size_bytes) / (total.duration_ms - largest.duration_ms)
