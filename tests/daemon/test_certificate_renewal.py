@@ -7,6 +7,7 @@ import shutil
 import socket
 import ssl
 import time
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -87,6 +88,15 @@ class RenewalTests(SynchronousTestCase):
             renewed.replace(used)
         self.clock.advance(CHECK_S)
         self.assertIsNone(renewal.expiries()[0].problem)
+
+    def test_a_certificate_for_redis_is_renewed_although_both_chains_have_an_expired_ca(self) -> None:
+        files = self.authority.signed("vizd", ends_days=20)
+        certificate = ClientCertificate("--redis-cert", *files)
+        for renewed, used in zip(self.authority.signed("vizd", ends_days=90), files, strict=True):
+            renewed.replace(used)
+        after_the_ca = datetime.now(UTC) + timedelta(days=19)
+        certificate.reload(after_the_ca)
+        self.assertIsNone(certificate.expiries(after_the_ca)[0].problem)
 
     def test_a_new_certificate_is_loaded_only_with_its_key(self) -> None:
         self.start()

@@ -28,6 +28,7 @@ __all__ = [
     "read_key",
     "use_chain",
     "validity_warning",
+    "why_worse",
 ]
 
 MAX_PEM_BYTES = 1 << 20
@@ -161,13 +162,13 @@ def host_name_of(certificate: x509.Certificate) -> str | None:
     return hosts[0] if hosts else None
 
 
-def validity_warning(path: Path, now: datetime | None = None) -> str | None:
+def validity_warning(path: Path) -> str | None:
     """Return a warning if the chain in the file has expired or is not valid yet, else ``None``.
 
     :raises ValueError: the file cannot be used.
     """
     own, *authorities = read_certificates(path)
-    now = now or datetime.now(UTC)
+    now = datetime.now(UTC)
     problem = period_problem(own, now) or invalid_authority(authorities, now)
     return f"{path}: {problem}" if problem else None
 
@@ -188,6 +189,17 @@ def invalid_authority(authorities: Sequence[x509.Certificate], now: datetime) ->
         if authority.subject not in valid_subjects:
             return period_problem(authority, now, f"the CA {authority.subject.rfc4514_string()!r}")
     return None
+
+
+def why_worse(new: list[x509.Certificate], used: list[x509.Certificate], now: datetime) -> str | None:
+    """Return why the new chain should not replace the one in use now, or ``None``."""
+    problem = period_problem(new[0], now, "the new one")
+    if problem is not None:
+        return problem
+    # Clients may not need the invalid CA of a chain, so it can replace a chain that is invalid too.
+    if period_problem(used[0], now) or invalid_authority(used[1:], now):
+        return None
+    return invalid_authority(new[1:], now)
 
 
 def _public_key_of(certificate: x509.Certificate) -> PublicKeyTypes:

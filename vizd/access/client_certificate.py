@@ -5,7 +5,7 @@ from pathlib import Path
 
 from OpenSSL import SSL
 
-from vizd.access.certificates import check_key_matches, read_certificates, read_key, use_chain, validity_warning
+from vizd.access.certificates import check_key_matches, read_certificates, read_key, use_chain, why_worse
 from vizd.access.renewable import Renewable, chain_expiries
 from vizd.util.certificate_expiry import Expiry
 
@@ -44,9 +44,10 @@ class ClientCertificate(Renewable):
         self._key = key
 
     def _load_if_changed(self, now: datetime) -> None:
-        if read_certificates(self.path) == self._chain:
+        chain = read_certificates(self.path)
+        if chain == self._chain:
             return
-        problem = validity_warning(self.path, now)
+        problem = why_worse(chain, self._chain, now)
         if problem is not None:
             raise ValueError(problem)
         self._load()

@@ -16,6 +16,7 @@ from vizd.access.certificates import (
     invalid_authority,
     key_pem,
     period_problem,
+    why_worse,
 )
 from vizd.access.renewable import Renewable, chain_expiries
 from vizd.ingest.tls import ServerTls
@@ -84,7 +85,7 @@ class ServedCertificate(Renewable):
             return
         check_key_matches(self.path, self._key)
         certificates = x509.load_pem_x509_certificates(chain)
-        problem = grpc_key_problem(self.path) or _why_worse(certificates, self._chain, now)
+        problem = grpc_key_problem(self.path) or why_worse(certificates, self._chain, now)
         if problem is not None:
             raise ValueError(problem)
         # All that can fail comes before the change of the gRPC port, so that the next check tries again.
@@ -126,14 +127,3 @@ class ClientAuthorities(Renewable):
         self._grpc.client_ca = content
         self._authorities = authorities
         _logger.info("{path}: the changed CAs are in use", path=self.path)
-
-
-def _why_worse(new: list[x509.Certificate], used: list[x509.Certificate], now: datetime) -> str | None:
-    """Return why the new chain should not replace the one in use now, or ``None``."""
-    problem = period_problem(new[0], now, "the new one")
-    if problem is not None:
-        return problem
-    # Clients may not need the invalid CA of a chain, so it can replace a chain that is invalid too.
-    if period_problem(used[0], now) or invalid_authority(used[1:], now):
-        return None
-    return invalid_authority(new[1:], now)
