@@ -44,9 +44,9 @@ ALLOWED_PACKAGES = {
             "incident_file.chunks", "incident_file.stored", "incident_file.writer", "messages", "schema",
             "availability", "storage", "folds", "util.time_units"),
     "config": ("access", "eventlog.redis.url", "incident_file", "ingest", "insight.thresholds", "util",
-               "notify.receivers", "watch.address", "web"),
+               "notify.receivers", "notify.receivers_file", "watch.address", "web"),
     "notify": ("folds", "incidents", "insight.finding", "legacy.notifications_v1", "staleness", "state.silences",
-               "util.certificate_expiry", "util.text_file", "verdicts.phrases"),
+               "util.certificate_expiry", "util.private_names", "util.text_file", "verdicts.phrases"),
     "monitoring": ("archive", "events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "stream",
                    "schema", "ingest", "web", "config", "coalescer", "staleness", "folds", "util"),
     "client": ("wire", "messages", "events", "util.text_file"),
@@ -54,7 +54,7 @@ ALLOWED_PACKAGES = {
     "sim": ("client", "events", "wire"),
     "watch": ("client", "events", "wire"),
     "incident_file": ("client", "events", "wire", "eventlog", "state", "folds", "legacy.export"),
-    "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "notify.message", "notify.receivers",
+    "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "notify.message", "notify.receivers_file",
             "daemon.loaded_file", "daemon.file_server", "incidents.text.report", "util.time_units"),
 }  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has

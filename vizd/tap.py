@@ -18,12 +18,12 @@ from twisted.python.usage import UsageError
 from vizd import __version__
 from vizd.config.environment import service_links, unknown_variables
 from vizd.config.options import OPTIONS, Config, ConfigError, Option
-from vizd.config.repeated import with_repeated
 from vizd.config.start_checks import directory_warnings, start_problem
 from vizd.daemon.garbage_collection import GarbageCollection
 from vizd.daemon.signals import handle_hangup, stop_on_signals
 from vizd.daemon.systemd import SupervisorNotifier
 from vizd.monitoring.log_output import create_observer
+from vizd.util.private_names import require_server_names
 
 # Only ``makeService`` imports the daemon, so that ``--check`` and ``--help`` do not have to wait for it.
 if TYPE_CHECKING:
@@ -99,9 +99,10 @@ class Options(UsageOptions):
         # handshake that fails, so any client could flood the output.
         os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
         try:
-            self.config = with_repeated(Config.read(self, os.environ), self._given)
+            self.config = Config.read(self, os.environ, self._given)
         except ConfigError as error:
             raise SystemExit(f"vizd: {error}") from None
+        require_server_names()
         if self["check"]:
             _report_check_and_exit(self.config)
         twistd = self.parent

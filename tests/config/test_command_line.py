@@ -8,7 +8,7 @@ from unittest import mock
 from twisted.trial.unittest import SynchronousTestCase
 
 from vizd.config.options import Config
-from vizd.notify.receivers import read_all_receivers
+from vizd.notify.receivers_file import read_all_receivers
 from vizd.tap import Options
 
 
@@ -32,7 +32,7 @@ class CommandLineTests(SynchronousTestCase):
     def test_files_of_receivers_add_up_and_a_url_counts_once(self) -> None:
         Path("one").write_text("json://a.example/")
         Path("two").write_text("json://b.example/\njson://a.example/")
-        receivers = read_all_receivers(parsed("--notify-file=one", "--notify-file=two").notify_files)
+        receivers = read_all_receivers(parsed("--notify-file=one", "--notify-file=two").notify_file)
         self.assertEqual(list(map(str, receivers)), ["line 1 of file 1 (JSON)", "line 1 of file 2 (JSON)"])
 
     def test_another_option_and_an_invalid_earlier_value_are_warnings(self) -> None:

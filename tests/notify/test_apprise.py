@@ -12,8 +12,9 @@ from requests.adapters import HTTPAdapter
 from twisted.trial.unittest import SynchronousTestCase
 
 from vizd.notify.message import Message
-from vizd.notify.pagers import PAGERS
-from vizd.notify.receivers import Receiver, read_receivers
+from vizd.notify.plugins import ADAPTERS, Pager
+from vizd.notify.receivers import Receiver
+from vizd.notify.receivers_file import read_receivers
 
 UUID = "ab12cd34-ab12-4c5d-8e9f-0123456789ab"
 LINK = "https://viz.example.com/?incident=node-dead.node-2.113"
@@ -65,7 +66,7 @@ class ServiceCase(SynchronousTestCase):
 
 class PagerTests(ServiceCase):
     def test_each_pager_is_tested(self) -> None:
-        self.assertEqual(len(PAGERS), len(BY_KEY) + len(BY_ALIAS))
+        self.assertEqual(sum(isinstance(each, Pager) for each in ADAPTERS.values()), len(BY_KEY) + len(BY_ALIAS))
 
     def test_an_alert_is_closed_with_the_key_that_has_opened_it(self) -> None:
         for url, (key, action, closes) in BY_KEY.items():
@@ -89,6 +90,16 @@ class PagerTests(ServiceCase):
             self.assertEqual([post["priority"] for post in posts], ["P1", "P3", "P5"])
             self.assertEqual(self.post(f"{url}?priority=2", OPENING)["priority"], "P2")
 
+    def test_a_critical_incident_raises_the_priority_of_a_shared_alert(self) -> None:
+        for url in BY_ALIAS:
+            self.requests.clear()
+            self.assertIsNone(self.receiver(f"{url}?alias=mine").send(OPENING))
+            opening, raising = self.requests
+            self.assertEqual(json.loads(opening.body)["alias"], "mine")
+            self.assertEqual((raising.method, json.loads(raising.body)), ("PUT", {"priority": "P1"}))
+            self.assertTrue(raising.url.endswith("/v2/alerts/mine/priority?identifierType=alias"))
+            self.assertEqual(self.post(f"{url}?alias=mine&priority=2", OPENING)["priority"], "P2")
+
     def test_an_incident_of_the_lowest_severity_opens_an_alert_in_each_pager(self) -> None:
         for url, (_, action, closes) in BY_KEY.items():
             self.assertNotEqual(self.post(url, OPENING._replace(kind="info")).get(action), closes, url)
@@ -96,7 +107,7 @@ class PagerTests(ServiceCase):
     def test_a_key_in_the_url_counts(self) -> None:
         for url in ("pagerduty://a@b?dedup=mine", "splunk://route@abc123/mine", f"{BY_ALIAS[0]}?alias=mine"):
             self.assertEqual(self.receiver(url).fixed_alert, "mine")
-            self.assertIn("mine", self.post(url, OPENING).values())
+            self.assertIn("mine", self.post(url, OPENING._replace(kind="warning")).values())
         self.assertEqual({self.receiver(url).fixed_alert for url in (*BY_KEY, *BY_ALIAS)}, {None})
 
     def test_an_action_in_the_url_counts(self) -> None:

@@ -11,7 +11,8 @@ from vizd.eventlog.marks import SilenceRequest
 from vizd.notify.attempt import Attempt
 from vizd.notify.inputs import Settings
 from vizd.notify.message import Message
-from vizd.notify.receivers import Receiver, read_receivers
+from vizd.notify.receivers import Receiver
+from vizd.notify.receivers_file import read_receivers
 from vizd.notify.schedule import GIVE_UP_S
 from vizd.notify.service import Notifier
 from vizd.notify.stores import MemoryStore, Sender, Store, StoreUnavailable

@@ -20,7 +20,7 @@ from tests.support.processes.daemon import TIMEOUT_S, environment
 from tests.support.web.webhook import SECRET, Webhook
 from vizd.notify.attempt import Attempt, observe_attempt, watch_libraries
 from vizd.notify.message import Message
-from vizd.notify.receivers import read_receivers
+from vizd.notify.receivers_file import read_receivers
 
 REDIRECTED = "it redirected the message to another page, such as a login; use the final address"
 

@@ -98,7 +98,7 @@ class Credentials:
             http=http,
             redis_ca=_read_authorities(config.redis_ca),
             redis_certificate=_read_redis_certificate(config.redis_cert, config.redis_key),
-            receivers=_read_receivers(config.notify_files, config.cluster_name or ""),
+            receivers=_read_receivers(config.notify_file or (), config.cluster_name or ""),
             warnings=config.warnings(),
             grpc_problem=config.grpc_problem(),
         )
@@ -140,7 +140,7 @@ def _read_redis_certificate(cert: Path | None, key: Path | None) -> ClientCertif
 def _read_receivers(paths: Sequence[Path], cluster_name: str) -> Sequence["Receiver"]:
     if not paths:
         return []
-    from vizd.notify.receivers import read_all_receivers
+    from vizd.notify.receivers_file import read_all_receivers
 
     with _errors_naming(*paths):
         return read_all_receivers(paths, cluster_name)

@@ -6,7 +6,7 @@ default.
 
 import ipaddress
 import socket
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -23,6 +23,7 @@ __all__ = ["OPTIONS", "Config", "ConfigError", "Option", "has_ipv6_loopback"]
 
 _MAX_SHOWN_CHARS = 200
 """An error message repeats this much of an invalid value."""
+_Given = Mapping[str, Sequence[str]]
 
 
 class ConfigError(ValueError):
@@ -37,6 +38,7 @@ class Option:
     :ivar parse: converts the text to the value; raises ``ValueError`` with a description of valid values.
     :ivar default: as text; ``None`` if there is none, or ``help`` describes it.
     :ivar is_secret: the text can contain a password, so messages do not repeat it.
+    :ivar parse_all: converts all texts of an option whose repetitions add up. Of any other, the last one counts.
     """
 
     name: str
@@ -45,6 +47,7 @@ class Option:
     help: str
     default: str | None = None
     is_secret: bool = False
+    parse_all: Callable[[Sequence[str]], Any] | None = None
 
     @property
     def variable(self) -> str:
@@ -96,6 +99,7 @@ OPTIONS = (
     Option(
         "watch",
         parse_addresses,
+        parse_all=lambda texts: parse_addresses(",".join(texts)),
         help="NoriKV nodes to watch on their own ports, separated by commas: HOST[:GRPC_PORT[:HTTP_PORT]], by default"
         " 7447 and 8080",
     ),
@@ -241,7 +245,8 @@ OPTIONS = (
     ),
     Option(
         "notify-file",
-        parsers.receivers_file,
+        lambda text: parsers.receivers_files([text]),
+        parse_all=parsers.receivers_files,
         help="file with one Apprise URL per line; each gets a message when an incident changes or ends",
         # A user may give the URL of a receiver instead of a file.
         is_secret=True,
@@ -284,7 +289,7 @@ class Config:
     :ivar interface: all addresses to listen on; ``localhost`` stands for up to two. The same for ``grpc_interface``.
     :ivar data_dir: ``--data-dir``, or ``--default-data-dir`` where that applies.
     :ivar demo: the flag ``--demo``, which has no variable.
-    :ivar earlier_notify_files: with ``repetition_warnings``, the result of ``vizd.config.repeated``.
+    :ivar notify_file: each of the files, in order.
     """
 
     port: int
@@ -320,7 +325,7 @@ class Config:
     replication_factor: int | None
     forget_after_hours: int
     incident_end_s: int
-    notify_file: Path | None
+    notify_file: tuple[Path, ...] | None
     notify_severity: str
     notify_repeat_hours: float
     heartbeat_url: str | None
@@ -328,13 +333,7 @@ class Config:
     public_url: str | None
     demo_file: Path | None
     demo: bool = False
-    earlier_notify_files: tuple[Path, ...] = ()
     repetition_warnings: tuple[str, ...] = ()
-
-    @property
-    def notify_files(self) -> tuple[Path, ...]:
-        """Each ``--notify-file``, in order."""
-        return () if self.notify_file is None else (*self.earlier_notify_files, self.notify_file)
 
     @property
     def buffer_ms(self) -> int:
@@ -353,17 +352,19 @@ class Config:
         return replace(self.insight_config, replication_factor=self.replication_factor, forget_after_ms=forget_after_ms)
 
     @classmethod
-    def read(cls, options: Mapping[str, Any], environment: Mapping[str, str]) -> "Config":
+    def read(cls, options: Mapping[str, Any], environment: Mapping[str, str], given: _Given | None = None) -> "Config":
         """Read and check all options.
 
         :param options: texts of the command line; ``None`` if an option is not given.
         :param environment: such as ``os.environ``. An empty variable counts as not set, as does one that Kubernetes
             has set to the address of a Service. An empty ``VIZD_DATA_DIR`` also turns ``--default-data-dir`` off.
+        :param given: all texts of each option, in order. ``options`` has only the last one.
         :raises ConfigError: a value is invalid, or values can't be combined.
         """
         values = {option.attribute: option.read(options, environment) for option in OPTIONS}
+        warnings = _add_repetitions(values, given or {})
         _fill_in_defaults(values, environment)
-        config = cls(**values, demo=bool(options.get("demo")))
+        config = cls(**values, demo=bool(options.get("demo")), repetition_warnings=warnings)
         _check_ports(config)
         _check_storage(config)
         _check_tls(config)
@@ -388,6 +389,24 @@ class Config:
         from vizd.access.certificates import grpc_key_problem
 
         return grpc_key_problem(self.tls_cert)
+
+
+def _add_repetitions(values: dict[str, Any], given: _Given) -> tuple[str, ...]:
+    """Add the earlier texts of repeated options to ``values``, in place. Return a warning for each that is ignored."""
+    warnings = []
+    for option in OPTIONS:
+        texts = given.get(option.name, ())
+        if len(texts) < 2:
+            continue
+        if option.parse_all is None:
+            warnings.append(f"--{option.name} is given {len(texts)} times, and only the last one counts")
+            continue
+        try:
+            values[option.attribute] = option.parse_all(texts)
+        except ValueError as error:
+            # It is no error, because release 1.0.0 starts with such a command line.
+            warnings.append(f"only the last --{option.name} counts, because an earlier one is wrong: {error}")
+    return tuple(warnings)
 
 
 # Defaults that can't be written as a text, or that depend on other options.
@@ -549,8 +568,8 @@ def _certificate_warnings(config: Config) -> Iterator[str]:
 def _receiver_warnings(config: Config) -> Iterator[str]:
     if config.notify_file is None:
         return
-    from vizd.notify.receivers import read_all_receivers
+    from vizd.notify.receivers_file import read_all_receivers
 
-    for receiver in read_all_receivers(config.notify_files):
+    for receiver in read_all_receivers(config.notify_file):
         if receiver.warning:
             yield f"--notify-file: {receiver.warning}"

@@ -10,7 +10,7 @@ load the module, and ``vizd.health_check`` starts fast.
 import ipaddress
 import re
 import stat
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -32,7 +32,7 @@ __all__ = [
     "list_of",
     "one_of",
     "public_url",
-    "receivers_file",
+    "receivers_files",
     "repeat_hours",
     "thresholds_file",
     "token_file",
@@ -224,11 +224,11 @@ def incident_file(name: str) -> Path:
     return _checked_path(name, check_incident)
 
 
-def receivers_file(name: str) -> Path:
-    """Return the path of a valid file with the receivers of notifications."""
-    from vizd.notify.receivers import read_receivers
+def receivers_files(names: Iterable[str]) -> tuple[Path, ...]:
+    """Return the paths of valid files with the receivers of notifications."""
+    from vizd.notify.receivers_file import read_receivers
 
-    return _checked_path(name, read_receivers)
+    return tuple(_checked_path(name.strip(), read_receivers) for name in names)
 
 
 def _checked_path(name: str, check: Callable[[Path], object]) -> Path:

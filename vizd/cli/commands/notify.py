@@ -27,7 +27,7 @@ def notify_test(options: CommonOptions, file: str) -> None:
     """
     # Imported here because Apprise is slow to load.
     from vizd.notify.message import MAX_MESSAGE_CHARACTERS, Message
-    from vizd.notify.receivers import read_receivers
+    from vizd.notify.receivers_file import read_receivers
 
     try:
         receivers = read_receivers(Path(file))

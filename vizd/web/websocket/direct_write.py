@@ -4,8 +4,8 @@
 clients, this doubles the cost of a client (``python -m bench --only fanout`` measures it). The kernel accepts nearly
 all frames immediately.
 
-This module uses private attributes of Twisted's TCP transport: two buffers and the socket. TLS, other transports and a
-transport without these attributes use ``transport.write``.
+This module uses private attributes of Twisted's TCP transport: two buffers and the socket. TLS and other transports use
+``transport.write``.
 """
 
 from collections.abc import Callable
@@ -16,8 +16,6 @@ from twisted.internet.tcp import Server
 from vizd.stream.frames import Frame
 
 __all__ = ["frame_writer"]
-
-_REQUIRED_ATTRIBUTES = ("socket", "dataBuffer", "_tempDataBuffer")
 
 
 def frame_writer(
@@ -30,8 +28,7 @@ def frame_writer(
     :param deflates: the connection has compression, and ``add_framing`` uses ``Frame.deflated_bytes`` instead.
     """
     # Not ``isinstance``: a subclass may write in another way.
-    is_plain_tcp = type(transport) is Server and not transport.TLS
-    if is_plain_tcp and all(hasattr(transport, name) for name in _REQUIRED_ATTRIBUTES):
+    if type(transport) is Server and not transport.TLS:
         return _DirectWriter(transport, add_framing, deflates).write
     if deflates:
         return lambda frame: transport.write(frame.deflated_bytes or add_framing(frame))
