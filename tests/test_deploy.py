@@ -215,7 +215,8 @@ class Container(SynchronousTestCase):
         first, *others = (line for line in text.splitlines() if not line.startswith("#"))
         included = {line[1:] for line in others if line.startswith("!")}
         self.assertEqual(first, "*")
-        self.assertEqual(included, {"vizd", "twisted", "setup.cfg", "pyproject.toml", "README.md", "LICENSE"})
+        of_wheel = {"vizd", "twisted", "setup.cfg", "pyproject.toml", "README.md", "LICENSE"}
+        self.assertEqual(included, {*of_wheel, "constraints.txt"})
         self.assertEqual((DEPLOY / ".containerignore").read_text(), text, "for --ignorefile of earlier instructions")
 
     def test_its_health_check_exists(self) -> None:

@@ -1,6 +1,6 @@
 """One use of each package that ``setup.cfg`` requires.
 
-``.ci/run`` also runs these tests with the lowest versions that ``setup.cfg`` allows, and with the newest Python. They
+``.ci/run`` also runs these tests with the lowest versions that ``setup.cfg`` allows, and with the newest ones. They
 import no package of the extra ``test`` except hypothesis.
 """
 
