@@ -6,7 +6,8 @@
 /// # mod nori_observe { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nori_observe/mod.rs")); }
 /// # struct Config { node_id: String, data_dir: std::path::PathBuf }
 /// # async fn node(config: Config, shard_id: u32) -> Result<(), Box<dyn std::error::Error>> {
-/// # use std::{sync::Arc, time::Duration};
+/// use std::{sync::Arc, time::Duration};
+///
 /// use norikv_vizd_publisher::{Node, Publisher, nori_meter};
 ///
 /// nori_meter!(nori_observe);
