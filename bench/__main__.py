@@ -1,6 +1,6 @@
 """``python -m bench``: compare the daemon with reference servers that do the same work in the same run.
 
-Print each row of the table when it is measured, and update ``RESULTS.md`` and the manual. ``--guard`` compares some
+Print each row of the table when it is measured, and update the manual and the README. ``--guard`` compares some
 ratios with limits, and ``--durations`` the durations of steps in tests. They write nothing, and exit with status 1 if a
 limit is exceeded.
 """
@@ -13,8 +13,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from bench.harness.machine import machine, versions
-from bench.speed import fanout, guard, record
-from bench.speed.document import manual_text, results_text, with_generated
+from bench.speed import guard, record
+from bench.speed.document import results_text, with_figures, with_generated
 from bench.speed.durations import check_durations
 from bench.speed.measurements import MEASUREMENTS, Extent
 from bench.speed.parsers import check_parsers
@@ -37,21 +37,16 @@ def _parsed(arguments: Sequence[str] | None) -> argparse.Namespace:
     )  # fmt: skip
     parser.add_argument("--rounds", type=int, default=3, help="number of rounds; results are medians (%(default)s)")
     parser.add_argument("--seconds", type=float, default=4.0, help="duration of a single measurement (%(default)s)")
-    parser.add_argument("--clients", type=_sizes, default=fanout.SIZES, metavar="N,N", help="sizes of the fan-out")
     parser.add_argument("--no-peers", action="store_true", help="do not measure websockets, ws, picows and Centrifugo")
     parser.add_argument("--day-directory", type=Path, metavar="PATH", help="keep the day of history here, and reuse it")
     parser.add_argument("--dry", action="store_true", help="do not write the results")
     return parser.parse_args(arguments)
 
 
-def _sizes(text: str) -> tuple[int, ...]:
-    return tuple(int(each) for each in text.split(","))
-
-
 def _measured(name: str, extent: Extent) -> Measured:
     began_s = time.monotonic()
     today = datetime.now(UTC).date().isoformat()
-    found = Measured(today, machine(), versions(), 0)
+    found = Measured(today, machine(), versions(), 0, rounds=extent.rounds)
     for row in MEASUREMENTS[name](extent, lambda text: print(text, file=sys.stderr, flush=True)):
         found.rows.append(row)
         print(row, flush=True)
@@ -64,9 +59,10 @@ def _write(measured: dict[str, Measured]) -> None:
     known = record.read(path) | measured
     known = {name: known[name] for name in MEASUREMENTS if name in known and known[name].rows}
     record.write(path, known)
-    texts = {_BENCH / "RESULTS.md": results_text(known), _DOCS / "reference" / "performance.md": manual_text(known)}
-    for document, text in texts.items():
-        document.write_text(with_generated(document.read_text(), text))
+    page = _DOCS / "reference" / "performance.md"
+    page.write_text(with_generated(page.read_text(), results_text(known)))
+    readme = _BENCH.parent / "README.md"
+    readme.write_text(with_figures(readme.read_text(), known))
     if "flood-curve" in known:
         (_DOCS / "pictures" / "accepted-events.svg").write_text(draw_curve(known["flood-curve"].rows[0].points))
 
@@ -88,7 +84,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             kept.append(is_kept)
             print(line, flush=True)
         return 0 if all(kept) else 1
-    extent = Extent(options.rounds, options.seconds, options.clients, not options.no_peers, options.day_directory)
+    extent = Extent(options.rounds, options.seconds, not options.no_peers, options.day_directory)
     measured = {}
     for name in options.only:
         measured[name] = _measured(name, extent)

@@ -111,8 +111,8 @@ def cpu_row(rounds: int, seconds: float, settle_s: float = SETTLE_S) -> Row:
             elapsed_s = time.monotonic() - started_s
             daemon_shares.append((cpu_s(running.pid) - daemon_before_s) / elapsed_s)
             handler_shares.append((handler.cpu_s - handler_before_s) / elapsed_s)
-    ratio = median(ours / theirs for ours, theirs in zip(daemon_shares, handler_shares, strict=True))
-    return Row("quiet", f"{median(daemon_shares):.1%} of a core", f"{median(handler_shares):.1%}", ratio)
+    ours, theirs = median(daemon_shares), median(handler_shares)
+    return Row("quiet", f"{ours:.1%} of a core", f"{theirs:.1%}", ours / theirs)
 
 
 def _daemon_mib() -> float:

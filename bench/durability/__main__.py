@@ -1,6 +1,6 @@
 """``python -m bench.durability``: measure the cost of ``--data-dir``, and what is lost when the daemon is killed.
 
-Print the table of ``docs/reference/performance.md``. The exit status is 1 if the log does not have each acked event
+Print rows for ``docs/reference/performance.md``. The exit status is 1 if the log does not have each acked event
 exactly once.
 """
 

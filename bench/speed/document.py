@@ -1,26 +1,29 @@
-"""Generates the tables of results between two marks of a document. Other text is not changed.
+"""Writes the results into ``docs/reference/performance.md``, and two of them into the README."""
 
-``bench/RESULTS.md`` has all rows with their targets. The manual has those that users need, without targets.
-"""
-
+import re
 from collections.abc import Iterable, Iterator, Sequence
 
 from bench.speed.record import Record
 from bench.speed.table import TARGETS, Row
 
-__all__ = ["BEGIN", "END", "manual_text", "results_text", "with_generated"]
+__all__ = ["BEGIN", "END", "results_text", "with_figures", "with_generated"]
 
 BEGIN = "<!-- generated: written by python -m bench -->"
 END = "<!-- end of the generated part -->"
 _SECTIONS = {
-    "Sending": ("fanout", "compression"),
+    "Sending": ("fanout", "compression", "dashboards"),
     "Receiving": ("ingest", "quiet", "failures"),
     "In a flood": ("flood",),
     "Memory": ("memory",),
-    "Reading the past": ("past", "playback", "day"),
+    "Reading the past": ("history", "past", "playback", "day"),
     "Pictures of the storage": ("storage",),
 }
 """The headings of the manual, each with how the names of its measurements begin."""
+_IN_README = {
+    "saturated": r"(?<=events of 1,024 shards at )[\d,]+/s",
+    "quiet": r"(?<=the daemon uses )[\d.]+% of a core",
+}
+"""Where the README has the figure of a row."""
 
 
 def with_generated(document: str, text: str) -> str:
@@ -35,32 +38,22 @@ def with_generated(document: str, text: str) -> str:
     return f"{before}{BEGIN}\n\n{text}\n{END}{after}"
 
 
+def with_figures(readme: str, record: Record) -> str:
+    """Return the README with the figures of this record."""
+    for key, row in _rows_by_key(record).items():
+        if key in _IN_README:
+            readme = re.sub(_IN_README[key], row.measured, readme)
+    return readme
+
+
 def results_text(record: Record) -> str:
-    """Return the generated part of ``bench/RESULTS.md``."""
-    rows = _rows_by_key(record)
-    lines = ["| what | measured | reference | ratio | target | | notes |", "|---|---|---|---|---|---|---|"]
-    for key, target in TARGETS.items():
-        row = rows.get(key)
-        if row is None:
-            lines.append(f"| {target.what} | | {target.reference} | | {target.words} | not measured | |")
-            continue
-        verdict = row.verdict if row.is_met else f"**{row.verdict}**"
-        lines.append(f"{_figures(row)} {target.words} | {verdict} | {row.remarks} |")
-    return "\n".join([*lines, "", *_circumstances(record)]) + "\n"
-
-
-def manual_text(record: Record) -> str:
-    """Return the generated part of ``docs/reference/performance.md``: for each machine, tables by subject."""
-    paragraphs = []
-    for machine in dict.fromkeys(each.machine for each in record.values()):
-        by_key = _rows_by_key({name: each for name, each in record.items() if each.machine == machine})
-        documented = [by_key[key] for key, target in TARGETS.items() if key in by_key and target.is_documented]
-        if documented:
-            paragraphs.append(f"On {machine}:")
-        for heading, groups in _SECTIONS.items():
-            rows = [row for row in documented if row.ratio is not None and row.target.group.startswith(groups)]
-            if rows:
-                paragraphs += [f"### {heading}", *_tables(rows)]
+    """Return the generated part of the page: when and where each row was measured, and tables by subject."""
+    by_key = _rows_by_key(record)
+    paragraphs = ["\n".join(_circumstances(record))]
+    for heading, groups in _SECTIONS.items():
+        rows = [by_key[key] for key, target in TARGETS.items() if key in by_key and target.group.startswith(groups)]
+        if rows:
+            paragraphs += [f"### {heading}", *_tables(rows)]
     return "\n\n".join(paragraphs) + "\n"
 
 
@@ -73,17 +66,15 @@ def _tables(rows: Sequence[Row]) -> Iterator[str]:
     if floods:
         yield _floods_table(floods)
     if others:
-        head = _table(("what", "measured", "reference", "ratio", "notes"), ())
-        # The manual has only the first remark. The others are about the run, and stay in ``RESULTS.md``.
-        yield "\n".join([head, *(f"{_figures(row)} {row.note.partition('; ')[0]} |" for row in others)])
+        yield _table(("what", "measured", "reference", "ratio", "target", "notes"), map(_cells, others))
     yield from (_table(("what", "measured"), row.details) for row in others if row.details)
 
 
 def _servers_table(rows: Sequence[Row]) -> str:
     """Return a table of rows that compare one figure of the daemon with several references."""
-    lines = [("**norikv-vizd**", rows[0].measured, "")]
-    lines += [(row.target.reference, row.reference, _ratio_text(row)) for row in rows]
-    return _table(("server", rows[0].target.what, "the daemon's ratio to it"), lines)
+    lines = [("**norikv-vizd**", rows[0].measured, "", "", "")]
+    lines += [(row.target.reference, row.reference, _ratio_text(row), _target_text(row), _notes(row)) for row in rows]
+    return _table(("server", rows[0].target.what, "the daemon's ratio to it", "target", "notes"), lines)
 
 
 def _floods_table(rows: Sequence[Row]) -> str:
@@ -92,6 +83,7 @@ def _floods_table(rows: Sequence[Row]) -> str:
     lines = [(name, *(dict(row.details)[name] for row in rows)) for name, _ in rows[0].details]
     lines.append(("an election reaches a dashboard, p95", *(row.measured for row in rows)))
     lines.append(("the same before the flood", *(row.reference for row in rows)))
+    lines.append(("target", *("; ".join([_target_text(row), *row.faults]) for row in rows)))
     return _table(("", *crowds), lines)
 
 
@@ -110,15 +102,24 @@ def _rows_by_key(record: Record) -> dict[str, Row]:
     return {row.key: row for measured in record.values() for row in measured.rows}
 
 
-def _figures(row: Row) -> str:
-    ratio = _ratio_text(row)
-    return f"| {row.target.what} | {row.measured} | {row.target.reference}: {row.reference} | {ratio} |"
+def _target_text(row: Row) -> str:
+    verdict = row.verdict if row.is_met else f"**{row.verdict}**"
+    return f"{row.target.words}: {verdict}"
+
+
+def _notes(row: Row) -> str:
+    return "; ".join(filter(None, (row.note, *row.faults)))
+
+
+def _cells(row: Row) -> tuple[str, ...]:
+    reference = f"{row.target.reference}: {row.reference}"
+    return row.target.what, row.measured, reference, _ratio_text(row), _target_text(row), _notes(row)
 
 
 def _circumstances(record: Record) -> Iterator[str]:
-    """Yield one item for each combination of date, machine and versions."""
-    together: dict[tuple[str, str, str], list[str]] = {}
+    """Yield one item for each combination of date, rounds, machine and versions."""
+    together: dict[tuple[str, int, str, str], list[str]] = {}
     for name, measured in record.items():
-        together.setdefault((measured.when, measured.machine, measured.versions), []).append(name)
-    for (when, machine, versions), names in together.items():
-        yield f"- Measured on {when}: {', '.join(names)}. {machine}. {versions}."
+        together.setdefault((measured.when, measured.rounds, measured.machine, measured.versions), []).append(name)
+    for (when, rounds, machine, versions), names in together.items():
+        yield f"- Measured on {when} with `--rounds {rounds}`: {', '.join(names)}. {machine}. {versions}."

@@ -43,8 +43,7 @@ def _row(key: str, run: Callable[[], tuple[float, float]], rounds: int, tell: Ca
         pairs.append(run())
         tell(f"  {key}, round {number + 1}: {pairs[-1]}")
     used_ms, reference_ms = map(median, zip(*pairs, strict=True))
-    ratio = median(used / reference for used, reference in pairs)
-    return Row(key, f"{used_ms:,.0f} ms", f"{reference_ms:,.0f} ms", ratio)
+    return Row(key, f"{used_ms:,.0f} ms", f"{reference_ms:,.0f} ms", used_ms / reference_ms)
 
 
 def _large_and_small_ms() -> tuple[float, float]:

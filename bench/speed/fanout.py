@@ -26,10 +26,10 @@ from bench.speed.servers import Server, Unavailable, daemon, node_reference, ref
 from bench.speed.table import Row
 
 __all__ = [
+    "CLIENTS",
     "DAEMON",
     "PACKED",
     "RAW",
-    "SIZES",
     "Cost",
     "Fanout",
     "Servers",
@@ -47,11 +47,9 @@ clients."""
 FIRST_RATE = 2_000
 """The initial events per second, until the size of events is known."""
 CAPTURED = 40
-SIZES = (100, 200, 1_000)
-"""Numbers of clients."""
+CLIENTS = 1_000
+"""With a few hundred, the difference to a single client is mostly the noise of the work for the events."""
 SETTLE_S = 0.7
-LONGER_BELOW = 1_000
-"""With fewer clients the load is only a few percent of a core, so they are measured for twice as long."""
 WARM_UP_S = 1.0
 DAEMON, PACKED, RAW = "the daemon", "the daemon, MessagePack", "raw loop"
 WEBSOCKETS, WS, PICOWS, CENTRIFUGO = "websockets", "ws (node)", "picows", "Centrifugo"
@@ -61,7 +59,7 @@ _QUERY = "json=true&state=false&max_lag_ms=0"
 
 @dataclass(slots=True)
 class Cost:
-    """The cost of one server with one number of clients, by round.
+    """The cost of one server, by round.
 
     :ivar us: CPU time per frame of an additional client.
     :ivar p99_ms: lateness of frames.
@@ -80,28 +78,16 @@ class Cost:
 class Fanout:
     """The measurements.
 
-    :ivar costs: by name of the server and number of clients.
+    :ivar costs: by name of the server.
     :ivar missing: why a reference is not available, by name.
     """
 
-    costs: dict[tuple[str, int], Cost] = field(default_factory=dict)
+    costs: dict[str, Cost] = field(default_factory=dict)
     missing: dict[str, str] = field(default_factory=dict)
 
-    def us(self, name: str, clients: int) -> float:
+    def us(self, name: str) -> float:
         """Return the CPU time per client-frame, as the median of the rounds."""
-        return median(self.costs[name, clients].us)
-
-    def us_ratio(self, name: str, other: str, clients: int) -> float:
-        """Return the median of the ratios of the rounds, because a temporary slowdown affects both servers."""
-        return _ratio(self.costs[name, clients].us, self.costs[other, clients].us)
-
-    def p99_ratio(self, name: str, other: str, clients: int) -> float:
-        """Do the same as ``us_ratio`` for the p99 lateness."""
-        return _ratio(self.costs[name, clients].p99_ms, self.costs[other, clients].p99_ms)
-
-
-def _ratio(ours: Sequence[float], theirs: Sequence[float]) -> float:
-    return median(one / other for one, other in zip(ours, theirs, strict=True))
+        return median(self.costs[name].us)
 
 
 @dataclass(slots=True)
@@ -172,31 +158,26 @@ def _captured(port: int, publisher: Publisher) -> tuple[bytes, float]:
     return frame[:-1].ljust(size_bytes - 1) + frame[-1:], used
 
 
-def measure(
-    servers: Servers, sizes: Sequence[int], rounds: int, seconds: float, tell: Callable[[str], None] = print
-) -> Fanout:
-    """Measure every server with each number of clients, in each round.
+def measure(servers: Servers, rounds: int, seconds: float, tell: Callable[[str], None] = print) -> Fanout:
+    """Measure every server in each round.
 
-    :param sizes: numbers of clients.
     :param seconds: duration of each measurement.
     """
     fanout = Fanout(missing=servers.missing)
     with Crowd() as crowd:
         for server in servers.all:
-            _at(server, crowd, max(sizes), WARM_UP_S)  # Fill the caches.
+            _at(server, crowd, CLIENTS, WARM_UP_S)  # Fill the caches.
         for number in range(rounds):
             # A single client is measured before and after, and the servers in turn, so that slow phases affect all.
-            loads = [[_at(server, crowd, clients, seconds) for server in servers.all] for clients in (1, *sizes, 1)]
-            alone = zip(loads[0], loads[-1], strict=True)
-            for server, both, *own in zip(servers.all, alone, *loads[1:-1], strict=True):
-                for clients, load in zip(sizes, own, strict=True):
-                    cost = fanout.costs.setdefault((server.name, clients), Cost())
-                    _add(cost, both, load, clients)
-                    tell(
-                        f"  round {number + 1}: {server.name}, {clients} clients: {cost.us[-1]:.2f} us per frame,"
-                        f" p99 {cost.p99_ms[-1]:.1f} ms, {cost.frames_per_s[-1]:.1f} frames/s"
-                        f" of {cost.frame_bytes[-1]:,.0f} bytes"
-                    )
+            loads = [[_at(server, crowd, clients, seconds) for server in servers.all] for clients in (1, CLIENTS, 1)]
+            for server, before, load, after in zip(servers.all, *loads, strict=True):
+                cost = fanout.costs.setdefault(server.name, Cost())
+                _add(cost, (before, after), load)
+                tell(
+                    f"  round {number + 1}: {server.name}: {cost.us[-1]:.2f} us per frame,"
+                    f" p99 {cost.p99_ms[-1]:.1f} ms, {cost.frames_per_s[-1]:.1f} frames/s"
+                    f" of {cost.frame_bytes[-1]:,.0f} bytes"
+                )
     return fanout
 
 
@@ -211,7 +192,7 @@ def _at(server: Server, crowd: Crowd, clients: int, seconds: float) -> _Load:
         crowd.connect(server.port, [server.query] * clients, deflates=server.deflates)
         time.sleep(min(SETTLE_S, seconds / 2))
         began_s, used_s = time.monotonic(), server.cpu_s
-        counts = crowd.over(seconds * (2 if clients < LONGER_BELOW else 1))
+        counts = crowd.over(seconds)
         share = (server.cpu_s - used_s) / (time.monotonic() - began_s)
         crowd.leave()
     if counts.gaps or counts.closed:
@@ -219,7 +200,7 @@ def _at(server: Server, crowd: Crowd, clients: int, seconds: float) -> _Load:
     return _Load(share, counts)
 
 
-def _add(cost: Cost, alone: Sequence[_Load], load: _Load, clients: int) -> None:
+def _add(cost: Cost, alone: Sequence[_Load], load: _Load) -> None:
     frames_per_s = load.counts.frames_per_s
     alone_share = mean(each.cpu_share for each in alone)
     alone_per_s = mean(each.counts.frames_per_s for each in alone)
@@ -228,7 +209,7 @@ def _add(cost: Cost, alone: Sequence[_Load], load: _Load, clients: int) -> None:
     assert late is not None
     cost.p50_ms.append(late.p50)
     cost.p99_ms.append(late.p99)
-    cost.frames_per_s.append(frames_per_s / clients)
+    cost.frames_per_s.append(frames_per_s / CLIENTS)
     cost.frame_bytes.append(load.counts.size_bytes / sum(load.counts.batches))
 
 
@@ -243,47 +224,37 @@ def rows(fanout: Fanout, checked: Checked) -> list[Row]:
     """
     faults = checked.violations
     found = []
+    our_us = fanout.us(DAEMON)
     for key, name in _REFERENCES.items():
-        for clients in SIZES:
-            ours, theirs = (fanout.costs.get((each, clients)) for each in (DAEMON, name))
-            if ours is None:
-                continue
-            us = f"{fanout.us(DAEMON, clients):.1f} us"
-            if theirs is None:
-                found.append(Row(f"frame-{key}-{clients}", us, "-", None, fanout.missing.get(name, ""), faults))
-                continue
-            packed = ""
-            if key == "raw" and (PACKED, clients) in fanout.costs:
-                packed = (
-                    f"MessagePack, {median(fanout.costs[PACKED, clients].frame_bytes) / 1024:.1f} KB:"
-                    f" {fanout.us(PACKED, clients):.1f} us"
-                )
-            ratio = fanout.us_ratio(DAEMON, name, clients)
-            their_us = f"{fanout.us(name, clients):.1f} us"
-            found.append(Row(f"frame-{key}-{clients}", us, their_us, ratio, packed, faults))
-    largest = max(SIZES)
-    if (DAEMON, largest) in fanout.costs:
-        ours, theirs = fanout.costs[DAEMON, largest], fanout.costs[RAW, largest]
-        p99, raw_p99 = (f"{median(each.p99_ms):.1f} ms" for each in (ours, theirs))
-        note = (
-            f"p50: {median(ours.p50_ms):.1f} and {median(theirs.p50_ms):.1f} ms; {len(faults)} violations in"
-            f" {checked.messages:,} messages of the checked clients, with {checked.clients} clients in total"
-        )
-        found.append(Row("delivery", p99, raw_p99, fanout.p99_ratio(DAEMON, RAW, largest), note, faults))
+        if name not in fanout.costs:
+            found.append(Row(f"frame-{key}-1000", f"{our_us:.1f} us", "-", None, fanout.missing.get(name, ""), faults))
+            continue
+        packed = ""
+        if key == "raw" and PACKED in fanout.costs:
+            packed_kb = median(fanout.costs[PACKED].frame_bytes) / 1024
+            packed = f"the daemon with MessagePack, {packed_kb:.1f} KB: {fanout.us(PACKED):.1f} us"
+        us = fanout.us(name)
+        found.append(Row(f"frame-{key}-1000", f"{our_us:.1f} us", f"{us:.1f} us", our_us / us, packed, faults))
+    ours, theirs = fanout.costs[DAEMON], fanout.costs[RAW]
+    p99_ms, raw_p99_ms = median(ours.p99_ms), median(theirs.p99_ms)
+    note = (
+        f"p50: {median(ours.p50_ms):.1f} and {median(theirs.p50_ms):.1f} ms; {len(faults)} violations in"
+        f" {checked.messages:,} messages of the checked clients, with {checked.clients} clients in total"
+    )
+    found.append(Row("delivery", f"{p99_ms:.1f} ms", f"{raw_p99_ms:.1f} ms", p99_ms / raw_p99_ms, note, faults))
     return found
 
 
 def compression_rows(rounds: int, seconds: float, tell: Callable[[str], None]) -> list[Row]:
-    """Measure the daemon with the most clients, with and without compression, and return the rows."""
-    clients = max(SIZES)
+    """Measure the daemon with and without compression, and return the rows."""
     with serving(peers=False) as servers:
         plain = servers.all[0]
         deflated = replace(plain, name=f"{DAEMON}, compressed", deflates=True)
-        fanout = measure(Servers([plain, deflated], {}), [clients], rounds, seconds, tell)
+        fanout = measure(Servers([plain, deflated], {}), rounds, seconds, tell)
     names = deflated.name, plain.name
-    our_us, plain_us = (fanout.us(name, clients) for name in names)
-    our_bytes, plain_bytes = (median(fanout.costs[name, clients].frame_bytes) for name in names)
+    our_us, plain_us = (fanout.us(name) for name in names)
+    our_bytes, plain_bytes = (median(fanout.costs[name].frame_bytes) for name in names)
     return [
-        Row("deflate-cpu", f"{our_us:.1f} us", f"{plain_us:.1f} us", fanout.us_ratio(*names, clients)),
+        Row("deflate-cpu", f"{our_us:.1f} us", f"{plain_us:.1f} us", our_us / plain_us),
         Row("deflate-bytes", f"{our_bytes:,.0f} B", f"{plain_bytes:,.0f} B", our_bytes / plain_bytes),
     ]

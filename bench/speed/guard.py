@@ -13,7 +13,7 @@ from bench.speed.table import Row
 
 __all__ = ["guard", "line"]
 
-CLIENTS = 100
+CHECKED_CLIENTS = 100
 CHECKED_S = 3.0
 FANOUT_ROUNDS, FANOUT_S = 2, 0.8
 EVENT_RATE, EVENT_ROUNDS, EVENT_S = 50_000, 2, 2.0
@@ -23,9 +23,9 @@ HISTORY_MINUTES, HISTORY_ROUNDS = 0.6, 5
 
 
 def _fanout() -> list[Row]:
-    checked = check(CLIENTS, CHECKED_S)
+    checked = check(CHECKED_CLIENTS, CHECKED_S)
     with fanout.serving(peers=False) as servers:
-        measured = fanout.measure(servers, (CLIENTS,), FANOUT_ROUNDS, FANOUT_S, _silently)
+        measured = fanout.measure(servers, FANOUT_ROUNDS, FANOUT_S, _silently)
     return fanout.rows(measured, checked)
 
 

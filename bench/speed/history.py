@@ -44,12 +44,12 @@ class Reading:
 
     @property
     def ratio(self) -> float:
-        """The speed relative to zstd alone, as the median of the rounds."""
-        return median(alone / all_s for alone, all_s in zip(self.alone, self.everything, strict=True))
+        """The speed relative to zstd alone."""
+        return median(self.alone) / median(self.everything)
 
     def times_faster(self, name: str) -> float:
         """Return how many times faster a type is read than all types."""
-        return median(all_s / one for all_s, one in zip(self.everything, self.types[name], strict=True))
+        return median(self.everything) / median(self.types[name])
 
 
 def read_times(minutes: float, rounds: int, tell: Callable[[str], None]) -> Reading:

@@ -46,8 +46,8 @@ class EventCost:
 
     @property
     def ratio(self) -> float:
-        """The median of the ratios of the rounds."""
-        return median(ours / theirs for ours, theirs in zip(self.daemon_us, self.handler_us, strict=True))
+        """The ratio of the medians."""
+        return median(self.daemon_us) / median(self.handler_us)
 
 
 @dataclass(slots=True)
@@ -81,9 +81,8 @@ class Saturated:
 
     @property
     def ratio(self) -> float:
-        """The median of the ratios of the event rates."""
-        pairs = zip(self.daemon, self.handler, strict=True)
-        return median(ours.events_per_s / theirs.events_per_s for ours, theirs in pairs)
+        """The ratio of the median event rates."""
+        return median(each.events_per_s for each in self.daemon) / median(each.events_per_s for each in self.handler)
 
 
 @dataclass(frozen=True, slots=True)

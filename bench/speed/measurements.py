@@ -22,14 +22,12 @@ class Extent:
     """The extent of the measurements.
 
     :ivar seconds: duration of each single measurement.
-    :ivar clients: numbers of clients in the fan-out.
     :ivar peers: whether ``websockets``, ``ws``, picows and Centrifugo are measured, too.
     :ivar day_directory: where the day of history is kept; ``None``: it is written for this run.
     """
 
     rounds: int
     seconds: float
-    clients: tuple[int, ...]
     peers: bool
     day_directory: Path | None = None
 
@@ -37,7 +35,7 @@ class Extent:
 def _fanout(extent: Extent, tell: Tell) -> Iterator[Row]:
     checked = check(CHECKED_CLIENTS, CHECKED_S)
     with fanout.serving(peers=extent.peers) as servers:
-        measured = fanout.measure(servers, extent.clients, extent.rounds, extent.seconds, tell)
+        measured = fanout.measure(servers, extent.rounds, extent.seconds, tell)
     yield from fanout.rows(measured, checked)
 
 

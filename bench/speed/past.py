@@ -74,8 +74,8 @@ class Beside:
 
     @property
     def ratio(self) -> float:
-        """The median of the ratios of the lateness."""
-        return median(beside / idle for beside, idle in zip(self.beside_ms, self.idle_ms, strict=True))
+        """The ratio of the medians of the lateness."""
+        return median(self.beside_ms) / median(self.idle_ms)
 
 
 def put_an_hour_into(log: MemoryLog) -> MemoryLog:

@@ -41,8 +41,7 @@ def measure(rounds: int, tell: Callable[[str], None]) -> Iterator[Row]:
     reference_s = median(times["reference"] for times in found)
     for key in ("shard", "all", "state"):
         used_s = median(times[key] for times in found)
-        ratio = median(times[key] / times["reference"] for times in found)
-        yield Row(f"playback-{key}", f"{used_s:.2f} s", f"{reference_s:.2f} s", ratio)
+        yield Row(f"playback-{key}", f"{used_s:.2f} s", f"{reference_s:.2f} s", used_s / reference_s)
 
 
 def _round(running: Daemon, begin_ms: int) -> dict[str, float]:

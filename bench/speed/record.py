@@ -14,6 +14,7 @@ class Measured(msgspec.Struct):
 
     :ivar when: the date.
     :ivar seconds: the duration.
+    :ivar rounds: the option ``--rounds``.
     """
 
     when: str
@@ -21,6 +22,7 @@ class Measured(msgspec.Struct):
     versions: str
     seconds: float
     rows: list[Row] = []
+    rounds: int = 3
 
 
 Record = dict[str, Measured]

@@ -18,7 +18,8 @@ from bench.harness.logged import unbounded_log
 from bench.harness.simulated import START_MS, TICK_MS, SimulatedMessages
 from bench.speed.table import Row
 from tests.support.web.memory_http import Browser
-from tests.support.web.served_log import Served, serve_log
+from tests.support.web.served_log import serve_log
+from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Window, WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.events.facet import kind_table
@@ -133,7 +134,7 @@ def _cpu_s(work: Callable[..., object], *arguments: object) -> float:
     return time.process_time() - began_s
 
 
-def _serve_hour(cluster: _Cluster, minute: _Minute) -> Served:
+def _fold_hour(cluster: _Cluster, minute: _Minute) -> tuple[ILog, Folds]:
     """Fold an hour of new spans, and the gauges of the minute again and again. The log gets only the spans."""
     log = unbounded_log()
     folds = Folds(Settings())
@@ -150,11 +151,13 @@ def _serve_hour(cluster: _Cluster, minute: _Minute) -> Served:
     builder = WindowBuilder(log, START_MS, 0)
     for now_ms in range(START_MS + 1_000, START_MS + _MINUTES * _MINUTE_MS + 1, 1_000):
         builder.tick(cluster.messages.of(cluster.spans(now_ms), now_ms), now_ms, now_ms - START_MS)
-    return serve_log(log, folds)
+    return log, folds
 
 
-def _answer_s(served: Served, *targets: str) -> float:
+def _answer_s(log: ILog, folds: Folds, *targets: str) -> float:
     """Return the CPU time for the answers, without compression."""
+    # A new server has no answer of an earlier round to share.
+    served = serve_log(log, folds)
 
     def answer(target: str) -> None:
         browser = Browser(served.root, served.clock)
@@ -186,21 +189,23 @@ def measure(rounds: int, tell: Callable[[str], None]) -> Iterator[Row]:
     without_us = (minute.total_s - minute.storage_s) * per_event_us
     yield Row("storage-event", f"{with_us:.2f} us", f"{without_us:.2f} us", with_us / without_us)
 
-    hour = _serve_hour(cluster, minute)
-    history = serve_log(minute.log, minute.folds)
+    log, folds = _fold_hour(cluster, minute)
     gc.collect()
     for key, targets in (
         ("storage-lanes", ("/api/storage?nodes=1", "/api/storage/fsyncs?nodes=1")),
         ("storage-heat", ("/api/storage/heat",)),
     ):
-        pairs = [(_answer_s(hour, *targets), _MINUTES * _answer_s(history, "/api/history")) for _ in range(rounds)]
+        pairs = [
+            (_answer_s(log, folds, *targets), _MINUTES * _answer_s(minute.log, minute.folds, "/api/history"))
+            for _ in range(rounds)
+        ]
         tell(f"  {key}: {pairs}")
         used_s, history_s = map(median, zip(*pairs, strict=True))
-        size_kb = sum(len(hour.get(target).body) for target in targets) / 1_000
-        ratio = median(used / reference for used, reference in pairs)
+        size_kb = sum(len(serve_log(log, folds).get(target).body) for target in targets) / 1_000
+        ratio = used_s / history_s
         yield Row(key, f"{used_s * 1_000:.0f} ms", f"{history_s:.1f} s", ratio, f"1/{1 / ratio:.0f}; {size_kb:.0f} kB")
 
-    storage = hour.parts.storage
+    storage = folds.storage
     size_mib = _memory_bytes(storage) / MIB
     is_truncated = storage.history.packed.complete_from_ms or storage.activity.packed.complete_from_ms
     faults = ("the hour does not fit",) if is_truncated else ()

@@ -17,7 +17,6 @@ class Target:
     :ivar target: the target of the ratio, a minimum if ``is_least`` is true, otherwise a maximum.
     :ivar guard: the limit of the short run; ``None`` if the row does not belong to it.
     :ivar exactly: the text of the target, if it is not a ratio.
-    :ivar is_documented: users need the row to choose or size the daemon, so the manual has it.
     """
 
     key: str
@@ -28,7 +27,6 @@ class Target:
     is_least: bool = False
     guard: float | None = None
     exactly: str = ""
-    is_documented: bool = True
 
     def is_met(self, ratio: float) -> bool:
         """Return whether the ratio reaches the target."""
@@ -49,7 +47,7 @@ class Target:
 class Row:
     """The result for one row.
 
-    :ivar ratio: ``None`` if the reference is not available; ``note`` then has the reason.
+    :ivar ratio: of ``measured`` to ``reference``; ``None`` if the reference is not available. ``note`` says why.
     :ivar faults: other conditions of this row that were violated.
     :ivar score: the result divided by its limit, if the target does not depend on the reference.
     :ivar points: of the curve that the row summarizes.
@@ -97,45 +95,39 @@ class Row:
         return f"{text} (target {self.target.words}) | {self.verdict}" + (f" ({more})" if more else "")
 
 
-_FRAME = "CPU per client-frame, 10 KB, 20/s"
+_FRAME = "CPU per client-frame, 10 KB, 20/s, 1,000 clients"
 
 TARGETS = {
     each.key: each
     for each in (
         *(
-            Target(
-                f"frame-{name}-{clients}", "fanout", f"{_FRAME}, {clients:,} clients", reference,
-                0.9 if (name, clients) == ("ws", 1_000) else target,
-                guard=2.4 if (name, clients) == ("raw", 100) else None, is_documented=clients == 1_000,
-            )
+            Target(f"frame-{name}-1000", "fanout", _FRAME, reference, target, guard=1.8 if name == "raw" else None)
             for name, reference, target in (
                 ("raw", "raw non-blocking send loop", 1.4),
                 ("websockets", "`websockets` broadcast", 0.8),
-                ("ws", "Node `ws`", 0.75),
+                ("ws", "Node `ws`", 0.9),
                 ("picows", "picows", 1.05),
                 ("centrifugo", "Centrifugo", 1.0),
             )
-            for clients in (100, 200, 1_000)
         ),
         Target("delivery", "fanout", "delivery p99 beyond the window, 1,000 clients", "raw loop", 1.5),
-        Target("deflate-cpu", "compression", f"{_FRAME}, 1,000 clients with compression", "without it", 1.1),
+        Target("deflate-cpu", "compression", f"{_FRAME} with compression", "without it", 1.1),
         Target("deflate-bytes", "compression", "the same: bytes per frame", "without it", 0.25),
         Target("event-cpu", "ingest", "CPU per event at 50,000 events/s", "gRPC handler that drops", 2.0,
                guard=4.5),
         Target("quiet", "quiet", "CPU with 3 nodes and 25 events/s", "gRPC handler that drops", 2.0, guard=2.6),
         Target("saturated", "ingest", "events/s of one saturated core, 200 dashboards at 150 kbit/s",
-               "gRPC handler that drops", 0.45, is_least=True, is_documented=False),
+               "gRPC handler that drops", 0.45, is_least=True),
         Target("memory", "memory", "RSS per buffered event", "the same event as a Rust struct", 0.3, guard=0.4,
                exactly="20 B"),
         Target("history-read", "history", "full history read, JSON", "zstd alone, the same blocks", 0.8, is_least=True,
-               guard=0.2, is_documented=False),
-        Target("one-type", "history", "read of one event type", "all types", 15, is_least=True, guard=12,
-               is_documented=False),
+               guard=0.2),
+        Target("one-type", "history", "read of one event type: how many times as fast", "all types", 15,
+               is_least=True, guard=12),
         Target("past-memory", "past", "`/api/history` of an hour: additional RSS", "limit", 1.0, exactly="64 MiB"),
         Target("past-lateness", "past", "the same: p99 lateness of live windows meanwhile", "without the read", 1.3),
         Target("playback-shard", "playback", "CPU for 90 s of 10,000 events/s on disk: the history of 1 shard of 1,024",
                "decompress and search", 3.0),
-        # The next two are a half of 9.7 and a third of 11.1: the ratios of version 1.0.0 in its best of five rounds.
         Target("playback-all", "playback", "the same: the history of all shards", "decompress and search", 4.8),
         Target("playback-state", "playback", "the same: the state at an instant, the slowest of 8",
                "decompress and search", 3.7),
@@ -153,7 +145,7 @@ TARGETS = {
                "cycles 1 to 5", 1.25),
         Target("dashboards", "dashboards",
                "1,000 dashboards at 150 kbit/s, 20 filters, 100,000 events/s, one core: p99 beyond the window",
-               "raw loop", 1.0, exactly="50 ms", is_documented=False),
+               "raw loop", 1.0, exactly="50 ms"),
         *(
             Target(f"flood-{key}", f"flood-{key}", f"in a flood, {crowd}: an election reaches a dashboard, p95",
                    "before the flood", 1.0, exactly="200 ms")

@@ -23,5 +23,6 @@ class DurabilityTests(SynchronousTestCase):
         self.assertEqual(ran.returncode, 0, ran.stderr)
         self.assertRegex(ran.stdout, r"Kills with SIGKILL: 1\. Lost: 0 of [1-9][\d,]*\. Duplicated: 0\.")
         page = (ROOT / "docs/reference/performance.md").read_text()
-        section = page.partition("### The log on disk")[2].partition("###")[0]
-        self.assertEqual(FIRST_CELL.findall(ran.stdout), FIRST_CELL.findall(section))
+        _heading, *rows = FIRST_CELL.findall(ran.stdout)
+        self.assertIn("\n".join(rows), "\n".join(FIRST_CELL.findall(page)))
+        self.assertEqual(len(rows), 6)

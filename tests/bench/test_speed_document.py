@@ -4,10 +4,11 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.speed.document import BEGIN, END, manual_text, results_text, with_generated
+from bench.speed.document import BEGIN, END, results_text, with_figures, with_generated
 from bench.speed.plot import draw_curve
 from bench.speed.record import Measured, Record, read, write
 from bench.speed.table import TARGETS, Row
+from tests.support.paths import ROOT
 
 RECORD: Record = {
     "ingest": Measured("2026-01-02", "a machine", "Python 3.11", 12.0, [Row("event-cpu", "9 us", "3 us", 3.0, "so")]),
@@ -31,36 +32,32 @@ class DocumentTests(SynchronousTestCase):
         for document in ("", BEGIN, f"{END}\n{BEGIN}"):
             self.assertRaises(ValueError, with_generated, document, "new")
 
-    def test_every_target_has_a_row_in_the_results(self) -> None:
+    def test_a_row_has_its_reference_and_its_target(self) -> None:
         text = results_text(RECORD)
-        for target in TARGETS.values():
-            self.assertIn(f"| {target.what} |", text)
-        self.assertIn("| 9 us | gRPC handler that drops: 3 us | 3.00 | ≤ 2 | **not met** |", text)
-        self.assertIn("| 2.7 s | 4 minutes: 1.35 s | 2.00 | ≤ 3 s | met |", text)
-        self.assertIn("not measured", text)
+        self.assertIn("| 9 us | gRPC handler that drops: 3 us | 3.00 | ≤ 2: **not met** | so |", text)
+        self.assertIn("| 2.7 s | 4 minutes: 1.35 s | 2.00 | ≤ 3 s: met |", text)
 
-    def test_the_manual_has_the_figures_of_each_machine_and_no_targets(self) -> None:
-        hidden = Row("one-type", "1 s", "20 s", 20.0)
-        other = Measured("2026-01-04", "another machine", "Python 3.11", 1.0, [Row("quiet", "4%", "2%", 2.0), hidden])
-        first, second = manual_text(RECORD | {"quiet": other}).split("On another machine:")
-        self.assertIn("| 9 us | gRPC handler that drops: 3 us | 3.00 | so |\n", first)
-        self.assertIn("| 4% | gRPC handler that drops: 2% | 2.00 |  |\n", second)
-        self.assertNotIn(hidden.target.what, second)
-        self.assertNotRegex(first + second, "≤|met")
+    def test_the_page_and_the_readme_have_the_stored_figures(self) -> None:
+        stored = read(ROOT / "bench/measured.json")
+        self.assertIn(results_text(stored), (ROOT / "docs/reference/performance.md").read_text())
+        readme = (ROOT / "README.md").read_text()
+        self.assertEqual(with_figures(readme, stored), readme)
+        for row in (Row("saturated", "1,234/s", "", 1.0), Row("quiet", "99.9% of a core", "", 1.0)):
+            self.assertIn(row.measured, with_figures(readme, {"any": Measured("", "", "", 0, [row])}))
 
     def test_the_manual_has_each_figure_once_and_in_a_cell_of_its_own(self) -> None:
         rows = [Row(f"frame-{name}-1000", "14 us", "20 us", 0.7) for name in ("raw", "ws")]
         rows += [
             Row(f"flood-{count}", "9 ms", "5 ms", 1.8, details=(("memory", f"{count} MiB"),)) for count in (1, 200)
         ]
-        text = manual_text({"fanout": Measured("2026-01-04", "a machine", "Python 3.11", 1.0, rows)})
+        text = results_text({"fanout": Measured("2026-01-04", "a machine", "Python 3.11", 1.0, rows)})
         self.assertEqual(text.count("14 us"), 1)
         self.assertIn("|  | 1 dashboard | 200 dashboards |\n|---|---|---|\n| memory | 1 MiB | 200 MiB |\n", text)
 
-    def test_each_row_for_users_has_a_place_in_the_manual(self) -> None:
+    def test_each_row_has_a_place_in_the_manual(self) -> None:
         for key, target in TARGETS.items():
             measured = Measured("2026-01-04", "a machine", "Python 3.11", 1.0, [Row(key, "14 us", "20 us", 0.7)])
-            self.assertEqual("14 us" in manual_text({target.group: measured}), target.is_documented, key)
+            self.assertIn("14 us", results_text({target.group: measured}), key)
 
     def test_the_plot_rises_with_the_accepted_events(self) -> None:
         picture = draw_curve([(50_000, 50_000), (100_000, 50_000)])
@@ -68,8 +65,8 @@ class DocumentTests(SynchronousTestCase):
 
     def test_dates_and_machines_are_listed(self) -> None:
         text = results_text(RECORD)
-        self.assertIn("Measured on 2026-01-02: ingest. a machine. Python 3.11.", text)
-        self.assertIn("Measured on 2026-01-03: day.", text)
+        self.assertIn("Measured on 2026-01-02 with `--rounds 3`: ingest. a machine. Python 3.11.", text)
+        self.assertIn("Measured on 2026-01-03 with `--rounds 3`: day.", text)
 
     def test_the_record_is_the_same_after_writing_and_reading(self) -> None:
         path = Path(self.mktemp()) / "measured.json"

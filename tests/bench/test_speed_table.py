@@ -26,6 +26,6 @@ class TableTests(SynchronousTestCase):
         self.assertIn("13 events were lost", str(row))
 
     def test_a_reference_that_is_not_available_is_reported(self) -> None:
-        row = Row("frame-ws-100", "10 us", "-", None, "node and npm are not installed on this machine")
+        row = Row("frame-ws-1000", "10 us", "-", None, "node and npm are not installed on this machine")
         self.assertEqual(row.verdict, "not measured")
         self.assertIn("node and npm are not installed", str(row))
