@@ -134,12 +134,17 @@ class Folds:
         )
         # The timeline and the cluster need each other. The timeline is created first, so it gets the members only now.
         self.timeline.members = self.cluster.members
+        self.timeline.disk_lasts_s = self._disk_lasts_s
         self.storage = Storage(self.cluster)
         self.insight = Insight(self.cluster, thresholds)
         self.incidents = Incidents(self.cluster, self.insight, settings.incident_end_ms)
         self.availability = Availability(self.cluster.statuses, self.incidents)
         self.publishers = StoredPublishers()
         self.silences = Silences()
+
+    def _disk_lasts_s(self, node: int, second: int) -> int | None:
+        space = self.cluster.shards.disks.probes.free_space(node)
+        return space.lasts_s if space else None
 
     def new_projection(self) -> Projection:
         """Return an empty projection, to fold windows into it again."""

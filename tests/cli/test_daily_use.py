@@ -54,15 +54,20 @@ class ShardOrderTests(SynchronousTestCase):
             status = {"shard": shard, "state": "led" if leader else "none", "leader": leader, "replicas": nodes}
             return status | {"writes": writes, "writes_reason": reason} | more
 
+        def load(reads: int, writes: int) -> Any:
+            return {"reads_per_s": reads, "writes_per_s": writes}
+
         rows = [
             row(1, 2, "unknown", "not-open", [1, 2]),
-            row(2, 1, "yes", "majority", [1, 2], elections=0, fsync_p99_ms=9, stalls=0, heat=0.0),
-            row(3, 1, "yes", "majority", [1], elections=2, fsync_p99_ms=3, stalls=4, heat=0.5),
+            row(2, 1, "yes", "majority", [1, 2], elections=0, fsync_p99_ms=9, stalls=0, heat=0.0) | load(1, 400),
+            row(3, 1, "yes", "majority", [1], elections=2, fsync_p99_ms=3, stalls=4, heat=0.5) | load(500, 2),
             row(4, None, "no", "no-leader", [1, 3], elections=1, fsync_p99_ms=5, stalls=1, heat=0.9),
         ]
         table = ShardTable({}, {1: "up", 2: "up", 3: "dead"}, {})
         orders = ["".join(str(each["shard"]) for each in table.sort(rows, column)) for column in SHARD_COLUMNS]
-        self.assertEqual(orders, ["1234", "4321", "4231", "4312", "3421", "2431", "3421", "4321"])
+        self.assertEqual(orders, ["1234", "4321", "4231", "4312", "3421", "2431", "3421", "4321", "3214"])
+        self.assertTrue(table.lines(rows, 200)[2].plain.endswith("1 reads/s, 400 writes/s"))
+        self.assertNotIn("load", table.lines(rows[:1], 200)[0].plain)
         narrow = [line.plain for line in table.lines(rows, 50, kept_column="heat")]
         self.assertLessEqual(max(map(len, narrow)), 50)
         self.assertTrue(narrow[0].endswith("heat"))

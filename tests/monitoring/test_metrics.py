@@ -83,6 +83,7 @@ class CollectorTests(SynchronousTestCase):
     def test_it_has_each_metric_of_the_catalogue_with_its_type_and_labels_and_no_other(self) -> None:
         self.tally.lost_events["one"] = 0
         self.admission.refusals["host"] += 1
+        self.publish(950, [window_event("Lsm.DiskProbe", node=1, total_bytes=1)])
         self.publish(1_000, [window_event("Swim.Confirm", node=2), *fsyncs(1), requests_event(1, reads_succeeded=1)])
         self.log.append(replace(draft(1_050), marks=[SilenceRequest(60_000, (1,)).to_mark()]))
         scrape = self.scrape()

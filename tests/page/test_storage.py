@@ -1,5 +1,6 @@
 """The lanes of the storage, and the heat map of the shards."""
 
+import re
 import tempfile
 import time
 from collections.abc import Iterator
@@ -31,6 +32,9 @@ class StorageTests(PageTestCase):
         second = (at_ms - self.start_ms) // 1_000
         for shard in [*range(50), *[7] * 20]:
             yield window_event("Wal.Fsync", 1, shard, at_ms, node=1, ms=3)
+        free_bytes = (220 - second) << 20
+        yield window_event("Lsm.DiskProbe", 1, None, at_ms, node=1, ms=4, free_bytes=free_bytes, total_bytes=8 << 30)
+        yield window_event("Lsm.Operations", 1, 7, at_ms, node=1, reads_begun=30, writes_begun=400)
         if second == 2:
             yield window_event("Raft.LeaderElected", 1, None, at_ms, shard=7, node=1, term=4)
             yield window_event("Compaction.Start", 1, 7, at_ms, node=1, level=0)
@@ -54,6 +58,7 @@ class StorageTests(PageTestCase):
         page.wait_for("the lanes with data are shown", lambda: page.run(_LANES) == lanes)
         self.assertIn("1 compaction: 9 kB in, 8 kB out", page.text(".totals"))
 
+        page.wait_for("the story has the stall", lambda: "write stall on" in page.text("#story"))
         self.point_at(page, "Write stalls").perform()
         page.wait_for("the stall is described", lambda: "3.0 s until its last report. Reason:" in page.part("lanes"))
         page.press(Keys.TAB, Keys.UP)
@@ -66,3 +71,15 @@ class StorageTests(PageTestCase):
         page.wait_for("the live lanes have the flush", lambda: "no end seen" in page.text("#shards-legend"))
         # The node had no stream between the start of the daemon and this flush.
         page.wait_for("the hatching is explained", lambda: "events missing" in page.text("#shards-legend"))
+
+    def test_a_node_with_low_space_shows_and_plots_it(self) -> None:
+        page = self.open(f"/?at={self.start_ms + 18_500}&node=1")
+        page.wait_for("the space is shown", lambda: re.search(r"free of 8 GiB\s*202 MiB", page.text("#story")))
+        page.wait_for("it is plotted", lambda: page.text('#measures [aria-pressed="true"]') == "space")
+
+    def test_the_table_has_the_counted_operations(self) -> None:
+        page = self.open(f"/?at={self.start_ms + 18_000}&view=table")
+        page.shown('[data-sort="load"]').click()
+        page.wait_for(
+            "the hot shard is first", lambda: re.match(r"(?s)7\D.*30 \+ 400", page.text(".scroller tbody tr"))
+        )

@@ -138,6 +138,7 @@ _FORMATS: dict[str, Callable[..., str]] = {
     "percent": lambda value: f"{value}%",
     "levels": lambda level: f"L{level} to L{level + 1}",
     "change": lambda before, after: f"{before} to {after}",
-    "bytes_change": lambda before, after: f"{_bytes_text(before)} into {_bytes_text(after)}",
+    # NoriKV reports the output of a compaction as its input, too.
+    "bytes_change": lambda old, new: f"{_bytes_text(old)} " + ("out" if old == new else f"into {_bytes_text(new)}"),
 }
 """For each format of ``vizd.events.text_template`` except ``node``, the function that turns its values into text."""

@@ -27,7 +27,7 @@ __all__ = [
     "writes_of",
 ]
 
-SHARD_COLUMNS = ("shard", "writes", "leader", "replicas", "elections", "fsync", "stalls", "heat")
+SHARD_COLUMNS = ("shard", "writes", "leader", "replicas", "elections", "fsync", "stalls", "heat", "load")
 WRITES_TEXTS = {
     "no": "no writes",
     "at-risk": "probably no writes",
@@ -36,7 +36,7 @@ WRITES_TEXTS = {
 }
 """The words for the results of ``writes_of`` other than ``yes``."""
 
-_DROPPED_FIRST = ("elections", "replicas", "heat", "leader", "stalls", "fsync")
+_DROPPED_FIRST = ("elections", "replicas", "heat", "load", "leader", "stalls", "fsync")
 """The columns that a narrow table loses, in this order."""
 _WRITES_CELLS: dict[str | None, str] = {"no": "none", "at-risk": "at risk", "failing": "at risk"}
 """The shorter words that the table has in place of ``WRITES_TEXTS``."""
@@ -173,6 +173,8 @@ class ShardTable:
                 return self._up_count(row), -len(row.get("replicas", ()))
             case "fsync":
                 return _highest_first(row.get("fsync_p99_ms"))
+            case "load" if row.get("writes_per_s") is not None:
+                return _highest_first(row["reads_per_s"] + row["writes_per_s"])
             case _:
                 return _highest_first(row.get(column))
 
@@ -198,11 +200,13 @@ class ShardTable:
         :param kept_column: a column that is not left out, such as the one by which the rows are sorted.
         """
         long_rows = [self._cells(row, is_short=False) for row in rows]
-        lines = table_lines(SHARD_COLUMNS, long_rows, width)
+        is_counted = any(row.get("writes_per_s") is not None for row in rows)
+        columns = [column for column in SHARD_COLUMNS if column != "load" or is_counted]
+        lines = table_lines(columns, long_rows, width)
         if max(map(cell_len, lines)) > width:
             short_rows = [self._cells(row, is_short=True) for row in rows]
-            droppable = [column for column in _DROPPED_FIRST if column != kept_column]
-            lines = table_lines(SHARD_COLUMNS, short_rows, width, droppable)
+            droppable = [column for column in _DROPPED_FIRST if column != kept_column and column in columns]
+            lines = table_lines(columns, short_rows, width, droppable)
         row_styles = [_STYLES.get(self._condition(row), "") for row in rows]
         heading, *row_lines = lines
         styled_rows = [Text(line, style) for line, style in zip(row_lines, row_styles, strict=True)]
@@ -218,6 +222,7 @@ class ShardTable:
             "fsync": ms_text(row.get("fsync_p99_ms")),
             "stalls": self._stalls_cell(row),
             "heat": percent_text(row.get("heat")),
+            "load": _load_cell(row),
         }
 
     def _writes_cell(self, row: Row) -> str:
@@ -270,6 +275,12 @@ class ShardTable:
         """Return the number of the shard's replicas whose node is known to be up."""
         states = [self._states.get(node) for node in _replica_nodes(row)]
         return states.count("up")
+
+
+def _load_cell(row: Row) -> str:
+    if row.get("writes_per_s") is None:
+        return UNKNOWN
+    return f"{row['reads_per_s']:,.0f} reads/s, {row['writes_per_s']:,.0f} writes/s"
 
 
 def _highest_first(value: float | None) -> tuple[bool, float]:

@@ -13,6 +13,7 @@ from vizd.incident_file.reader import IncidentReader
 from vizd.incident_file.replay import Replay
 from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.runner import SimulationRunner, wall_ms
+from vizd.sim.scenarios.probes import report_probes_and_counters
 
 __all__ = ["Demo", "DemoFile"]
 
@@ -56,6 +57,7 @@ class Demo:
         # Otherwise each line would be logged twice.
         _simulation_logger.propagate = False
         cluster = SimulatedCluster(nodes=NODES, shards=SHARDS, rate=EVENTS_PER_S, seed=SEED, start_ms=wall_ms())
+        cluster.parts.schedule_repeatedly(first_ms=1_000, every_ms=1_000, act=report_probes_and_counters)
         self._runner = SimulationRunner(cluster, target, **self._access.publisher_arguments())
         self._runner.start()
 

@@ -23,6 +23,7 @@ from vizd.monitoring.metric_families import Family, Series, series_by_label, ser
 from vizd.monitoring.tally import Tally
 from vizd.state.timeline.fold import Timeline
 from vizd.state.timeline.readings import StorageReading
+from vizd.state.timeline.reports import Report, sum_of_reports
 from vizd.stream.present import Present
 from vizd.verdicts.status import TALKING, UP, VERDICTS, WRITES_REASONS, NodeStatus, Statuses
 
@@ -86,16 +87,22 @@ class ClusterCollector(Collector):
         yield from self._reading_metrics(nodes)
 
     def _reading_metrics(self, nodes: Mapping[int, _NodeLabels]) -> Iterator[Family]:
-        """Yield what each of ``nodes`` has measured recently: its fsyncs and its requests."""
+        """Yield what each of ``nodes`` has measured recently: its fsyncs, its requests and its disk."""
         timeline = self.folds.timeline
         # This makes the values of the current second readable.
         timeline.flush()
         now_ms = self.log.head.end_ms or 0
-        readings = {labels: _recent_reading(timeline, node, now_ms) for node, labels in nodes.items()}
+        recent = {labels: _recent_values(timeline, node, now_ms) for node, labels in nodes.items()}
+        readings = {labels: reading for labels, (reading, _) in recent.items()}
         yield series_by_labels(defined.FSYNC, _fsync_durations_s(readings))
         yield series_by_labels(defined.REQUESTS, _request_rates(readings))
         yield series_by_labels(defined.OPERATIONS, _operation_rates(readings))
         yield series_by_labels(defined.REQUEST_DURATION, _mean_request_durations_s(readings))
+        spaces = {labels: report.space for labels, (_, report) in recent.items() if report.space}
+        probes_ms = {labels: report.probe_ms for labels, (_, report) in recent.items() if report.probe_ms is not None}
+        yield series_by_labels(defined.DISK_FREE, {labels: free for labels, (free, _, _) in spaces.items()})
+        yield series_by_labels(defined.DISK_SIZE, {labels: size for labels, (_, size, _) in spaces.items()})
+        yield series_by_labels(defined.DISK_PROBE, {labels: ms / 1_000 for labels, ms in probes_ms.items()})
 
     def _finding_metrics(self) -> Iterator[Family]:
         # Counted at each scrape, because findings may already be open when the daemon starts.
@@ -172,18 +179,19 @@ def _labelled_nodes(statuses: Statuses) -> dict[int, _NodeLabels]:
     return labels
 
 
-def _recent_reading(timeline: Timeline, node: int, now_ms: int) -> StorageReading:
+def _recent_values(timeline: Timeline, node: int, now_ms: int) -> tuple[StorageReading, Report]:
     """Return what a node has reported in the last ``READING_STEPS``. The timeline has to be flushed first."""
     reading = StorageReading()
     node_timeline = timeline.nodes.get(node)
     if node_timeline is None:
-        return reading
+        return reading, Report()
     current_step = now_ms // 1_000 // READING_STEP_S
     to_s = (current_step + 1) * READING_STEP_S
     from_s = to_s - READING_STEPS * READING_STEP_S
-    for _, record in timeline.timely_readings(node_timeline, from_s, to_s, READING_STEP_S):
+    for _, record in timeline.timely(node, node_timeline.readings, from_s, to_s, READING_STEP_S):
         reading.add_packed(record)
-    return reading
+    reports = timeline.timely(node, node_timeline.reports, from_s, to_s, READING_STEP_S)
+    return reading, sum_of_reports(record for _, record in reports)
 
 
 def _fsync_durations_s(readings: Mapping[_NodeLabels, StorageReading]) -> Series:

@@ -129,6 +129,9 @@ FSYNC = _gauge(
     " without fsyncs has no series.",
     labels=("node", "number", "rank"),
 )
+DISK_FREE = _gauge("node_disk_free_bytes", f"Free space by the last probe {_RECENTLY}.", labels=("node", "number"))
+DISK_SIZE = _gauge("node_disk_size_bytes", "Size of the disk that a node probes.", labels=("node", "number"))
+DISK_PROBE = _gauge("node_disk_probe_seconds", f"The longest disk probe {_RECENTLY}.", labels=("node", "number"))
 REQUESTS = _gauge(
     "node_requests_per_second",
     f"gRPC requests that a watched node has answered {_RECENTLY}. `status` is `success`, `not_leader` or `error`.",

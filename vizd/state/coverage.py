@@ -435,6 +435,11 @@ class Coverage:
             steps.update(range(first, divide_up(min(span.to_ms, to_ms) - from_ms, step_ms)))
         return steps
 
+    def is_late(self, number: int, ts: int, at_ms: int) -> bool:
+        """Return whether an event of a node with the timestamp ``ts`` is too old to be counted at ``at_ms``."""
+        node = self._nodes.get(number)
+        return node is not None and node.clock is not None and at_ms - (ts - node.clock.ahead_ms) > _LATE_MS
+
     def late_until_ms(self, at_ms: int) -> dict[int, int]:
         """Return by node the end of the late time that contains an instant. Other nodes are left out."""
         nodes = self._nodes.items()

@@ -61,7 +61,7 @@ class FsyncHistograms:
         for number, node in sorted(timeline.nodes.items()):
             if nodes and number not in nodes:
                 continue
-            for second, record in timeline.timely_readings(node, steps.from_s, steps.to_s, steps.step_s):
+            for second, record in timeline.timely(node.number, node.readings, steps.from_s, steps.to_s, steps.step_s):
                 reading = StorageReading()
                 reading.add_packed(record)
                 if reading.bins:

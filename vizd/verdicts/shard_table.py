@@ -14,7 +14,7 @@ import msgspec
 
 from vizd.eventlog.window import Window
 from vizd.events.facet import Facet
-from vizd.state.coverage import Coverage
+from vizd.state.coverage import COMPLETE, Coverage
 from vizd.state.timeline.fsync_tally import duration_slice
 from vizd.verdicts.status import TALKING, NodeStatus, ShardStatus, status_fields
 from vizd.verdicts.status_history import StatusHistory
@@ -35,12 +35,15 @@ class _Replica:
     :ivar stalls: the number of L0Stall events.
     :ivar pressure: the highest reported write pressure; ``None`` if none was reported.
     :ivar heat: the highest reported heat of a slot; ``None`` if none was reported.
+    :ivar reads: the reads that have begun in the counted seconds of its node; ``writes`` likewise.
     """
 
     fsyncs_ms: list[int] = field(default_factory=list)
     stalls: int = 0
     pressure: float | None = None
     heat: float | None = None
+    reads: int = 0
+    writes: int = 0
 
     def fields(self) -> dict[str, Any]:
         """Return the measurements as a row has them."""
@@ -88,9 +91,11 @@ class ShardStorage:
         self.to_ms = to_ms
         self.replicas: dict[int, dict[int, _Replica]] = {}
         self._targets: dict[Facet, _Target] = {}
+        self._coverage = coverage
+        self._counted_seconds: dict[int, set[int]] = {}
 
     def add_window(self, window: Window) -> None:
-        """Add the events of a window. Only those with a heat or a write pressure are decoded."""
+        """Add the events of a window. Only those with a heat, a write pressure or counters are decoded."""
         events: Iterable[tuple[Facet, bytes]] = zip(window.facets, window.fragments, strict=True)
         late_nodes = {node for node, until_ms in self._late_until_ms.items() if window.start_ms < until_ms}
         if late_nodes:
@@ -107,6 +112,23 @@ class ShardStorage:
                 replica.heat = _highest((replica.heat, _data(fragment)["heat"]))
             elif kind == "WritePressureUpdate":
                 replica.pressure = _highest((replica.pressure, _data(fragment)["kind"]["ratio"]))
+            elif kind == "Operations" and (window.start_ms - self.from_ms) // 1_000 in self._seconds_of(facet.nodes[0]):
+                counts = _data(fragment)["kind"]
+                replica.reads += counts["reads_begun"]
+                replica.writes += counts["writes_begun"]
+
+    def _seconds_of(self, node: int) -> set[int]:
+        """Return the indexes of the span's whole seconds in which the events of a node are complete and not late."""
+        if node not in self._counted_seconds:
+            statuses = self._coverage.step_statuses(node, self.from_ms, 1_000, (self.to_ms - self.from_ms) // 1_000)
+            complete = {index for index, status in enumerate(statuses) if status == COMPLETE}
+            self._counted_seconds[node] = complete - self._coverage.late_steps(node, self.from_ms, self.to_ms, 1_000)
+        return self._counted_seconds[node]
+
+    def rate(self, node: int, count: int) -> float | None:
+        """Return a count of a replica per second; ``None`` if its node has sent no counters in the span."""
+        seconds = self._counted_seconds.get(node)
+        return round(count / len(seconds), 2) if seconds else None
 
     def _add_target(self, facet: Facet) -> _Target:
         """Decide how the events with a new facet are counted, and store and return the decision."""
@@ -165,10 +187,12 @@ class ShardTable:
         if only:
             shards.intersection_update(only)
         for shard in sorted(shards):
-            yield self._row(self._shards[shard], storage.replicas.get(shard, {}))
+            yield self._row(self._shards[shard], storage)
 
-    def _row(self, status: ShardStatus, measured: Mapping[int, _Replica]) -> dict[str, Any]:
-        replicas = [self._replica_fields(node, measured) for node in status.replicas]
+    def _row(self, status: ShardStatus, storage: ShardStorage) -> dict[str, Any]:
+        measured = storage.replicas.get(status.shard, {})
+        replicas = [self._replica_fields(node, measured, storage) for node in status.replicas]
+        known_reads = [replica["reads_per_s"] for replica in replicas if replica["reads_per_s"] is not None]
         known_stalls = [replica["stalls"] for replica in replicas if replica["stalls"] is not None]
         stalls = sum(known_stalls) if known_stalls else None
         return status_fields(status) | {
@@ -176,12 +200,17 @@ class ShardTable:
             "fsync_p99_ms": _highest(replica["fsync_p99_ms"] for replica in replicas),
             "stalls": stalls,
             "heat": _highest(replica["heat"] for replica in replicas),
+            # One replica serves a read, but each of them applies a write.
+            "reads_per_s": round(sum(known_reads), 2) if known_reads else None,
+            "writes_per_s": _highest(replica["writes_per_s"] for replica in replicas),
             "replicas": replicas,
         }
 
-    def _replica_fields(self, node: int, measured: Mapping[int, _Replica]) -> dict[str, Any]:
+    def _replica_fields(self, node: int, measured: Mapping[int, _Replica], storage: ShardStorage) -> dict[str, Any]:
         replica = measured.get(node, _Replica())
         fields = {"node": node, **replica.fields()}
+        fields["reads_per_s"] = storage.rate(node, replica.reads)
+        fields["writes_per_s"] = storage.rate(node, replica.writes)
         status = self._nodes.get(node)
         would_report = status is not None and status.stream == TALKING and not status.watched
         # The lack of events means "no stalls" only if the node would have reported them.

@@ -12,6 +12,7 @@ import {
   laneName,
   stoppedText,
   titleText,
+  laneValue,
   totalTexts,
 } from "../../../vizd/page/storage/words.js";
 import { zone } from "../../../vizd/page/text/clocks.js";
@@ -185,7 +186,7 @@ test("stops of one kind that overlap are painted at once", () => {
 
 test("a shard is hot since it has stood out, and none is under an even load", () => {
   const text = (at) => hottestText(hottestAt(HEAT, at), "fsyncs");
-  assert.equal(text(30_000), " has been hot since 00:00:10: 100 fsyncs/s. The others average 2/s.");
+  assert.equal(text(30_000), " has been hot since 00:00:10: 100 fsyncs/s on all replicas. The others average 2/s.");
   assert.match(text(7_000), /^ is the busiest/);
   assert.equal(hottestAt(HEAT, 0), undefined);
 });
@@ -202,4 +203,10 @@ test("a single fsync makes no shard hot, also in a step that has just begun", ()
 test("under a light load, the shard that leads by chance is not hot", () => {
   const shards = HEAT.shards.map(({ shard }) => ({ shard, counts: [shard ? 4 : 18] }));
   assert.equal(hottestAt({ ...HEAT, covered_ms: [5_000], shards }, 0).since, undefined);
+});
+
+test("equal input and output are shown as output, and a maximum says if it leaves out spans", () => {
+  const lane = { kind: "compaction", count: 2, unfinished: 1, longest_ms: 500, in_bytes: 9_000, out_bytes: 9_000 };
+  assert.deepEqual(totalTexts([lane]), [["2 compactions", "9 kB out"]]);
+  assert.equal(laneValue(lane), "2, max ended 500 ms");
 });

@@ -56,13 +56,14 @@ class ShardsTests(SynchronousTestCase):
             ]
         )
         busy, quiet = self.get()["shards"]
+        uncounted = {"reads_per_s": None, "writes_per_s": None}
         columns = "shard", "leader", "elections", "fsync_p99_ms", "stalls", "heat"
         self.assertEqual([busy[name] for name in columns], [7, 2, 1, 2**32 - 1, 1, 0.75])
         self.assertEqual(
             busy["replicas"],
             [
-                {"node": 1, "fsync_p99_ms": 198, "stalls": 0, "pressure": None, "heat": 0.75},
-                {"node": 2, "fsync_p99_ms": 2**32 - 1, "stalls": 1, "pressure": 0.5, "heat": None},
+                {"node": 1, "fsync_p99_ms": 198, "stalls": 0, "pressure": None, "heat": 0.75} | uncounted,
+                {"node": 2, "fsync_p99_ms": 2**32 - 1, "stalls": 1, "pressure": 0.5, "heat": None} | uncounted,
             ],
         )
         self.assertEqual([quiet[name] for name in columns], [8, 1, 0, None, None, None])

@@ -51,7 +51,7 @@ class _Shards(NamedTuple):
 )
 @with_common_options
 def shards(options: CommonOptions, column: str, at: Time | None) -> None:
-    """Show each shard with its leader, replicas, elections, fsync p99, stalls and heat."""
+    """Show each shard with its leader, replicas, elections, fsync p99, stalls, heat and load."""
     run_to_end(_print_shards(options, column, at))
 
 

@@ -16,6 +16,7 @@ from vizd.eventlog.marks import INTERRUPTED
 from vizd.incidents.incident import AGE, Incident, Summary
 from vizd.incidents.text.affected import AT_RISK, STOPPED, risk_clause, stake_of
 from vizd.incidents.text.topics import Topic
+from vizd.incidents.tracking.problem import RULES_BY_NAME
 from vizd.insight.finding import SEVERITIES
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.labels import Labels
@@ -175,7 +176,10 @@ def _last_incident_text(last: Incident) -> str:
     text = f"Last incident {AGE} ago: {headline.clause}."
     # A shorter duration would read as "0 s".
     if headline.lasted_ms >= 1_000:
-        text += f" It lasted {duration_text(headline.lasted_ms)}."
+        # A title about absences may name one of several. Any other covers the incident, whose duration the lists show.
+        is_whole = not RULES_BY_NAME[last.cause].traits.is_absence
+        lasted_ms = (headline.ended_ms or 0) - last.from_ms if is_whole else headline.lasted_ms
+        text += f" It lasted {duration_text(lasted_ms)}."
     if headline.is_notable or last.impact.may_have_lost_data:
         text += f" {last.rest}"
     return text

@@ -74,7 +74,7 @@ class StorageReader:
         node_timeline = self._timeline.nodes.get(node)
         if node_timeline is None:
             return ()
-        return self._timeline.timely_readings(node_timeline, from_s, to_s, step_s)
+        return self._timeline.timely(node_timeline.number, node_timeline.readings, from_s, to_s, step_s)
 
 
 def _step_of(packed: _PackedReading) -> int:

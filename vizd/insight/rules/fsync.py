@@ -9,6 +9,7 @@ from vizd.state.timeline.readings import StorageReading
 from vizd.verdicts.phrases import duration_text
 from vizd.verdicts.storage.disk_probes import HANGING, WORKING
 from vizd.verdicts.storage.disks import BLOCKED
+from vizd.verdicts.storage.span import COMPACTION, RUNNING
 
 __all__ = ["FsyncStopped", "SlowFsync"]
 
@@ -129,7 +130,10 @@ class SlowFsync(NodeRule):
     )
     advice = Guidance(
         action="Check the disk and CPU load of {node}.",
-        check="Look for compactions or other disk load on {node} around {since}.",
+        check=(
+            "<{compaction} ran on {node} when its fsyncs became slow, around {since}. That may be a coincidence:"
+            " compare both in the lanes of the node|Look for compactions or other disk load on {node} around {since}>."
+        ),
         event_types="compaction",
     )
     closes_after_ms = 10_000
@@ -187,7 +191,21 @@ class SlowFsync(NodeRule):
         self.cases.report_condition(
             subject,
             f"Fsyncs of {self.cluster.node_text(node)} are slow: 1% of them take {p99_ms} ms or longer.",
-            values={"p99": f"{p99_ms} ms"},
+            values=self._coinciding_compaction(node) | {"p99": f"{p99_ms} ms"},
             witnesses=(node,),
             lapses_after_ms=lapses_after_ms,
         )
+
+    def _coinciding_compaction(self, node: int) -> dict[str, str]:
+        """Return the value that names the newest compaction that has run in all slow seconds until a finding opens."""
+        case = self.cases.get({"node": node})
+        if case is None or self.cases.is_problem(case.subject):
+            return case.values if case else {}
+        engines = [(node, shard) for shard in (None, *self.cluster.shards.of_node(node))]
+        spans = [opened.span for engine in engines for opened in self.cluster.spans.of_engine(engine, COMPACTION)]
+        running = [span for span in spans if span.end == RUNNING and span.from_ms <= case.since_ms]
+        if not running:
+            return {}
+        newest = max(running, key=lambda span: span.from_ms)
+        of_shard = "" if newest.shard is None else f" of shard {newest.shard}"
+        return {"compaction": f"An L{newest.level} compaction{of_shard}"}

@@ -2,7 +2,7 @@
  * Computes short steps for the plots from events. The daemon keeps older measurements only in long steps, in which a
  * spike of one second would look much longer. Pure.
  */
-import { REQUEST_FIELDS, STORAGE_FIELDS, TYPES } from "./series.js";
+import { REPORT_FIELDS, REQUEST_FIELDS, STORAGE_FIELDS, TYPES } from "./series.js";
 
 /**
  * An answer of `/api/timeline` with shorter steps than the daemon keeps, computed from the events in its log.
@@ -24,7 +24,7 @@ export function fineTimeline(batches, coarse, stepMs) {
     const { fsyncsMs, pressure } = measurements.get(coarseNode.node);
     const fineNode = { node: coarseNode.node, ...percentiles(fsyncsMs, length), pressure };
     // The daemon's rates hold for each of the shorter steps.
-    for (const name of [STORAGE_FIELDS.fsyncs, ...Object.values(REQUEST_FIELDS)]) {
+    for (const name of [STORAGE_FIELDS.fsyncs, ...Object.values({ ...REQUEST_FIELDS, ...REPORT_FIELDS })]) {
       fineNode[name] = coarseNode[name] && repeated(coarseNode[name]);
     }
     return fineNode;

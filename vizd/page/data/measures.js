@@ -1,5 +1,5 @@
 /** The measures that the plot of a node can show, their scales, and which one is shown. Pure. */
-import { formatMs, formatPercent, formatRate } from "../text/numbers.js";
+import { formatMs, formatPercent, formatRate, formatSpace } from "../text/numbers.js";
 
 /** A scale from 1 ms to 10 ** `decades` ms, with ticks at 1 ms and at `middle` ms. */
 const logarithmic = (decades, middle) => ({
@@ -41,6 +41,10 @@ const operation = (field) =>
     { field: `${field}NotLeader`, words: "not leader", isFailure: false },
   ]);
 
+/** A measure from a node's disk probe or counters, which it sends each second. */
+const reported = (measure, meaning) => ({ ...measure, meaning, joinMs: 3_000, isOfStorage: true });
+const spaceScale = (highest) => linear(highest || 1, formatSpace(highest));
+
 /**
  * The measures, by their field in `series.js`. Each has:
  *
@@ -62,12 +66,16 @@ export const MEASURES = {
   },
   pressure: {
     title: "write pressure",
-    meaning: "Write pressure: how near a storage engine says it is to delaying writes.",
+    meaning: "Write pressure: in NoriKV, the share of writes among an engine's operations. It is not about space.",
     format: (ratio) => formatPercent(ratio * 100),
     scale: () => linear(1, "100 %"),
     joinMs: 20_000,
     isOfStorage: true,
   },
+  free: reported({ title: "space", format: formatSpace, scale: spaceScale }, "The free space of the disk."),
+  probe: reported({ title: "probe", format: formatMs, scale: () => logarithmic(4, 1_000) }, "The slowest disk probe."),
+  engineWrites: reported(rate("writes/s"), "The writes of all replicas on the node. Each replica counts a write."),
+  engineReads: reported(rate("reads/s"), "The reads of all replicas on the node."),
   writes: operation("writes"),
   reads: operation("reads"),
   requests: rate("requests", [{ field: "failed", words: "fail", isFailure: true }]),
@@ -93,6 +101,11 @@ function roundUp(value) {
 const BY_CAUSE = {
   "fsync-slow": "p99",
   "fsync-stopped": "p99",
+  "disk-nearly-full": "free",
+  "disk-full": "free",
+  "disk-hanging": "probe",
+  "disk-failing": "probe",
+  "writes-overdue": "engineWrites",
   "write-pressure": "pressure",
   "stall-without-compaction": "pressure",
   "writes-failing": "writes",

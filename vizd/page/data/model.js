@@ -7,6 +7,7 @@ import { lasts } from "./incidents.js";
 import { Memo, countBy, sortedBy } from "./lists.js";
 import { RATE_FIELDS } from "./measures.js";
 import { sidesIn } from "./partition.js";
+import { REPORT_FIELDS } from "./series.js";
 
 /** How each verdict about a node is shown. The severities 1 and 2 are for nodes that are up; see `severityOf`. */
 const VERDICTS = {
@@ -21,6 +22,7 @@ const VERDICTS = {
 /** For how long the last reading of these measures counts as current. The others have the default of `lastValue`. */
 const PRESSURE_HOLDS_MS = 30_000;
 const LATENCY_HOLDS_MS = 5_000;
+const REPORT_HOLDS_MS = 3_000;
 
 /** `{word, glyph, colour, severity, sendsData}` of a verdict. Without a known verdict, that of a node without data. */
 export const lookOf = (verdict) => VERDICTS[verdict] ?? VERDICTS["not-reporting"];
@@ -120,6 +122,7 @@ function nodeAt(/** @type {Sources} */ { store }, label, at, status) {
   const look = lookOf(status?.value);
   const last = (field, backMs) => (look.sendsData ? series.lastValue(id, field, at, backMs) : NaN);
   const pressure = last("pressure", PRESSURE_HOLDS_MS);
+  const reportHoldsMs = REPORT_HOLDS_MS + series.stepMs;
   const p99 = last("p99");
   const stall = look.sendsData ? writePressure.stall(id, at) : undefined;
   const limit = writePressure.limits.get(id);
@@ -138,6 +141,7 @@ function nodeAt(/** @type {Sources} */ { store }, label, at, status) {
     idleMs: Number.isNaN(p99) ? series.idleMs(id, at) : 0,
     latency: last("latency", LATENCY_HOLDS_MS),
     ...Object.fromEntries(RATE_FIELDS.map((field) => [field, last(field)])),
+    ...Object.fromEntries(Object.keys(REPORT_FIELDS).map((field) => [field, last(field, reportHoldsMs)])),
   };
 }
 

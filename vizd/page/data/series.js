@@ -28,7 +28,15 @@ export const REQUEST_FIELDS = {
   readsFailed: "reads_failed",
   readsUnanswered: "reads_unanswered",
 };
-const FIELDS = { ...STORAGE_FIELDS, ...REQUEST_FIELDS };
+export const REPORT_FIELDS = {
+  free: "disk_free_bytes",
+  size: "disk_size_bytes",
+  lasts: "disk_lasts_s",
+  probe: "disk_probe_ms",
+  engineReads: "engine_reads",
+  engineWrites: "engine_writes",
+};
+const FIELDS = { ...STORAGE_FIELDS, ...REQUEST_FIELDS, ...REPORT_FIELDS };
 /** The types of events, as the `counts` of an answer name them. */
 export const TYPES = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat", "requests", "watch"];
 /** Unless the caller says otherwise, a value counts as current for this long. Nodes report only every few seconds. */

@@ -30,6 +30,7 @@ const KEYS = {
   fsync: highestFirst("fsync"),
   stalls: highestFirst("stalls"),
   heat: highestFirst("heat"),
+  load: ({ load }) => (load ? -sum(load) : 1),
 };
 export const COLUMNS = Object.keys(KEYS);
 
@@ -51,9 +52,10 @@ const barOf = (shard) => (shard.writes === "yes" ? shard.leader : stakeOf(shard)
 /** By shard, what the table shows of the items of `/api/shards`. */
 export function measuredOf(items) {
   const byShard = new Map();
-  for (const { shard, elections, fsync_p99_ms: fsync, stalls, heat, replicas = [] } of items) {
+  for (const { shard, elections, fsync_p99_ms: fsync, stalls, heat, replicas = [], ...rates } of items) {
     const stalled = stalls && replicas.filter((replica) => replica.stalls).map((replica) => replica.node);
-    byShard.set(shard, { elections, fsync, stalls, heat, stalled });
+    const load = Number.isFinite(rates.writes_per_s) ? [rates.reads_per_s, rates.writes_per_s] : undefined;
+    byShard.set(shard, { elections, fsync, stalls, heat, stalled, load });
   }
   return byShard;
 }
@@ -75,7 +77,7 @@ export function tableRows(model, measured, { column, isReversed, bar, text }) {
 }
 
 /** A shard of the model with its measurements. This runs for each of thousands of shards, so it uses no spread. */
-function rowOf(shard, { elections, fsync, stalls, heat, stalled }) {
+function rowOf(shard, { elections, fsync, stalls, heat, stalled, load }) {
   const { id, writes, isAtRisk, reason, problem, leader, replicas, phase, detail } = shard;
   return {
     id,
@@ -92,6 +94,7 @@ function rowOf(shard, { elections, fsync, stalls, heat, stalled }) {
     stalls,
     heat,
     stalled,
+    load,
   };
 }
 

@@ -224,8 +224,8 @@ function plotOf(/** @type {Page} */ page) {
   return { ...sizes, y: 0, from, to, until, scale: scaleOf(from, to, sizes.width, sizes.x) };
 }
 
-/** @returns {Measure} with a scale for the highest rate of any node in the plot, so that rows can be compared */
+/** @returns {Measure} with a scale for the highest value of any node in the plot, so that rows can be compared */
 function scaledMeasure(field, /** @type {Store} */ { series, fsyncLimitMs }, { from, to }) {
-  const highest = Math.max(0, ...rateFields(field).map((name) => series.highest(name, from, to)));
+  const highest = Math.max(0, ...[field, ...rateFields(field)].map((name) => series.highest(name, from, to)));
   return { field, ...MEASURES[field].scale(highest, fsyncLimitMs) };
 }

@@ -26,6 +26,8 @@ import { HeatImage } from "./heat-image.js";
 const HEIGHT_SHARE = 1 / 6;
 const MIN_HEIGHT = 48;
 const MAX_HEIGHT = 320;
+/** It may have this share if each band then has its name. */
+const NAMED_SHARE = 1 / 3;
 const MIN_BAND = 2;
 const MAX_BAND = 8;
 /** The height of a name, and how far its upper edge is above its band. */
@@ -49,7 +51,8 @@ export function bandsOf(nodes, sizes) {
   const perBand = Math.ceil(nodes.length / Math.floor(mostHeight / MIN_BAND));
   const count = Math.ceil(nodes.length / perBand);
   const groups = Array.from({ length: count }, (_, index) => nodes.slice(index * perBand, (index + 1) * perBand));
-  const bandPx = clamp(Math.floor(mostHeight / count), MIN_BAND, MAX_BAND);
+  const haveNames = !sizes.isPhone && count * LABEL_HEIGHT <= sizes.height * NAMED_SHARE;
+  const bandPx = haveNames ? LABEL_HEIGHT : clamp(Math.floor(mostHeight / count), MIN_BAND, MAX_BAND);
   return { groups, perBand, bandPx, height: count * bandPx };
 }
 
@@ -139,7 +142,7 @@ export class Raster {
     const labelled = isPhone ? [] : [...groups.keys()].filter(isLabelled);
     showEach(this.labels, labelled, createSpan, (span, index) => {
       setText(span, names.get(groups[index][0].id));
-      setStyles(span, { top: index * bandPx - LABEL_RISE, width: x - LABEL_GAP });
+      setStyles(span, { top: index * bandPx + (bandPx - LABEL_HEIGHT) / 2, width: x - LABEL_GAP });
     });
   }
 

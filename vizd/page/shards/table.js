@@ -28,7 +28,7 @@ const MAX_ROWS = 40;
 /** The least number of rows. A phone has no more. */
 const MIN_ROWS = 10;
 /** The headings that differ from the name of their column. */
-const TITLES = { fsync: "fsync p99" };
+const TITLES = { fsync: "fsync p99", load: "reads + writes/s" };
 /** The first click on these columns puts the lowest value first, and on the others the highest or worst. */
 const RISING_COLUMNS = ["shard", "leader", "replicas"];
 
@@ -114,6 +114,8 @@ export class ShardTable {
     });
     const { byShard, spansText } = this.measurements;
     const rows = tableRows(model, byShard, this.#view);
+    const isCounted = rows.some((row) => row.load);
+    setAttribute(this.scroller, "data-counted", isCounted);
     const shown = rows.slice(0, count);
     const pointed = new Set(shardsOf(page.pointedStep));
     const create = (currentRow) => onClick(createRow(), () => page.toggleShard(currentRow().id));
@@ -152,7 +154,7 @@ export class ShardTable {
 
   #fillRow(tableRow, row, model, { withNewLeader }) {
     const { selection, store } = this.page;
-    const [number, writes, leader, replicas, elections, fsync, stalls, heat] = tableRow.children;
+    const [number, writes, leader, replicas, elections, fsync, stalls, heat, load] = tableRow.children;
     const label = shardLabel(row, model);
     const hasNewLeader = withNewLeader.has(row.id);
     setText(number.firstChild, String(row.id));
@@ -173,6 +175,7 @@ export class ShardTable {
     setPieces(fsync, [fsyncStyle, formatMs(row.fsync)]);
     setPieces(stalls, ...stallPieces(row, model));
     setText(heat, heatText);
+    setText(load, row.load?.map(formatCount).join(" + ") ?? UNKNOWN);
   }
 }
 

@@ -37,11 +37,14 @@ const lines = (...sentences) => `${sentences.filter(Boolean).join(".\n")}.`;
 const lengthText = (ms) => (ms < 1_000 ? formatMs(ms) : formatExactDuration(ms));
 const withLevel = (noun, level) => capitalized(Number.isFinite(level) ? `${noun} L${level}` : noun);
 const bytesText = (bytes, word) => bytes > 0 && `${formatBytes(bytes)} ${word}`;
+/** NoriKV reports the output of a compaction as its input, too. */
+const inputText = (bytes, outBytes) => bytes !== outBytes && bytesText(bytes, "in");
 
 export const counted = (count, kind) => `${formatCount(count)} ${NOUNS[kind][count === 1 ? 0 : 1]}`;
 export const timesText = ({ from, to }) => `${formatClock(from)} to ${formatClock(to)}`;
 export const laneName = ({ kind, level }) => withLevel(NOUNS[kind][1], level);
-export const laneValue = ({ count, longest_ms: ms }) => listed(formatCount(count), ms && `max ${lengthText(ms)}`);
+export const laneValue = ({ count, unfinished, longest_ms: ms }) =>
+  listed(formatCount(count), ms && `max ${unfinished ? "ended " : ""}${lengthText(ms)}`);
 
 /**
  * The name of a node above its lanes, and why they may be empty. `replicas` are those of the open shard at the shown
@@ -70,7 +73,11 @@ function spanText(span) {
     !isMark(span) && durationText(span),
     reason && `Reason: ${REASONS[reason] ?? reason}`,
     kind === "stall" && `Files in L0: up to ${span.max_file_count}, limit ${span.threshold}`,
-    listed(bytesText(span.in_bytes, "in"), bytesText(span.out_bytes, "out"), bytesText(span.bytes, "in the segment")),
+    listed(
+      inputText(span.in_bytes, span.out_bytes),
+      bytesText(span.out_bytes, "out"),
+      bytesText(span.bytes, "in the segment"),
+    ),
   );
 }
 
@@ -90,7 +97,7 @@ export function totalTexts(lanes) {
     const extra = kind === "compaction" && flushed && total("out_bytes") / flushed;
     const rest = listed(
       total("failed") && `${formatCount(total("failed"))} failed`,
-      bytesText(total("in_bytes"), "in"),
+      inputText(total("in_bytes"), total("out_bytes")),
       bytesText(total("out_bytes"), "out"),
       extra && `write amplification ${(1 + extra).toFixed(1)}×`,
       // Shards can stall at the same time, so the sum may be longer than the window.
@@ -114,8 +121,8 @@ export function fsyncText(column, bounds) {
   );
 }
 
-/** `240 operations/s`. */
-export const rateText = (rate, metric) => formatRate(rate).replace("/", ` ${metric}/`);
+/** `240 operations/s on all replicas`: each of them counts a write. */
+export const rateText = (rate, metric) => formatRate(rate).replace("/", ` ${metric}/`) + " on all replicas";
 
 /** A cell or a stop of `heatBands`. */
 export function cellText(cell, metric) {

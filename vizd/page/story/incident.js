@@ -32,6 +32,8 @@ export class IncidentStory {
     this.adviceTime = add(this.advice.note, "span");
     this.runbook = this.advice.note.appendChild(manualLink("Runbook", "runbook"));
     this.adviceList = add(this.advice.body, "ul.advice");
+    this.lanes = add(this.advice.body, "button.more");
+    this.lanes.addEventListener("click", () => page.toggleNode(page.incident.nodes[0]));
     this.effects = part(this.root, "");
     this.effectList = add(this.effects.body, "ul.effects");
     this.happened = part(this.root, "What happened");
@@ -58,7 +60,7 @@ export class IncidentStory {
     drawIncidentRows(this.others, others, page);
     this.#drawReachability(then, model);
     this.#drawEffects(then, model);
-    this.#drawAdvice(incident);
+    this.#drawAdvice(incident, model);
     this.#drawChanges(incident, end);
     const earlier = page.store.incidents.hourBefore(incident.from_ms - 1).filter((other) => !lasts(other));
     setHidden(this.earlier.root, !earlier.length);
@@ -116,11 +118,13 @@ export class IncidentStory {
   }
 
   /** The newest advice, whatever time is shown: an earlier one may be wrong by now. */
-  #drawAdvice({ advice = [], cause }) {
+  #drawAdvice({ advice = [], cause, nodes }, { name }) {
     const { time, endLabel } = this.page;
     const asOf = time.file ? `as of ${endLabel} · ` : "";
     setHidden(this.advice.root, !advice.length);
     setText(this.adviceTime, asOf);
+    setHidden(this.lanes, cause !== "fsync-slow" || !nodes.length);
+    setText(this.lanes, `Show the lanes of ${name(nodes[0])}`);
     setAttribute(this.runbook, "href", `${manualAddress("runbook")}#${cause}`);
     const createRow = () => element("li", [element("span.text"), element("code")]);
     showEach(this.adviceList, advice, createRow, (row, { text, command }) => setTexts(row, text, command ?? ""));

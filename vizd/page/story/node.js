@@ -1,9 +1,8 @@
 /** One node in the story, or two side by side: its requests, its disk, its storage and its incidents. */
 import { mean, median } from "../data/lists.js";
-import { formatDuration, formatMs, formatPercent, formatRate, formatShards } from "../text/numbers.js";
+import { formatDuration, formatMs, formatPercent, formatRate, formatShards, formatSpace } from "../text/numbers.js";
 import {
   add,
-  createValueRow,
   element,
   onClick,
   panelHeading,
@@ -16,9 +15,11 @@ import {
 } from "../ui/dom.js";
 import { drawIncidentRows } from "./incident-list.js";
 import { NodeStorage } from "./node-storage.js";
+import { paintSpark } from "./spark.js";
 
 /** The list of all incidents has the older ones. */
 const MAX_INCIDENTS = 5;
+const SPARK_WIDTH = 110;
 
 export class NodeStory {
   constructor(/** @type {Page} */ page) {
@@ -49,7 +50,7 @@ class OneNode {
       page.compare(from, page.time.at, true);
     });
     this.requests = part(this.root, "Requests over gRPC");
-    this.disk = part(this.root, "Disk");
+    this.disk = part(this.root, "Disk and engines");
     this.storage = new NodeStorage(page, this.root);
     this.incidents = part(this.root, "Incidents", "last 60 min");
     this.incidentList = add(this.incidents.body, "ul.incidents");
@@ -77,7 +78,7 @@ class OneNode {
     const { store, time, plotWidth } = this.page;
     const [from] = time.range(plotWidth);
     const valuesOf = (field) => store.series.values(node.id, field, from, at);
-    drawRows(this.disk.body, diskRows(node, valuesOf));
+    drawRows(this.disk.body, [...probeRows(node, valuesOf), ...engineRows(node, valuesOf)]);
     drawRows(this.requests.body, requestRows(valuesOf));
     // The half second rounds the duration, which would otherwise be truncated.
     const span = `last ${formatDuration(at - from + 500)}`;
@@ -98,12 +99,22 @@ function roleText(node, /** @type {Model} */ { shards, at }) {
   return text;
 }
 
-function diskRows(node, valuesOf) {
+function probeRows(node, valuesOf) {
+  if (!valuesOf("probe").length) return [];
+  const lasts = node.lasts < 60 ? "under 1 min" : `about ${formatDuration(Math.round(node.lasts / 60) * 60_000)}`;
+  return [
+    { name: `free of ${formatSpace(valuesOf("size").at(-1))}`, value: formatSpace(node.free), curve: valuesOf("free") },
+    { name: "time until full", value: node.lasts >= 0 ? lasts : "no estimate" },
+    { name: "slowest probe", value: formatMs(Math.max(...valuesOf("probe"))), curve: valuesOf("probe") },
+  ];
+}
+
+function engineRows(node, valuesOf) {
   let pressure = formatPercent(node.pressure * 100);
   if (node.limit !== undefined) pressure += `, limit ${formatPercent(node.limit * 100)}`;
   return [
     { name: "slowest fsync", value: formatMs(Math.max(...valuesOf("max"))) },
-    { name: "write pressure", value: pressure, isBad: node.isPressed },
+    { name: "write pressure: writes among all operations", value: pressure, isBad: node.isPressed },
   ];
 }
 
@@ -125,11 +136,13 @@ function requestRows(valuesOf) {
   return [...rows, { name: "mean latency, median over time", value: formatMs(median(valuesOf("latency"))) }];
 }
 
-/** @param {{name: string, value: string, isBad?: boolean}[]} rows */
+/** @param {{name: string, value: string, isBad?: boolean, curve?: number[]}[]} rows */
 function drawRows(parent, rows) {
-  showEach(parent, rows, createValueRow, (row, { name, value, isBad }) => {
+  const createRow = () => element("p.change", [element("span"), element("canvas"), element("b.value")]);
+  showEach(parent, rows, createRow, (row, { name, value, isBad, curve = [] }) => {
     const style = isBad ? "amber" : "";
     setText(row.children[0], name);
-    setPieces(row.children[1], [style, value]);
+    paintSpark(row.children[1], SPARK_WIDTH, curve);
+    setPieces(row.children[2], [style, value]);
   });
 }

@@ -34,7 +34,7 @@ export class ShardStory {
     this.root = element("div");
     this.heading = panelHeading(this.root, page);
     this.replicas = new Replicas(page, this.root);
-    this.leaders = part(this.root, "Leaders");
+    this.leaders = part(this.root, "Leaders and stalls");
     this.lines = add(this.leaders.body, "ol.rows");
   }
 
@@ -56,7 +56,12 @@ export class ShardStory {
   #drawLines(at, id, name) {
     // Later events are left out first: they would merge with earlier rows, or displace them.
     const events = this.#events.filter((event) => event.at <= at);
-    const all = [...otherEvents(events, name), ...leaderChanges(this.page.store.clusterHistory, id, name)];
+    const { store } = this.page;
+    const all = [
+      ...otherEvents(events, name),
+      ...leaderChanges(store.clusterHistory, id, name),
+      ...stalls(store, id, name, at),
+    ];
     const newestFirst = sortedBy(all, (row) => -row.at).filter((row) => row.at <= at);
     showEach(this.lines, newestFirst.slice(0, MAX_LINES), createEventRow, (line, row) => {
       setTexts(line, formatTenths(row.at), row.text, row.value);
@@ -112,6 +117,19 @@ function otherEvents(events, name) {
     if (!LEADERSHIP.has(kind)) list.add(event, at);
   }
   return list.rows;
+}
+
+/** The times up to `now` in which the shard had the verdict `stalled`, or one of its engines stalled. */
+function stalls({ clusterHistory, writePressure }, id, name, now) {
+  const rows = [];
+  const addRow = (at, end, text) => rows.push({ at, text, value: formatExactDuration(Math.min(end, now) - at) });
+  clusterHistory.shards.get(id)?.writes.between(0, now, (from, to, { reason }) => {
+    if (reason === "stalled") addRow(from, to, "the shard stalled");
+  });
+  for (const { shard, node, from_ms, until_ms } of writePressure.stalls) {
+    if (shard === id) addRow(from_ms, until_ms, `write stall on ${name(node)}`);
+  }
+  return rows;
 }
 
 /** What happened to the last leader, by the reason of the daemon. */

@@ -68,6 +68,8 @@ const FORMATS = {
 function formatBytesChange(bytesBefore, bytesAfter) {
   const before = formatBytes(bytesBefore);
   const after = formatBytes(bytesAfter);
+  // NoriKV reports the output of a compaction as its input, too.
+  if (bytesBefore === bytesAfter) return `${after} out`;
   const unit = after.slice(after.lastIndexOf(" "));
   return before.endsWith(unit) ? `${before.slice(0, -unit.length)}→${after}` : `${before}→${after}`;
 }

@@ -70,6 +70,10 @@ export function formatBytes(bytes) {
   return `${text} ${unit}`;
 }
 
+/** `390 MiB`: the space of a disk, in the units of the daemon's sentences. */
+export const formatSpace = (bytes) =>
+  isKnown(bytes) ? scaled(bytes, ["B", "KiB", "MiB", "GiB", "TiB", "PiB"], 1_024).join(" ") : UNKNOWN;
+
 /** `1,240`, `218k` from 10,000 on, `1.2M`. */
 export function formatCount(count) {
   if (!isKnown(count)) return UNKNOWN;
@@ -77,10 +81,10 @@ export function formatCount(count) {
 }
 
 /** `[text, unit]`; scaled values below 10 have one decimal. A value that rounds to 1000 becomes 1 of the next unit. */
-function scaled(value, units) {
+function scaled(value, units, base = 1_000) {
   let unit = 0;
   while (unit < units.length - 1 && Math.round(value) >= 1_000) {
-    value /= 1_000;
+    value /= base;
     unit++;
   }
   // From 9.95 on, a value would be rounded to `10.0`.

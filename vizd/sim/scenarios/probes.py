@@ -8,7 +8,7 @@ from vizd.sim.scenarios.repeated import repeated_fault
 from vizd.sim.scenarios.scenario import MINUTE_MS, Scenario, ScenarioCluster, schedule_text, time_text
 from vizd.wire.vizd_pb2 import LsmEvt, VizEvent
 
-__all__ = ["SCENARIOS"]
+__all__ = ["SCENARIOS", "report_probes_and_counters"]
 
 _FIRST_FAULT_MS = 5_000
 _EVERY_MS = 2 * MINUTE_MS
@@ -30,6 +30,20 @@ def _report(cluster: ScenarioCluster, node: int, content: LsmEvt, shard: int | N
     event = VizEvent(owner_shard=shard, lsm=content)
     event.lsm.node = node
     cluster.context.report(node, event)
+
+
+def report_probes_and_counters(cluster: ScenarioCluster) -> None:
+    """Report one second of healthy nodes. The majority of a shard applies its writes, and its leader serves reads."""
+    frozen_nodes = cluster.membership.frozen_nodes
+    for node in set(cluster.nodes) - frozen_nodes:
+        _report(cluster, node, _success(free_gib=40 + node % 10 * 5))
+    for group in cluster.groups_with_leader():
+        # A few shards receive most of the writes.
+        writes = 300 // (1 + group.shard * 7 % 24) + cluster.context.rng.randrange(10)
+        for node in set(group.majority) - frozen_nodes:
+            reads = 3 * writes if node == group.leader else 0
+            counts = LsmEvt.Operations(reads_begun=reads, reads_ended=reads, writes_begun=writes, writes_ended=writes)
+            _report(cluster, node, LsmEvt(operations=counts), group.shard)
 
 
 def _start_probes(cluster: ScenarioCluster, first_results: list[LsmEvt] | None = None) -> dict[int, list[LsmEvt]]:

@@ -34,15 +34,25 @@ from vizd.state.timeline.counts import unpack_counts
 from vizd.state.timeline.fold import Timeline
 from vizd.state.timeline.node import LIVENESS, TimelineNode
 from vizd.state.timeline.readings import Operations, Requests, StorageReading
+from vizd.state.timeline.reports import sum_of_reports
 from vizd.state.timeline.steps import Steps
 
-__all__ = ["REQUEST_COLUMNS", "timeline_json"]
+__all__ = ["REPORT_COLUMNS", "REQUEST_COLUMNS", "timeline_json"]
 
 _STORAGE_COLUMNS = ("fsync_p50", "fsync_p99", "fsync_max", "pressure", "fsyncs")
 _TOTAL_COLUMNS = ("requests", "requests_not_leader", "requests_failed", "request_mean_ms")
 _OPERATION_COLUMNS = tuple(name for name in Operations._fields if name != "interval_ms")
 REQUEST_COLUMNS = (*_TOTAL_COLUMNS, *_OPERATION_COLUMNS)
 """The arrays that a node has only if it has reported requests."""
+REPORT_COLUMNS = {
+    "disk_free_bytes": "the free space of its disk, by the last probe of the step",
+    "disk_size_bytes": "the size of that disk",
+    "disk_lasts_s": "the estimated seconds until it is full; null: that is not in sight",
+    "disk_probe_ms": "the longest probe, also if it has failed or still waits",
+    "engine_reads": "reads per second that have begun in its engines; null until the step is over",
+    "engine_writes": "the same for writes, which each replica of a shard counts",
+}
+"""The arrays that a node has only if it probes or counts, with their descriptions. ``Report.space`` is first."""
 
 _RECORDS_PER_SLICE = 100
 """The work for one slice, about 1 ms. The unit of all work is the reading of one record."""
@@ -174,7 +184,7 @@ class _TimelineJson:
             return {}
         steps = self._steps
         columns: _Columns = defaultdict(lambda: [None] * steps.count)
-        records = self._timeline.timely_readings(node, steps.from_s, steps.to_s, steps.step_s)
+        records = self._timeline.timely(node.number, node.readings, steps.from_s, steps.to_s, steps.step_s)
         cost = 0
         for index, step_records in groupby(records, key=lambda start_and_record: steps.index(start_and_record[0])):
             reading = StorageReading()
@@ -187,7 +197,25 @@ class _TimelineJson:
                 yield _Part(cost=cost)
                 cost = 0
         yield _Part(cost=cost)
+        yield from self._read_reports(node, columns)
         return columns
+
+    def _read_reports(self, node: TimelineNode, columns: _Columns) -> Iterator[_Part]:
+        """Write the values of ``REPORT_COLUMNS`` into ``columns``, which creates missing arrays."""
+        steps = self._steps
+        records = self._timeline.timely(node.number, node.reports, steps.from_s, steps.to_s, steps.step_s)
+        for index, step_records in groupby(records, key=lambda start_and_record: steps.index(start_and_record[0])):
+            report = sum_of_reports(record for _, record in step_records)
+            values: dict[str, float | None] = dict(zip(REPORT_COLUMNS, report.space or (), strict=False))
+            values["disk_probe_ms"] = report.probe_ms
+            # The rate of a step that is not over would be too low.
+            is_over = self._from_ms + (index + 1) * self._step_ms <= self._timeline.newest_ms
+            if is_over and (report.reads or report.writes):
+                values["engine_reads"] = round(report.reads / steps.step_s, 2)
+                values["engine_writes"] = round(report.writes / steps.step_s, 2)
+            for name, value in values.items():
+                columns[name][index] = value
+            yield _Part(cost=1)
 
     def _set_step(self, columns: _Columns, index: int, reading: StorageReading) -> None:
         """Write the values of a reading into the step ``index`` of ``columns``, which creates missing arrays."""

@@ -1,17 +1,20 @@
 """Computes the timeline from the windows of the log, one window after the other.
 
 For each second, it keeps the number of events of each type. For each node, it keeps a *reading* of its fsyncs, write
-pressure and requests, and its liveness. All events of a window count in the second in which the window starts.
+pressure and requests, a *report* of its probe and counters, and its liveness. Events count where their window starts.
 
 The newest second is *open*: ``OpenValues`` collects its values. They are packed into *records* when the second ends, or
 when somebody reads them. Old records are *compacted*: merged into wider ones, and finally deleted.
 """
 
 from collections import deque
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+
+import msgspec
 
 from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES
+from vizd.events.facet import kind_table
 from vizd.state.coverage import Coverage
 from vizd.state.rounding import divide_up
 from vizd.state.timeline.counts import merge_counts, pack_counts
@@ -19,6 +22,7 @@ from vizd.state.timeline.keyframe import COUNTS_INDEX, TimelineHeader, decode_ti
 from vizd.state.timeline.node import LIVENESS, TimelineNode
 from vizd.state.timeline.node_table import NodeTable
 from vizd.state.timeline.open_values import OpenValues
+from vizd.state.timeline.reports import Report, sum_of_reports
 from vizd.state.timeline.series import Series, finest_width_s
 from vizd.state.timeline.steps import Steps, steps_of
 
@@ -26,6 +30,7 @@ __all__ = ["Timeline"]
 
 _LEAVE = LIVENESS.index("leave")
 _NO_EVENTS = pack_counts([0] * len(TYPES))
+_REPORTS = kind_table(lambda kind: str(kind).startswith(("Lsm.DiskProbe", "Lsm.Operations")))
 
 _MAX_WINDOW_S = 10
 """A window of up to this length shows that nothing happened until its end. In a longer one, the daemon was paused."""
@@ -46,6 +51,7 @@ class Timeline:
     :ivar coverage: the coverage of the same log.
     :ivar members: set by the owner to the nodes of the cluster; ``None``: all nodes. The liveness of any other node is
         kept only while the log contains the report.
+    :ivar disk_lasts_s: set by the owner. For a node and a second, it estimates the seconds until the disk is full.
     :ivar counts: the number of events by type, as records for ``unpack_counts``.
     :cvar MAX_NODES: as in the coverage. With ``MAX_BYTES``, it limits the memory even if events invent node numbers.
     """
@@ -56,10 +62,11 @@ class Timeline:
     def __init__(self, coverage: Coverage, max_nodes: int = MAX_NODES, max_bytes: int = MAX_BYTES) -> None:
         self.coverage = coverage
         self.members: Container[int] | None = None
+        self.disk_lasts_s: Callable[[int, int], int | None] = lambda node, second: None
         self.counts = Series(merge_counts)
         self._max_bytes = max_bytes
         self._oldest_ms: int | None = None
-        self._newest_ms = 0
+        self.newest_ms = 0
 
         self._node_table = NodeTable(max_nodes)
         self._indexes_to_compact: deque[int] = deque()
@@ -85,15 +92,15 @@ class Timeline:
     @property
     def memory_bytes(self) -> int:
         """The approximate memory size."""
-        nodes_bytes = sum(node.readings.memory_bytes + _NODE_BYTES for node in self.nodes.values())
-        return self.counts.memory_bytes + nodes_bytes
+        nodes_bytes = sum(node.readings.memory_bytes + node.reports.memory_bytes for node in self.nodes.values())
+        return self.counts.memory_bytes + nodes_bytes + len(self.nodes) * _NODE_BYTES
 
     @property
     def seconds_without_events(self) -> range:
         """The seconds after the open one that the newest window covers. Its events count for the open second."""
         if self._open_second is None:
             return range(0)
-        end_s = min(divide_up(self._newest_ms, 1_000), self._open_second + _MAX_WINDOW_S)
+        end_s = min(divide_up(self.newest_ms, 1_000), self._open_second + _MAX_WINDOW_S)
         return range(self._open_second + 1, end_s)
 
     @property
@@ -108,19 +115,27 @@ class Timeline:
         """
         if self._oldest_ms is None or self._open_second is None:
             return None
-        if to_ms is None or to_ms > self._newest_ms:
-            to_ms = self._newest_ms
+        if to_ms is None or to_ms > self.newest_ms:
+            to_ms = self.newest_ms
         if from_ms is None or from_ms < self._oldest_ms:
             from_ms = self._oldest_ms
         newest_s = self._open_second
         return steps_of(min(from_ms, to_ms), to_ms, step_ms, lambda second: finest_width_s(newest_s - second))
 
-    def timely_readings(self, node: TimelineNode, from_s: int, to_s: int, step_s: int) -> Iterator[tuple[int, bytes]]:
-        """Yield the records of a node as ``Series.read`` does, but none in the steps of its late times."""
-        late_steps = self.coverage.late_steps(node.number, from_s * 1_000, to_s * 1_000, step_s * 1_000)
-        for second, record in node.readings.read(from_s, to_s, step_s):
+    def timely(self, node: int, series: Series, from_s: int, to_s: int, step_s: int) -> Iterator[tuple[int, bytes]]:
+        """Yield the records of a node's series as ``Series.read`` does, but none in the steps of its late times."""
+        late_steps = self.coverage.late_steps(node, from_s * 1_000, to_s * 1_000, step_s * 1_000)
+        for second, record in series.read(from_s, to_s, step_s):
             if (second - from_s) // step_s not in late_steps:
                 yield second, record
+
+    def recorded_lasts_s(self, number: int, second: int) -> int | None:
+        """Return what ``disk_lasts_s`` has returned in about this second. For a timeline that is folded again."""
+        width_s = finest_width_s(self.newest_ms // 1_000 - second)
+        from_s = second - second % width_s
+        records = self.nodes[number].reports.read(from_s, from_s + width_s, width_s) if number in self.nodes else ()
+        space = sum_of_reports(record for _, record in records).space
+        return space[-1] if space else None
 
     # Folding.
 
@@ -132,15 +147,29 @@ class Timeline:
         elif second != self._open_second:
             self._close_seconds_before(second)
         self._open_second = second
-        self._newest_ms = max(self._newest_ms, window.end_ms)
+        self.newest_ms = max(self.newest_ms, window.end_ms)
         has_events = bool(window.types)
         if has_events:
             self._open_values.add_window(window, second)
+            for index in window.indexes_of(_REPORTS):
+                self._add_report(window.fragments[index], window.start_ms)
             left_out = self._node_table.take_left_out()
             if left_out:
                 self._left_out_s = second
                 self._make_room_for_publisher(left_out)
         self._compact_next_nodes(second)
+
+    def _add_report(self, fragment: bytes, at_ms: int) -> None:
+        envelope = msgspec.json.decode(fragment)
+        number = envelope["event"]["data"]["node"]
+        fields = envelope["event"]["data"]["kind"]
+        report = Report(None, fields.get("ms"), fields.get("reads_begun", 0), fields.get("writes_begun", 0))
+        if fields.get("total_bytes"):
+            report.space = (fields["free_bytes"], fields["total_bytes"], self.disk_lasts_s(number, at_ms // 1_000))
+        node = self._node_table.get_or_add(number)
+        # Probes can overtake measurements, so they make no late times. Old ones are left out here.
+        if node is not None and (report.probe_ms is None or not self.coverage.is_late(number, envelope["ts"], at_ms)):
+            node.reports.add_record(at_ms // 1_000, msgspec.msgpack.encode(report))
 
     def trim(self, before_ms: int) -> None:
         """Leave out everything before ``before_ms``, which the log no longer contains. Cheap enough for each window."""
@@ -196,12 +225,15 @@ class Timeline:
         """Compact the records of a node, and remove the node if nothing is left."""
         oldest_s = self._oldest_s
         node.readings.compact(second, oldest_s)
+        node.reports.compact(second, oldest_s)
         node.liveness.trim(oldest_s)
-        has_lost_readings = node.readings.shrink_to(self._max_bytes // len(self.nodes))
+        max_bytes = self._max_bytes // len(self.nodes)
+        has_lost_reports = node.reports.shrink_to(max_bytes // 2)
+        has_lost_readings = node.readings.shrink_to(max_bytes - node.reports.memory_bytes)
         has_lost_liveness = node.liveness.shrink()
-        if has_lost_readings or has_lost_liveness:
+        if has_lost_reports or has_lost_readings or has_lost_liveness:
             self._left_out_s = second
-        if node.readings.is_empty and not self._has_valid_liveness(node):
+        if node.readings.is_empty and node.reports.is_empty and not self._has_valid_liveness(node):
             # The node may still have readings in the open second.
             self.flush()
             if node.readings.is_empty:
@@ -231,7 +263,7 @@ class Timeline:
         self.flush()
         header = TimelineHeader(
             oldest_ms=self._oldest_ms,
-            newest_ms=self._newest_ms,
+            newest_ms=self.newest_ms,
             open_second=self._open_second,
             last_index=self._node_table.last_index,
             left_out_s=self._left_out_s,
@@ -249,7 +281,7 @@ class Timeline:
         """
         header, nodes = decode_timeline(pieces)
         self._oldest_ms = header.oldest_ms
-        self._newest_ms = header.newest_ms
+        self.newest_ms = header.newest_ms
         self._open_second = header.open_second
         self._left_out_s = header.left_out_s
         self._indexes_to_compact.extend(header.indexes_to_compact)
@@ -262,5 +294,6 @@ class Timeline:
         :raises ValueError: the part is invalid; then its records are missing.
         """
         series = {index: node.readings for index, node in self._node_table.by_index.items()}
+        series |= {-index: node.reports for index, node in self._node_table.by_index.items()}
         series[COUNTS_INDEX] = self.counts
         restore_records(part, pieces, series)

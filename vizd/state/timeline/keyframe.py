@@ -67,12 +67,14 @@ class _Node(msgspec.Struct, array_like=True):
     """A ``TimelineNode`` without its records.
 
     :ivar liveness: the result of ``LivenessHistory.to_columns``.
+    :ivar reports_extent: releases up to 1.1.0 wrote none.
     """
 
     number: int
     index: int
     liveness: tuple[bytes, bytes]
     readings_extent: SeriesExtent
+    reports_extent: SeriesExtent | None = None
 
 
 class _Nodes(msgspec.Struct, array_like=True, tag="subjects"):
@@ -141,7 +143,10 @@ def encode_parts(
 
     :param whole: include the records that earlier keyframes have.
     """
-    rows = [_Node(node.number, node.index, node.liveness.to_columns(), node.readings.extent()) for node in nodes]
+    rows = [
+        _Node(node.number, node.index, node.liveness.to_columns(), node.readings.extent(), node.reports.extent())
+        for node in nodes
+    ]
     node_pieces = map(_Nodes, batched(rows, _NODES_PER_PIECE))
     parts = {TIMELINE_PART: _timeline_codec.encode_contents(chain([header], node_pieces))}
 
@@ -151,6 +156,7 @@ def encode_parts(
         all_series.append(_SavedSeries(COUNTS_INDEX, counts, header.counts_extent, second, whole=whole))
         for node, row in zip(nodes, rows, strict=True):
             all_series.append(_SavedSeries(node.index, node.readings, row.readings_extent, second, whole=whole))
+            all_series.append(_SavedSeries(-node.index, node.reports, node.reports.extent(), second, whole=whole))
     for part, tier in _TIER_OF_PART.items():
         parts[part] = _records_codec.encode_contents(_tier_records(all_series, tier))
     return parts
@@ -184,6 +190,8 @@ def _restore_node(row: _Node, second: int) -> TimelineNode:
     node = TimelineNode(row.number, row.index)
     node.liveness = LivenessHistory.from_columns(*row.liveness)
     node.readings.restore_extent(row.readings_extent, second)
+    if row.reports_extent is not None:
+        node.reports.restore_extent(row.reports_extent, second)
     return node
 
 

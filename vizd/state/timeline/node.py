@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from vizd.state.columns import pack_column, unpack_column
 from vizd.state.timeline.readings import merge_readings
+from vizd.state.timeline.reports import merge_reports
 from vizd.state.timeline.series import Series
 
 __all__ = ["LIVENESS", "LivenessChange", "LivenessHistory", "TimelineNode"]
@@ -99,13 +100,15 @@ class TimelineNode:
     :ivar number: its number in the cluster.
     :ivar index: identifies its records in keyframes. A node that was removed and returns gets a new index.
     :ivar readings: packed ``StorageReading`` records.
+    :ivar reports: packed ``Report`` records. Keyframes have them under ``-index``, which releases up to 1.1.0 skip.
     :ivar liveness: the reports of Swim.
     """
 
-    __slots__ = ("index", "liveness", "number", "readings")
+    __slots__ = ("index", "liveness", "number", "readings", "reports")
 
     def __init__(self, number: int, index: int) -> None:
         self.number = number
         self.index = index
         self.readings = Series(merge_readings)
+        self.reports = Series(merge_reports)
         self.liveness = LivenessHistory()

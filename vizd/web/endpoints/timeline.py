@@ -26,7 +26,7 @@ from vizd.schema.schema import (
     with_description,
 )
 from vizd.state.coverage import COMPLETE, DISCONNECTED, LOSSY, Coverage
-from vizd.state.timeline.answer import REQUEST_COLUMNS, timeline_json
+from vizd.state.timeline.answer import REPORT_COLUMNS, REQUEST_COLUMNS, timeline_json
 from vizd.state.timeline.node import LIVENESS
 from vizd.web.api_endpoint import SlicedEndpoint
 from vizd.web.parts import OUTSIDE, STALE
@@ -66,6 +66,7 @@ def _node_timeline_schema() -> Schema:
     # Only a node that reports its requests has these columns.
     optional = {name: _column(NUMBER, "requests of this kind per second") for name in REQUEST_COLUMNS}
     optional["request_mean_ms"] = _column(NUMBER, "the mean duration of the answered requests, in milliseconds")
+    optional |= {name: _column(NUMBER, description) for name, description in REPORT_COLUMNS.items()}
     return object_with(required, optional)
 
 
