@@ -183,7 +183,9 @@ class ExactFileTests(SynchronousTestCase):
             if file.tell() and cluster.now_ms == end_ms:
                 cluster.wait(100)
 
-        self.successResultOf(ensureDeferred(write_file(daemon.parts, file, None, None, wait)))
+        writing = ensureDeferred(write_file(daemon.parts, file, None, None, wait))
+        daemon.clock.advance(0)
+        self.successResultOf(writing)
         served = serve_file(file.getvalue())
         history = served.json("/api/history")
         self.assertEqual(history["batches"], daemon.json("/api/history")["batches"])
@@ -333,4 +335,8 @@ class FileWithoutFoldsTests(SynchronousTestCase):
 
     def test_the_recorded_files_have_their_incidents(self) -> None:
         found = load_path(str(REAL / "three-nodes.viz")).folds.incidents.between(None, None)
-        self.assertIn("Node 2 did not answer; fsyncs had stopped on node 1.", [each.title for each in found])
+        # Its shards elect one leader after another from before the nodes fail until its end, which is one outage.
+        [outage] = found
+        self.assertEqual((outage.severity, outage.impact.unknown_shards), ("critical", 2))
+        steps = " ".join(step.text for step in outage.steps)
+        self.assertRegex(steps, "Fsyncs stopped on node 1.*[Nn]ode 2")
