@@ -116,10 +116,8 @@ EXCEPTIONS = {
 """The first module starts no thread, but several threads use it. The others use the calendar, and read no clock."""
 NOT_LOADED_WITH_PURE = ("autobahn", "grpc", "sqlite3", "twisted", "txaio", "vizd.client", "vizd.ingest", "vizd.web")
 
-WITH_OWN_SUPPORT = ("tests.bench", "tests.docs", "tests.parallel", "tests.recipes", "tests.released")
+WITH_OWN_SUPPORT = ("tests.docs", "tests.parallel", "tests.recipes", "tests.released")
 """These tests are not about a package of ``vizd``. Code that only one of the folders needs stays in it."""
-USERS_OF_BENCH = ("tests.bench", "tests.docs", "tests.system.test_invariants")
-"""The tests that check or run a benchmark."""
 
 
 def modules(package: str = "") -> Iterator[Path]:
@@ -236,11 +234,10 @@ class TestsAndBenchmarks(TestCase):
 
     def test_benchmarks_import_only_the_support_code_of_tests(self) -> None:
         for module, name in self.imported("bench", "tests"):
-            self.assertTrue(is_within(name, "tests.support"), f"{module}: {name}")
+            self.assertTrue(name == "tests" or is_within(name, "tests.support"), f"{module}: {name}")
 
-    def test_only_the_tests_of_benchmarks_import_them(self) -> None:
-        for module, name in self.imported("tests", "bench"):
-            self.assertTrue(any(is_within(module, each) for each in USERS_OF_BENCH), f"{module}: {name}")
+    def test_tests_do_not_import_the_benchmarks(self) -> None:
+        self.assertEqual(self.imported("tests", "bench"), [])
 
     def test_property_tests_have_the_settings_of_the_project(self) -> None:
         self.assertEqual(self.imported("tests", "hypothesis.given"), [("tests.support.search", "hypothesis.given")])

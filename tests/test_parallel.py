@@ -54,7 +54,8 @@ class Tests(SynchronousTestCase):
 
 class ParallelTests(SynchronousTestCase):
     def test_each_module_that_trial_finds_is_in_one_group(self) -> None:
-        found = [each.name for each in getModule("tests").walkModules() if ".test_" in each.name]
+        modules = [*getModule("tests").walkModules(), *getModule("bench.tests").walkModules()]
+        found = [each.name for each in modules if ".test_" in each.name]
         self.assertCountEqual([name for group in module_groups() for name in group], found)
 
     def run_modules(self, *options: str, **modules: str) -> subprocess.CompletedProcess[str]:

@@ -43,7 +43,7 @@ SLOW_GROUPS = (
         "tests.web.test_proxies",
         "tests.insight.test_everywhere",
     ),
-    ("tests.system.test_invariants",),
+    ("bench.tests.test_invariants_system",),
     ("tests.insight.test_scenarios", "tests.incidents.test_scenarios", "tests.incidents.test_restored"),
     (
         "tests.page.test_tasks",
@@ -62,7 +62,7 @@ SLOW_GROUPS = (
     ("tests.cli.test_vizctl",),
     ("tests.web.endpoints.test_state", "tests.archive.test_service"),
     ("tests.verdicts.test_random_faults", "tests.incidents.test_limits"),
-    ("tests.bench.test_durability", "tests.eventlog.redis.test_log", "tests.system.test_paused"),
+    ("bench.tests.test_durability", "tests.eventlog.redis.test_log", "tests.system.test_paused"),
     ("tests.incident_file.test_recorded", "tests.web.endpoints.test_schemathesis", "tests.eventlog.disk.test_log"),
     ("tests.recipes.test_new_event",),
     (
@@ -108,7 +108,8 @@ class Result:
 
 def module_groups() -> list[tuple[str, ...]]:
     """Return all test modules: ``SLOW_GROUPS``, then each other one alone, the largest first."""
-    files = sorted(ROOT.glob("tests/**/test_*.py"), key=lambda file: (-file.stat().st_size, file))
+    found = [*ROOT.glob("tests/**/test_*.py"), *ROOT.glob("bench/tests/test_*.py")]
+    files = sorted(found, key=lambda file: (-file.stat().st_size, file))
     names = [".".join(file.relative_to(ROOT).with_suffix("").parts) for file in files]
     return [*SLOW_GROUPS, *((name,) for name in names if name not in _SLOW_MODULES)]
 

@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from bench.harness.filters import Asked
 from bench.invariants.transcript import Batch, Note, Record, ids_of
-from tests.bench.transcripts import (
+from bench.tests.transcripts import (
     EVERYTHING,
     HEAT,
     WINDOWS,

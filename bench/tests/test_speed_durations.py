@@ -7,6 +7,7 @@ from twisted.python.reflect import namedAny
 from twisted.trial.unittest import SynchronousTestCase
 
 from bench.speed.durations import LIMITS, Limit, check_durations
+from tests.support.paths import ROOT
 
 _TESTS = """
 import unittest
@@ -34,7 +35,7 @@ class DurationTests(SynchronousTestCase):
         )
 
     def test_tests_record_the_durations_that_have_a_limit_and_no_others(self) -> None:
-        sources = "".join(file.read_text() for file in Path(__file__).parents[1].rglob("*.py"))
+        sources = "".join(file.read_text() for file in (ROOT / "tests").rglob("*.py"))
         self.assertEqual(set(re.findall(r'\b(?:timed|record_duration)\("([\w-]+)"', sources)), set(LIMITS))
 
     def test_each_limit_names_existing_tests(self) -> None:

@@ -10,7 +10,7 @@ from bench.invariants.budgets import BUDGET_VALIDATORS
 from bench.invariants.events import slot_of
 from bench.invariants.transcript import Note
 from bench.invariants.walk import Walk
-from tests.bench.transcripts import FORMS, counts, log, note, windows
+from bench.tests.transcripts import FORMS, counts, log, note, windows
 
 MAX_KBPS = 100
 ALLOWED_BYTES = 25_000

@@ -1,6 +1,6 @@
 """Short runs of ``bench.invariants``: real clients of all kinds, publishers that are killed, and a log that is trimmed.
 
-``python -m bench.invariants`` runs for any duration. The checks themselves are tested in ``tests/bench``.
+``python -m bench.invariants`` runs for any duration. The checks themselves have their own tests beside this module.
 """
 
 import io

@@ -11,7 +11,7 @@ from bench.invariants.http_history import History, Window, history_is_the_log
 from bench.invariants.kinds import KINDS, budget_plans, plans
 from bench.invariants.log import Log
 from bench.invariants.run import MIB, Options, Ran, Sample
-from tests.bench.transcripts import FORMS, WINDOWS, batches, changed, gap, log, opened, windows
+from bench.tests.transcripts import FORMS, WINDOWS, batches, changed, gap, log, opened, windows
 
 OPTIONS = Options(
     seconds=600, clients=2, rate=10, nodes=2, seed=1, buffer_mb=16, retention_s=0, max_events_per_s=5

@@ -8,7 +8,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from bench.harness.filters import Asked
 from bench.invariants.events import StrayEvent, id_of, node_of, seq_of
 from bench.invariants.transcript import Transcript, read
-from tests.bench.transcripts import FORMS, NODES, batches, note, windows
+from bench.tests.transcripts import FORMS, NODES, batches, note, windows
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
 from vizd.stream.encoding import MESSAGEPACK

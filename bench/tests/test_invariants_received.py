@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from bench.invariants.events import id_of
 from bench.invariants.received import record_of
 from bench.invariants.transcript import Batch, Note, Record, ids_of
-from tests.bench.transcripts import FORMS
+from bench.tests.transcripts import FORMS
 from vizd.eventlog.window import Window, WindowDraft
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
