@@ -31,7 +31,8 @@ assert publisher.close(timeout_s=60)
 class DiskProbeTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.directory = Path(self.enterContext(TemporaryDirectory()))
-        self.file = self.directory / ".vizd-probe-7"
+        self.file = self.directory / ".vizd-probe" / "7"
+        self.file.parent.mkdir()
         self.events: SimpleQueue[VizEvent] = SimpleQueue()
         self.probe = DiskProbe(7, self.events.put, now_ms=lambda: 1)
         self.addCleanup(self.probe.stop)
@@ -49,6 +50,14 @@ class DiskProbeTests(SynchronousTestCase):
         result = self.next_of("disk_probe").disk_probe
         self.assertEqual(result.total_bytes, shutil.disk_usage(self.directory).total)
         self.assertTrue(0 < result.free_bytes <= result.total_bytes)
+
+    def test_only_the_first_probe_changes_the_data_directory(self) -> None:
+        self.file.parent.rmdir()
+        self.probe.start(self.directory)
+        self.next_of("disk_probe")
+        changed_ns = self.directory.stat().st_mtime_ns
+        self.next_of("disk_probe")
+        self.assertEqual(self.directory.stat().st_mtime_ns, changed_ns)
 
     def test_a_full_disk_is_reported_and_the_next_probe_has_a_new_file(self) -> None:
         self.file.symlink_to("/dev/full")

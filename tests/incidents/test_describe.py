@@ -37,6 +37,7 @@ class DescribeTests(ScriptedTests):
                 "unknown_shards": 0,
                 "unknown_ms": 0,
                 "has_failed_writes": False,
+                "may_have_failed_writes": False,
             },
         )
 

@@ -23,7 +23,15 @@ HEALTHY_S = 3_600 if SEARCH > 1 else 1_200
 MAX_SECONDS = 300
 """The longest simulation for a rule without a story."""
 OPTIONAL_RULES = [
-    *("disk-hanging", "disk-full", "disk-failing", "disk-nearly-full", "probe-failing"),
+    *(
+        "writes-lost",
+        "disk-hanging",
+        "disk-full",
+        "disk-failing",
+        "disk-running-out",
+        "disk-nearly-full",
+        "probe-failing",
+    ),
     *("writes-failing", "requests-failing", "writes-overdue", "write-errors", "writes-unanswered"),
 ]
 """The rules whose inputs come only from a watcher, a probe of the disk, or the counters of engines."""

@@ -72,11 +72,11 @@ class EndTests(EngineTests):
         self.assertEqual((self.cluster.spans()[0]["start_unknown"], self.durations()), (True, [0]))
 
     def test_a_stall_lasts_until_its_last_report(self) -> None:
-        for files, pause_s in ((13, 2), (15, 2), (14, 8), (3, 1)):
+        for files, pause_s in ((14, 2), (15, 2), (14, 8), (13, 1)):
             self.cluster.engine("Lsm.L0Stall", file_count=files, threshold=12)
             self.cluster.talk(pause_s)
         found = [(span["end"], span["reason"], span["max_file_count"]) for span in self.cluster.spans()]
-        self.assertEqual(found, [("done", "L0Files", 15), ("running", "Memory", 3)])
+        self.assertEqual(found, [("done", "L0Files", 15), ("running", "Memory", 13)])
         self.assertEqual(self.durations(), [4_100, 0])
 
     def test_times_are_by_the_clock_of_the_daemon(self) -> None:

@@ -44,9 +44,14 @@ class TrendTests(SynchronousTestCase):
 
     def test_a_disk_that_fills_again_after_a_clean_up_is_foreseen(self):
         self.assert_foreseen(lambda second: 20 * GIB - (second - 300) * 50 * MIB if second > 300 else GIB)
+        self.assert_foreseen(lambda second: 40 * GIB - second * 50 * MIB + (second > 400) * 12 * GIB)
 
     def test_one_copy_is_no_trend(self):
         found = estimates(lambda second: 36 * GIB - min(max(second - 16, 0), 30) * 205 * MIB - second * 9_000, 700)
+        self.assertEqual(set(found), {None})
+
+    def test_a_small_fall_is_no_repetition_of_a_huge_one(self):
+        found = estimates(lambda second: 9 * GIB - (second > 30) * 7 * GIB - (second > 55) * GIB, 700)
         self.assertEqual(set(found), {None})
 
     def test_a_long_copy_is_no_trend_after_its_end(self):

@@ -116,7 +116,7 @@ def impact_texts(impact: Impact) -> Iterator[str]:
     if at_risk_count:
         shards = quantity_text(at_risk_count, "shard")
         duration = _shards_duration_text(at_risk_count, at_risk_ms)
-        if impact.get("has_failed_writes"):
+        if impact.get("may_have_failed_writes") or impact.get("has_failed_writes"):
             yield f"Writes to {shards} may have failed for {duration}."
         else:
             yield f"{shards} probably took no writes for {duration}."

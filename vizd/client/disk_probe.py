@@ -20,6 +20,8 @@ __all__ = ["DiskProbe"]
 
 _INTERVAL_S = 1.0
 """The pause between two probes, and between two reports of one that has not returned."""
+_SUBDIRECTORY = ".vizd-probe"
+"""A backup with tar fails if a directory changes meanwhile. It can exclude this one."""
 _FILE_BYTES = 4_096
 """One block. A file system can keep a smaller file in its inode, even if it is full."""
 _MAX_ERROR_CHARS = 64
@@ -47,8 +49,8 @@ class DiskProbe:
         :raises RuntimeError: it was started before.
         """
         if self._file is not None:
-            raise RuntimeError(f"the publisher already probes {self._file.parent}: call probe_disk only once")
-        self._file = directory.absolute() / f".vizd-probe-{self._node}"
+            raise RuntimeError(f"the publisher already probes {self._file.parents[1]}: call probe_disk only once")
+        self._file = directory.absolute() / _SUBDIRECTORY / str(self._node)
         threading.Thread(target=self._run_probes, name="vizd-probe-io", daemon=True).start()
         threading.Thread(target=self._report_probes, name="vizd-probe", daemon=True).start()
 
@@ -111,6 +113,7 @@ def _probe(file: Path) -> LsmEvt:
 
 def _write_and_sync(path: Path) -> OSError | None:
     try:
+        path.parent.mkdir(exist_ok=True)
         with path.open("wb") as file:
             # Random, because zeros need no space in a file system that compresses.
             file.write(os.urandom(_FILE_BYTES))

@@ -88,7 +88,9 @@ class Impact:
     :ivar at_risk_now: the number of shards that are at risk at this instant.
     :ivar outages: the start and the end of each time in which shards took no writes or were at risk. The end is
         ``None`` while it lasts.
-    :ivar has_failed_writes: nodes have counted many failed writes. Other writes to the shards at risk may have worked.
+    :ivar has_failed_writes: nodes have counted writes that failed or were overdue.
+    :ivar may_have_failed_writes: the same, or a disk had errors, or writes had no outcome. Writes to the shards at risk
+        may have worked.
     """
 
     shards: int = 0
@@ -103,6 +105,12 @@ class Impact:
     outages: tuple[tuple[int, int | None], ...] = ()
     has_failed_writes: bool = False
     stops: int = 0
+    may_have_failed_writes: bool = False
+
+    @property
+    def is_only_possible(self) -> bool:
+        """Whether writes may have failed, while nothing shows that any has failed or stopped."""
+        return self.may_have_failed_writes and not (self.has_failed_writes or self.shards)
 
 
 @dataclass(frozen=True, slots=True)

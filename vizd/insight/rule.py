@@ -79,6 +79,7 @@ class Wording:
     :ivar title: the title of the incident while the problem lasts.
     :ivar ended: the title after the problem has ended.
     :ivar rest: the sentence after ``title``; empty: none.
+    :ivar rest_of_each: replaces ``rest`` if the problems have different values. It is filled in for each one.
     :ivar ended_rest: the sentence after ``ended``; empty: none.
     :ivar began: the line in the history of an incident for the start of the problem; empty: the same as ``ended``.
     :ivar over: the line for an end that the rule has reported with ``Cases.end_condition``; empty: none.
@@ -88,6 +89,7 @@ class Wording:
     title: str
     ended: str
     rest: str = ""
+    rest_of_each: str = ""
     ended_rest: str = ""
     began: str = ""
     over: str = ""
@@ -98,7 +100,7 @@ class Wording:
 class Guidance:
     """The advice for the incidents of a rule, as whole sentences that start with a verb.
 
-    They have the placeholders of ``Wording``, and ``{since}`` for the time at which the problem started.
+    They have the placeholders of ``Wording``, ``{since}`` for the start of the problem, and ``{until}`` for its end.
 
     :ivar action: what to do while the problem lasts.
     :ivar check: where to look for the cause. It is also shown after the end, so it must be true then.
@@ -184,6 +186,11 @@ class Rule:
     def is_truncated(self) -> bool:
         """Whether findings may be missing, because the rule has as many cases or subjects as it can keep."""
         return self.cases.is_truncated or any(len(each) >= each.MAX for each in self.subjects_by_name.values())
+
+    @staticmethod
+    def shows_failed_writes(values: Mapping[str, str]) -> bool:
+        """Return whether a problem with these values shows that writes have failed, and not only that they may."""
+        return False
 
     def prepare_subjects(self) -> None:
         """Create what the rule remembers between windows, with ``create_subjects``. Nothing else survives a restart."""

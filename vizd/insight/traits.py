@@ -26,9 +26,11 @@ class Traits:
     :ivar explains_shards: a problem of a node can be the reason for problems of its shards that start later.
     :ivar shows_outage: a problem of a node can be the result of an earlier problem of its shards.
     :ivar stops_node: a node with this problem stores no writes.
-    :ivar fails_writes: if a node has this problem, writes to its shards fail.
+    :ivar fails_writes: if a node has this problem, writes to its shards may fail.
     :ivar delays_engine: if an engine has this problem, writes to it have to wait.
     :ivar delays_leader: if a node has this problem, writes to the shards that it leads may be slow.
+    :ivar course: the problems of rules with the same such name are stages of one fault. They share an incident, which
+        lasts until all have ended.
     """
 
     precedence: int = 100
@@ -46,3 +48,4 @@ class Traits:
     fails_writes: bool = False
     delays_engine: bool = False
     delays_leader: bool = False
+    course: str = ""

@@ -96,8 +96,9 @@ class Impact(TypedDict):
         Annotated[int, ALWAYS, "the number of further shards that were at risk: they probably took no writes"]
     ]
     unknown_ms: NotRequired[Annotated[int, ALWAYS, "for how long at least one shard was at risk"]]
-    has_failed_writes: NotRequired[
-        Annotated[bool, ALWAYS, "nodes counted many failed writes; other writes to the shards at risk may have worked"]
+    has_failed_writes: NotRequired[Annotated[bool, ALWAYS, "nodes counted writes that failed or were overdue"]]
+    may_have_failed_writes: NotRequired[
+        Annotated[bool, ALWAYS, "the same, or a disk had errors, or writes had no outcome; others may have worked"]
     ]
     stops: NotRequired[
         Annotated[int, ALWAYS, "how often at least this happened; the two times are sums; 0 if not recorded"]

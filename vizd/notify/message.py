@@ -154,7 +154,8 @@ def _change(notice: Notice, news: News) -> str:
     if news is News.BETTER and notice.outage.shards:
         return "Fewer shards are affected."
     if news is News.BETTER:
-        return "Writes are back. The incident is still open."
+        recovery = "Writes are no longer at risk." if notice.is_only_possible else "Writes are back."
+        return f"{recovery} The incident is still open."
     return ""
 
 

@@ -57,6 +57,7 @@ class Notice(msgspec.Struct):
     :ivar ended_s: when the notifier learnt of its end.
     :ivar knowledge: that of each receiver, by its key.
     :ivar held_s: since when bad news about it waits for the extent of the failure; ``None`` if none does.
+    :ivar is_only_possible: see ``Impact``.
     """
 
     id: str
@@ -73,6 +74,7 @@ class Notice(msgspec.Struct):
     ended_s: float = 0
     knowledge: dict[str, Knowledge] = {}
     held_s: float | None = None
+    is_only_possible: bool = False
 
     @property
     def stake(self) -> Stake:
@@ -111,6 +113,7 @@ class Notice(msgspec.Struct):
         self.from_ms = incident.from_ms
         self.nodes = incident.nodes
         self.may_have_lost_data |= impact.may_have_lost_data
+        self.is_only_possible = impact.is_only_possible
         self.is_ending = not incident.open or incident.headline.ended_ms is not None
         # Shards that are at risk make an incident critical only after a wait, and a planned stop never does.
         is_critical = incident.open and incident.severity == "critical"

@@ -98,6 +98,8 @@ SERVER_EXAMPLES: dict[str, dict[str, Any]] = {
             "unknown_shards": 0,
             "unknown_ms": 0,
             "has_failed_writes": False,
+            "may_have_failed_writes": False,
+            "stops": 1,
         },
     },
     "summary": {

@@ -26,7 +26,7 @@ from vizd.verdicts.status import Statuses
 from vizd.verdicts.status_history import StatusHistory
 from vizd.verdicts.storage.client_writes import ClientWrites
 from vizd.verdicts.storage.disk_probes import PROBE_KINDS
-from vizd.verdicts.storage.span import Span
+from vizd.verdicts.storage.span import Engine, Span
 from vizd.verdicts.storage.spans import SPAN_KINDS, Spans, stall_indexes
 
 __all__ = ["Cluster"]
@@ -146,6 +146,8 @@ class Cluster:
             self.client_writes.process_requests(event)
         elif event.kind == "Operations":
             self.shards.events.process_operations(event)
+            if event.data["writes_ended"]:
+                self.shards.disks.probes.process_write(event.subject_node)
         elif type_name == "Lsm":
             self.shards.disks.probes.process_event(event, len(self.shards.of_node(event.subject_node)))
         else:
@@ -203,9 +205,9 @@ class Cluster:
             return label
         return self.node_name(node) or f"node {node}"
 
-    def engine_text(self, source: Event | Span) -> str:
-        """Return the text for the storage engine of an event or a span, such as "shard 7 on node-1"."""
-        node, shard = source.engine
+    def engine_text(self, source: Event | Span | Engine) -> str:
+        """Return the text for a storage engine, or for that of an event or a span, such as "shard 7 on node-1"."""
+        node, shard = source.engine if isinstance(source, Event | Span) else source
         name = self.node_text(node)
         if shard is None:
             return name

@@ -16,6 +16,8 @@ use crate::shared::Shared;
 
 /// The pause between two probes, and between two reports of one that has not returned.
 const INTERVAL: Duration = Duration::from_secs(1);
+/// A backup with tar fails if a directory changes meanwhile. It can exclude this one.
+const SUBDIRECTORY: &str = ".vizd-probe";
 /// One block. A file system can keep a smaller file in its inode, even if it is full.
 const FILE_BYTES: usize = 4_096;
 /// The daemon rejects a text of more than 256 bytes, and a character has up to four.
@@ -25,7 +27,8 @@ const MAX_ERROR_CHARS: usize = 64;
 pub(crate) fn start(shared: Arc<Shared>, directory: PathBuf) -> io::Result<()> {
     let (request_sender, requests) = sync_channel(1);
     let (result_sender, results) = sync_channel(1);
-    let file = directory.join(format!(".vizd-probe-{}", shared.node.number));
+    let directory = directory.join(SUBDIRECTORY);
+    let file = directory.join(shared.node.number.to_string());
     let run_probes = move || requests.iter().try_for_each(|()| result_sender.send(probe(&directory, &file)));
     thread::Builder::new().name("vizd-probe-io".into()).spawn(run_probes)?;
     thread::Builder::new().name("vizd-probe".into()).spawn(move || report(&shared, &request_sender, &results))?;
@@ -51,7 +54,7 @@ fn report(shared: &Shared, requests: &SyncSender<()>, results: &Receiver<Kind>) 
 
 fn probe(directory: &Path, file: &Path) -> Kind {
     let began = Instant::now();
-    let written = write_and_sync(file);
+    let written = ensure_directory(directory).and_then(|()| write_and_sync(file));
     let ms = milliseconds(began.elapsed());
     // Each probe needs a new file: a full disk still lets one be overwritten. One that stays is truncated next time.
     let _ = fs::remove_file(file);
@@ -64,6 +67,14 @@ fn probe(directory: &Path, file: &Path) -> Kind {
     // A file system that reports no size still works.
     let (free_bytes, total_bytes) = space.unwrap_or_default();
     Kind::DiskProbe(DiskProbe { ms, free_bytes, total_bytes })
+}
+
+/// Its parent is not created: a data directory that is missing is an error.
+fn ensure_directory(path: &Path) -> io::Result<()> {
+    match fs::create_dir(path) {
+        Err(_) if path.is_dir() => Ok(()),
+        result => result,
+    }
 }
 
 fn write_and_sync(path: &Path) -> io::Result<()> {

@@ -10,12 +10,12 @@ use std::process::Command;
 use daemon::{Daemon, TIMEOUT};
 use norikv_vizd_publisher::{Node, Publisher};
 
-const FILE: &str = ".vizd-probe-1";
+const FILE: &str = ".vizd-probe/1";
 
 fn empty_directory(name: &str) -> PathBuf {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     let _ = fs::remove_dir_all(&directory);
-    fs::create_dir_all(&directory).unwrap();
+    fs::create_dir_all(directory.join(".vizd-probe")).unwrap();
     directory
 }
 
@@ -41,6 +41,16 @@ async fn a_full_disk_is_reported_and_the_next_probe_has_a_new_file() {
 async fn another_error_is_no_full_disk() {
     let (daemon, _publisher) = start_probing(&empty_directory("error").join("missing"));
     daemon.wait_for("/api/history", r#""error":"No such file or directory (os error 2)","full":false"#);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs twistd with norikv-vizd in the PATH"]
+async fn the_probe_creates_its_subdirectory() {
+    let directory = empty_directory("new");
+    fs::remove_dir(directory.join(".vizd-probe")).unwrap();
+    let (daemon, _publisher) = start_probing(&directory);
+    daemon.wait_for("/api/history", r#""total_bytes":"#);
+    assert!(directory.join(".vizd-probe").is_dir());
 }
 
 /// The FIFO never gets a reader. So the runtime and the process of this test end while the probe hangs.

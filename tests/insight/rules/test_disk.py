@@ -70,7 +70,10 @@ class ProbeTests(SynchronousTestCase):
 
     def test_an_error_is_critical_only_if_the_probe_has_worked(self) -> None:
         self.probe(15, "DiskProbeFailed", full=False, error="{no} directory")
-        self.assertEqual(self.cluster.said(), "[warning] The disk probe of node 1 does not work.")
+        self.assertEqual(
+            self.cluster.said(),
+            "[warning] The disk probe of node 1 does not work. The probe fails with '{no} directory'.",
+        )
         self.probe(1)
         self.probe(8, "DiskProbeFailed", full=False)
         self.assertEqual(self.cluster.titles(), ["CRITICAL: Node 1 can't write to its disk."])
@@ -105,9 +108,7 @@ class ProbeTests(SynchronousTestCase):
         self.probe(5, free_bytes=0, total_bytes=0)
         self.assertEqual(self.cluster.said(), ALL_UP)
         self.probe(1, free_bytes=3 * GIB)
-        self.assertEqual(
-            self.cluster.said(), "[warning] The disk of node 1 may soon be full. Less than 4 GiB are free."
-        )
+        self.assertEqual(self.cluster.said(), "[warning] The disk of node 1 may soon be full. 3 GiB are free.")
 
     def test_space_that_keeps_falling_is_a_warning_and_one_step_is_none(self) -> None:
         self.probe(70, free_bytes=90 * GIB)
@@ -116,3 +117,83 @@ class ProbeTests(SynchronousTestCase):
         for free_gib in range(49, 41, -1):
             self.probe(10, free_bytes=free_gib * GIB)
         self.assertEqual(self.cluster.rules(), {"disk-nearly-full"})
+
+    def test_a_disk_that_fills_is_one_incident_until_clearly_more_is_free_than_at_its_start(self) -> None:
+        cluster = self.cluster
+        self.probe(130, free_bytes=4 * GIB)
+        self.assertEqual((cluster.rules(), cluster.kinds()), ({"disk-nearly-full"}, []))
+        self.probe(10, free_bytes=200 << 20)
+        self.assertEqual(cluster.titles(), ["CRITICAL: The disk of node 1 is running out of space."])
+        self.assertIn("200 MiB are free", cluster.received[0][1].body)
+        self.probe(60, free_bytes=4 * GIB)
+        self.assertEqual(cluster.said(), "[warning] The disk of node 1 may soon be full. 4 GiB are free.")
+        self.assertEqual(cluster.kinds(), ["failure"])
+        self.probe(45)
+        self.assertEqual(cluster.kinds(), ["failure", "success"])
+        self.assertEqual(len(list(cluster.folds.incidents.between(None, None))), 1)
+
+    def test_a_disk_that_stays_near_the_limit_sends_one_message_also_across_a_restart(self) -> None:
+        for _ in range(2):
+            self.probe(10, node=2, free_bytes=250 << 20, total_bytes=GIB)
+            self.cluster.revive(2)
+            self.probe(50, node=2, free_bytes=290 << 20, total_bytes=GIB)
+        self.assertEqual(self.cluster.kinds(), ["failure"])
+
+    def test_a_trend_that_has_stopped_ends_after_an_hour_without_a_recovery(self) -> None:
+        for free_gib in range(29, 20, -1):
+            self.probe(10, free_bytes=free_gib * GIB)
+        self.probe(90, free_bytes=21 * GIB)
+        self.assertEqual(self.cluster.kinds(), ["failure"])
+        self.cluster.pause_daemon(3_600)
+        self.probe(45, free_bytes=21 * GIB)
+        self.assertEqual(self.cluster.kinds(), ["failure", "info"])
+
+    def test_the_default_share_has_a_limit_in_bytes(self) -> None:
+        self.probe(3, free_bytes=750 * GIB, total_bytes=16_384 * GIB)
+        self.assertEqual(self.cluster.said(), ALL_UP)
+        self.probe(3, free_bytes=90 * GIB, total_bytes=16_384 * GIB)
+        self.assertEqual(self.cluster.rules(), {"disk-nearly-full"})
+
+    def test_the_advice_for_a_full_disk_names_inodes_and_quotas(self) -> None:
+        self.probe(6, "DiskProbeFailed", full=True)
+        self.assertRegex(self.cluster.received[0][1].body, "space.*inodes.*quotas")
+
+    def test_an_error_of_the_device_is_critical_from_the_first_probe_on(self) -> None:
+        self.probe(8, "DiskProbeFailed", full=False, error="Read-only file system (os error 30)")
+        self.assertEqual((self.cluster.kinds(), self.cluster.reasons()), (["failure"], {"failing": 12}))
+        self.assertIn("'Read-only file system (os error 30)'", self.cluster.received[0][1].body)
+
+    def test_a_read_only_directory_is_a_wrong_one_if_writes_go_on(self) -> None:
+        for _ in range(8):
+            self.probe(1, "DiskProbeFailed", full=False, error="Read-only file system")
+            self.cluster.write(1, 1, 2, 3)
+        self.probe(40, "DiskProbeFailed", full=False, error="Read-only file system")
+        self.assertEqual((self.cluster.rules(), self.cluster.kinds()), ({"probe-failing"}, []))
+
+    def test_an_error_beside_writes_does_not_say_that_they_have_failed(self) -> None:
+        self.probe(1)
+        for _ in range(8):
+            self.probe(1, "DiskProbeFailed", full=False, error="Too many open files")
+            self.cluster.write(1, 1, 2, 3)
+        self.assertEqual(self.cluster.titles(), ["CRITICAL: Node 1 can't write new files to its disk."])
+        [incident] = self.cluster.folds.incidents.between(None, None)
+        self.assertFalse(incident.impact.has_failed_writes)
+
+    def probe_slowly(self, seconds: int, times: int) -> None:
+        for _ in range(times):
+            for second in range(1, seconds + 1):
+                self.probe(1, "DiskProbePending", ms=second * 1_000)
+            self.probe(1, ms=seconds * 1_000)
+
+    def test_slow_probes_of_an_idle_node_count_like_slow_fsyncs(self) -> None:
+        self.probe_slowly(4, times=1)
+        self.probe(15)
+        self.assertEqual(self.cluster.rules(), set())
+        self.probe_slowly(4, times=4)
+        self.assertEqual(self.cluster.said(), "[warning] fsync is slow on node 1.")
+        self.probe(15)
+        self.assertIn(ALL_UP, self.cluster.said())
+
+    def test_probes_that_keep_taking_eight_seconds_page(self) -> None:
+        self.probe_slowly(8, times=5)
+        self.assertEqual(self.cluster.kinds()[0], "failure")

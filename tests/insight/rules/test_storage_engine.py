@@ -70,6 +70,22 @@ class StallWithoutCompactionTests(RuleTests):
         self.stall(6_000)
         self.one()
 
+    def test_an_overtaken_compaction_counts_only_if_it_reports_again(self) -> None:
+        self.happen([compaction("Start", 1)])
+        self.happen([compaction("Start", 0), compaction("Finish", 0)])
+        self.stall(6_000)
+        self.assertIn("no compaction runs", self.one().detail)
+        self.happen([compaction("Progress", 1)])
+        self.stall(6_000)
+        self.assertClosed()
+
+    def test_level_0_is_the_cause_only_from_a_tenth_above_its_threshold(self) -> None:
+        for files, reason in ((8, "no flush runs"), (9, "no compaction runs")):
+            self.setUp()
+            for _ in range(7):
+                self.happen([stall(files)], after_ms=950)
+            self.assertIn(reason, self.one().detail)
+
     def test_compactions_of_other_engines_do_not_count(self) -> None:
         self.happen([compaction("Start", shard=8), compaction("Start", node=2), compaction("Start", shard=None)])
         self.stall(6_000)

@@ -12,7 +12,15 @@ from vizd.incidents.text.node_advice import LostMajorities, logs_text, node_acti
 from vizd.incidents.text.report import iso_time
 from vizd.incidents.text.sentences import past_kind, problem_clause, with_times
 from vizd.incidents.tracking.absence import Absence
-from vizd.incidents.tracking.problem import RULES_BY_NAME, Problem, group_by_rule, nodes_of, shards_of, start_of
+from vizd.incidents.tracking.problem import (
+    RULES_BY_NAME,
+    Problem,
+    courses_of,
+    group_by_rule,
+    nodes_of,
+    shards_of,
+    start_of,
+)
 from vizd.insight.rule import Guidance, Rule
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.labels import Labels
@@ -77,7 +85,7 @@ def past_advice(cluster: Cluster, cause: str, problems: Sequence[Problem], absen
     if absences:
         is_network = all(past_kind(absence) == PARTITIONED for absence in absences)
         return Advice(logs_text(cluster.members.labels, absences, is_network=is_network))
-    causes = [problem for problem in problems if problem.rule == cause]
+    causes = [each for each in problems if each.rule == cause or each.traits.course in courses_of([cause])]
     return _rule_check(cluster, RULES_BY_NAME[cause], causes)
 
 
@@ -147,7 +155,10 @@ def _usable_guidance(cluster: Cluster, rule: type[Rule]) -> Guidance:
 
 def _fill_in(template: str, problems: Sequence[Problem], labels: Labels) -> str:
     """Fill in a template of ``Guidance`` for some problems of one rule."""
-    return problem_clause(with_times(template, [start_of(problems)]), problems, labels)
+    ends_ms = [problem.to_ms for problem in problems if problem.to_ms is not None]
+    # The end is rounded up, so that the time includes all of the problem.
+    until = with_times("{since}", [max(ends_ms) + 999]) if len(ends_ms) == len(problems) else "now"
+    return problem_clause(with_times(template.replace("{until}", until), [start_of(problems)]), problems, labels)
 
 
 def _rule_check(cluster: Cluster, rule: type[Rule], problems: Sequence[Problem]) -> Advice:

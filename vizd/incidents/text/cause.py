@@ -131,7 +131,8 @@ def _possible_causes(record: Record, original: Cause) -> list[Problem]:
     """Return the lasting problems that may name a critical incident whose cause in retrospect is ``original``."""
     problems = [problem for problem in record.lasting if _is_failure(problem)]
     if record.has_worst_problem:
-        return problems
+        # If there is none, the earlier stage of a critical problem keeps the incident open.
+        return problems or [problem for problem in record.lasting if problem.traits.course]
     # The critical problems have ended. What is left counts only if it can have caused them.
     original_problems = set(original.problems)
     return [problem for problem in problems if problem in original_problems]

@@ -142,13 +142,13 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     lasting = record.lasting
     affected = AffectedShards.of_problems(cluster, lasting, cause.absences)
     rule, text = _present_rule_and_text(cluster, record, cause, absences, affected)
-    text = text._replace(rest=[*text.rest, recurrence_clause(cause, affected)])
+    impact = impact_of(record, cluster.statuses)
+    text = text._replace(rest=[*text.rest, recurrence_clause(cause, affected, impact)])
 
     severity = CRITICAL if affected.stopped else worst(record.lasting_rules)
     is_urgent = severity == CRITICAL or affected.is_any_in_doubt
     hold_ms = 0 if is_urgent else _hold_ms(cause.absences)
-    impact = impact_of(record, cluster.statuses)
-    at_risk_now = max(impact.at_risk_now, affected.count_long_at_risk(with_failing=impact.has_failed_writes))
+    at_risk_now = max(impact.at_risk_now, affected.count_long_at_risk(with_failing=impact.may_have_failed_writes))
     headline = Headline(
         clause=text.title,
         since_ms=text.since_ms,
@@ -239,7 +239,7 @@ def _lacks_recovery(cluster: Cluster, record: Record) -> bool:
         return True
     # Writes that have failed because shards had stopped end with that outage.
     critical = [problem for problem in record.problems if problem.rule_class.severity == CRITICAL]
-    last_ends = {problem.key: problem.end for problem in critical if problem.harms_writes_of_node}
+    last_ends = {each.key: each.end for each in critical if each.harms_writes_of_node or each.traits.course}
     return not record.stopped_shards and any(end != OVER for end in last_ends.values())
 
 

@@ -9,9 +9,10 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from vizd.eventlog.marks import CLOSED, SILENT
+from vizd.incidents.incident import Impact
 from vizd.incidents.text.affected import AffectedShards
 from vizd.incidents.text.cause import Cause
-from vizd.incidents.text.sentences import absence_clause, past_kind, problem_clause, sides_of
+from vizd.incidents.text.sentences import absence_clause, have_same_values, past_kind, problem_clause, sides_of
 from vizd.incidents.tracking.absence import EXPIRED, REMOVED, Absence
 from vizd.incidents.tracking.absences import current_links
 from vizd.incidents.tracking.problem import RULES_BY_NAME, Problem, group_by_rule, start_of
@@ -20,7 +21,7 @@ from vizd.insight.rule import Rule
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.labels import Labels
 from vizd.verdicts.nodes.partitions import Link, Sides
-from vizd.verdicts.phrases import duration_text, inflected, shard_count
+from vizd.verdicts.phrases import MAX_LISTED, duration_text, inflected, shard_count
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNOPENED_REASONS, UNREACHABLE
 
 __all__ = ["Text", "past_text", "present_text", "recovery_text", "recurrence_clause"]
@@ -240,6 +241,9 @@ def _present_problems(labels: Labels, rule: type[Rule], problems: Sequence[Probl
     else:
         title = problem_clause(rule.wording.title, problems, labels)
         detail = problem_clause(rule.wording.rest, problems, labels)
+        if rule.wording.rest_of_each and not have_same_values(problems):
+            clauses = [problem_clause(rule.wording.rest_of_each, [each], labels) for each in problems[:MAX_LISTED]]
+            detail = "; ".join(filter(None, clauses))
 
     if affected.stopped:
         rest = [affected.clause()]
@@ -260,9 +264,9 @@ def recovery_text(past: Text, affected: AffectedShards) -> Text:
     return Text(past.title, rest, past.since_ms, sides=past.sides, about_writes=affected.clause())
 
 
-def recurrence_clause(cause: Cause, affected: AffectedShards) -> str:
+def recurrence_clause(cause: Cause, affected: AffectedShards, impact: Impact) -> str:
     """Return that a fault keeps returning; an empty string if it does not."""
-    if affected.recurring:
+    if affected.recurring and not impact.is_only_possible:
         return shard_count("writes to {shards} keep stopping", len(affected.recurring))
     if any(problem.is_recurring and problem.rule == cause.rule for problem in cause.problems):
         return "this keeps happening"

@@ -19,6 +19,7 @@ __all__ = ["count_outages", "impact_clauses", "impact_of", "impact_sentences"]
 
 def count_outages(record: Record, statuses: Statuses, now_ms: int) -> None:
     """Update the times without writes of an incident, after a change of its problems or of the verdicts."""
+    record.has_failed_writes |= any(each.rule_class.shows_failed_writes(each.values) for each in record.problems)
     has_had_outage = bool(record.stopped_shards or record.risk_shards)
     if not has_had_outage:
         return
@@ -87,7 +88,8 @@ def impact_of(record: Record, statuses: Statuses) -> Impact:
         stopped_now=sum(status.is_stopped for status in status_by_shard.values()),
         at_risk_now=sum(status.at_risk for status in status_by_shard.values()),
         outages=tuple(record.outages),
-        has_failed_writes=any(rule.traits.fails_writes for rule in rules),
+        has_failed_writes=record.has_failed_writes,
+        may_have_failed_writes=any(rule.traits.fails_writes for rule in rules),
         stops=max(len(record.outages), record.most_stops),
     )
 
@@ -103,7 +105,7 @@ def impact_clauses(impact: Impact, format_duration: Callable[[int], str] = durat
         yield shard_count(f"{{shards}} took no writes for [|up to ]{stopped_for}", impact.shards)
 
     at_risk_for = format_duration(impact.unknown_ms) + in_all
-    if impact.unknown_shards and impact.has_failed_writes:
+    if impact.unknown_shards and impact.may_have_failed_writes:
         yield shard_count(f"writes to {{shards}} may have failed for [|up to ]{at_risk_for}", impact.unknown_shards)
     elif impact.unknown_shards:
         yield shard_count(f"{{shards}} probably took no writes for [|up to ]{at_risk_for}", impact.unknown_shards)

@@ -24,6 +24,7 @@ __all__ = [
     "Problem",
     "case_key_of",
     "cause_of",
+    "courses_of",
     "group_by_rule",
     "nodes_of",
     "shards_of",
@@ -181,6 +182,11 @@ def start_of(problems: Iterable[Problem]) -> int:
 def cause_of(problems: Iterable[Problem]) -> str:
     """Return the name of the rule whose problems explain all others."""
     return min((problem.rule for problem in problems), key=CAUSES.index)
+
+
+def courses_of(rules: Iterable[str]) -> set[str]:
+    """Return the values of ``Traits.course`` that the rules with these names have."""
+    return {RULES_BY_NAME[name].traits.course for name in rules} - {""}
 
 
 def group_by_rule(problems: Iterable[Problem]) -> list[tuple[type[Rule], list[Problem]]]:

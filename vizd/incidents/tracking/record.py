@@ -13,7 +13,7 @@ import msgspec
 from vizd.incidents.incident import Step
 from vizd.incidents.spans import Span, Stopwatch, join_spans
 from vizd.incidents.tracking.absence import Absence
-from vizd.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem, worst
+from vizd.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem, courses_of, worst
 from vizd.incidents.tracking.series import Series
 from vizd.insight.finding import SEVERITIES
 from vizd.verdicts.nodes.partitions import Link
@@ -70,6 +70,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     :ivar unknown_ms: with ``at_risk_ms`` and ``risk_resumed_ms``, the stored form of ``time_at_risk``.
     :ivar outages: the times in which shards took no writes or were at risk, in order.
     :ivar most_stops: the most stops of one shard. Those of several shards can overlap, and then are one of ``outages``.
+    :ivar has_failed_writes: one of its problems has shown that writes have failed.
 
     What ``measurements`` has found:
 
@@ -117,6 +118,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     dropped_findings: int = 0
     condense_ms: int = 0
     most_stops: int = 0
+    has_failed_writes: bool = False
 
     @property
     def time_stopped(self) -> Stopwatch:
@@ -155,12 +157,16 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     def has_worst_problem(self) -> bool:
         """Whether a problem lasts that keeps it open. In a critical incident, only a critical problem does.
 
-        A restart loop counts as one there: the time between two of its crashes is no recovery.
+        A restart loop counts as one there: the time between two of its crashes is no recovery. So does an earlier
+        stage of a critical problem.
         """
         lasting_rules = self.lasting_rules
         if not lasting_rules:
             return False
-        return self.severity != CRITICAL or worst(lasting_rules) == CRITICAL or self.has_loop
+        if self.severity != CRITICAL or worst(lasting_rules) == CRITICAL or self.has_loop:
+            return True
+        critical_rules = [rule for rule in self.rules if RULES_BY_NAME[rule].severity == CRITICAL]
+        return not courses_of(critical_rules).isdisjoint(courses_of(lasting_rules))
 
     @property
     def has_loop(self) -> bool:
@@ -232,6 +238,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         self.time_at_risk = self.time_at_risk.including(other.time_at_risk)
         self.outages = join_spans([*self.outages, *other.outages])
         self.most_stops = max(self.most_stops, other.most_stops)
+        self.has_failed_writes |= other.has_failed_writes
         self._keep_if_steadiest(other.steadiest_links)
         # Its next version is not delayed, because the other one ends now.
         self.shown_ms = 0

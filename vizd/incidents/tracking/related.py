@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal, NamedTuple
 
 from vizd.incidents.tracking.absence import REMOVED, Absence
-from vizd.incidents.tracking.problem import CRITICAL, Problem
+from vizd.incidents.tracking.problem import CRITICAL, Problem, courses_of
 from vizd.incidents.tracking.record import Record
 from vizd.verdicts.event import NEVER_MS
 from vizd.verdicts.status import PARTITIONED, UNREACHABLE
@@ -165,7 +165,7 @@ def _fitting(related: Sequence[Record], problem: Problem, absences: Sequence[Abs
 
 def _is_old_warning(record: Record, problem: Problem) -> bool:
     """Return whether an incident is a warning that started long before a problem, or was over when that started."""
-    if record.severity == CRITICAL:
+    if record.severity == CRITICAL or problem.traits.course in courses_of(record.lasting_rules):
         return False
     is_long = record.from_ms < problem.from_ms - _LONG_WARNING_MS
     was_over = record.quiet_ms is not None and record.quiet_ms < problem.from_ms

@@ -17,6 +17,7 @@ MODULES = (
     "election_storm",
     "cutover",
     "flush",
+    "lost_writes",
     "membership",
     "two_processes",
     "publisher_streams",

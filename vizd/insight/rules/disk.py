@@ -3,25 +3,33 @@
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
 
-from itertools import pairwise
-from typing import ClassVar, NamedTuple
+from dataclasses import replace
+from typing import ClassVar
 
-from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wording, after_s
+from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording, after_s
 from vizd.insight.traits import Traits
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
 from vizd.verdicts.storage.disk_probes import FAILING, FULL, HANGING, HANGING_MS, PROBE_KINDS, UNUSABLE, WORKING
+from vizd.verdicts.storage.free_space import SHARD_BYTES, FreeSpace
 
-__all__ = ["DiskHanging", "DiskFull", "DiskFailing", "DiskNearlyFull", "ProbeFailing"]
+__all__ = ["DiskHanging", "DiskFull", "DiskFailing", "DiskRunningOut", "DiskNearlyFull", "ProbeFailing"]
 
 _NEEDS_PROBE = "The node needs a [probe](../howto/connecting-a-node.md)."
 _KERNEL_LOG = "Look for I/O errors in the kernel [log|logs] of {node} around {since}."
 _TOGETHER_MS = 2_000
 """Probes meet a failure of shared storage within this time. They get one start, so the first message names them all."""
 _MIB = 1 << 20
-_SAMPLE_MS = 20_000
-_SAMPLES = 4
-"""The free space must have fallen between each two of so many samples. One compaction or one new shard is no trend."""
+_CLEARLY_MORE = 1.25
+_DEFAULT_PERCENT = 5
+_MAX_DEFAULT_SHARE_BYTES = 100 << 30
+_CALM_MS = 3_600_000
+"""A disk that has stopped filling far from its limits is not reported for ever."""
+_NO_PROBE_MS = 30_000
+"""A new process has this long to start its probe."""
+_TOO_LITTLE = "`free_mib` is free, or [the trend](verdicts.md#disks) uses up the space in `within_s`"
+_PROBE_ERROR = "<the probe fails with {error}|>"
+_ERROR_OF_EACH = "<on {node}, the probe fails with {error}|>"
 
 
 class _DiskStateRule(Rule):
@@ -46,8 +54,10 @@ class _DiskStateRule(Rule):
                 since_ms = start_ms
             # The last report of a node that sends no data does not show that the state has lasted.
             if self.cluster.members.is_talking(node):
-                detail = self.finding_text.format(node=self.cluster.node_text(node), error=probes.evidence[node].error)
-                self.cases.report_condition({"node": node}, detail, since_ms=since_ms)
+                probe = probes.evidence[node]
+                detail = self.finding_text.format(node=self.cluster.node_text(node), error=probe.error)
+                values = {"error": ascii(probe.error), "what": "new files " if probe.has_writes else ""}
+                self.cases.report_condition({"node": node}, detail, values=values, since_ms=since_ms)
         for subject in [case.subject for case in self.cases.by_key.values()]:
             state = probes.state(subject["node"])
             is_confirmed = self.cases.is_problem(subject) or self.cluster.members.is_talking(subject["node"])
@@ -94,10 +104,11 @@ class DiskFull(_DiskStateRule):
         over="the [disk|disks] of {node} [has|have] space again",
     )
     advice = Guidance(
-        action="Free disk space on {node}, and stop the writes of clients until then.",
+        action="Free disk space on {node}, and stop the writes of clients until then. If space is left, check the"
+        " inodes (df -i) and the quotas.",
         check="Look for failed flushes in the [log|logs] of {node} from {since} on.",
     )
-    opens_when = "The probes of the disk fail for `after_s`, because no space or quota is left."
+    opens_when = "The probes of the disk fail for `after_s`, because no space, inode or quota is left."
     thresholds = (after_s(3),)
     adds_up = True
     state = FULL
@@ -105,21 +116,23 @@ class DiskFull(_DiskStateRule):
 
 
 class DiskFailing(_DiskStateRule):
-    """A probe that has worked ends with an error, as on a file system that has become read-only."""
+    """A probe ends with an error, as on a file system that has become read-only."""
 
     name = "disk-failing"
     severity = "critical"
     traits = Traits(precedence=19, explains_shards=True, fails_writes=True)
     wording = Wording(
-        title="{node} can't write to [its disk|their disks]",
-        ended="{node} could not write to [its disk|their disks]",
+        title="{node} can't write <{what}|new files >to [its disk|their disks]",
+        ended="{node} could not write <{what}|new files >to [its disk|their disks]",
+        rest=_PROBE_ERROR,
+        rest_of_each=_ERROR_OF_EACH,
         over="{node} can write to [its disk|their disks] again",
     )
-    advice = Guidance(
-        action="On {node}, check that the data directory is mounted and writable. The finding has the error.",
-        check=_KERNEL_LOG,
+    advice = Guidance(action="On {node}, check that the data directory is mounted and writable.", check=_KERNEL_LOG)
+    opens_when = (
+        "The probes of the disk fail with another error for `after_s`. They have worked before; or it is an error of"
+        " the device or the file system, and the node has stored no write since."
     )
-    opens_when = "The probes of the disk have worked, and now fail with another error for `after_s`."
     thresholds = (after_s(5),)
     adds_up = True
     state = FAILING
@@ -134,101 +147,134 @@ class ProbeFailing(_DiskStateRule):
     wording = Wording(
         title="the disk [probe|probes] of {node} [does|do] not work",
         ended="the disk [probe|probes] of {node} did not work",
+        rest=_PROBE_ERROR,
+        rest_of_each=_ERROR_OF_EACH,
         over="the disk [probe|probes] of {node} [works|work]",
     )
     advice = Guidance(
-        action="On {node}, give the probe a data directory that exists and is writable. The finding has the error.",
+        action="On {node}, give the probe a data directory that exists and is writable.",
         check="Check which directory the [probe|probes] of {node} had at {since}.",
     )
-    opens_when = "All probes of a process have failed for `after_s`, and the disk is not full."
+    opens_when = "All probes of a process have failed for `after_s`, and the disk is neither full nor failing."
     thresholds = (after_s(10),)
     state = UNUSABLE
     finding_text = "The disk probe of {node} does not work: {error!a}."
 
 
-class _Sample(NamedTuple):
-    at_ms: int
-    free_bytes: int
+class _SpaceRule(Rule):
+    """A rule about a disk that has too little space left, or loses it too quickly."""
 
-
-class DiskNearlyFull(NodeRule):
-    """A disk has little space left, or loses it quickly."""
-
-    name = "disk-nearly-full"
-    severity = "warning"
     symbol = "limit"
-    traits = Traits(precedence=29)
-    wording = Wording(
-        title="the [disk|disks] of {node} may soon be full",
-        ended="the [disk|disks] of {node} [was|were] running out of space",
-        rest="<{free} are free|>",
-        over="the [disk|disks] of {node} [has|have] enough space again",
-    )
     advice = Guidance(
         action="Free disk space on {node}. On a full disk, NoriKV loses acknowledged writes.",
         check="Check what has used the disk space of {node} around {since}.",
     )
     closes_after_ms = 10_000
-    opens_when = (
-        "Less than `percent` of the disk or `free_mib` is free; or the free space has fallen for a minute, at a rate"
-        " that uses it up in `within_s`."
-    )
     closes_when = (
-        f"None of this holds for {duration_text(closes_after_ms)}; or the probe fails; or the node disconnects,"
-        " restarts, leaves or dies."
+        f"For {duration_text(closes_after_ms)}, a quarter more is free than at its start, and than the thresholds ask"
+        f" for. Without a recovery: only the latter has held for {duration_text(_CALM_MS)}; or the node stops its"
+        " probe, leaves or dies."
     )
     limitations = f"{_NEEDS_PROBE} The free space does not show a quota."
     kinds = ("Lsm.DiskProbe",)
     inputs = PROBE_KINDS
-    thresholds = (
-        Threshold("percent", default=5, minimum=0, maximum=100, meaning="share of the disk that should be free"),
-        Threshold(
-            "free_mib", default=256, minimum=0, maximum=1 << 30, meaning="MiB that should be free; a shard needs 256"
-        ),
-        Threshold("within_s", default=900, minimum=0, maximum=86_400, meaning="seconds for which the space must last"),
-    )
 
     def prepare_subjects(self) -> None:
-        self._samples: Subjects[int, list[_Sample]] = self.create_subjects("samples", tuple[int, list[_Sample]])
+        self._goals: Subjects[int, tuple[int, int]] = self.create_subjects("goals", tuple[int, tuple[int, int]])
+        """For each case, the free bytes that end it, and when its disk was last near a threshold."""
+
+    def _needed_bytes(self, space: FreeSpace) -> float:
+        return max(self.threshold_values["free_mib"] * _MIB, space.rate * self.threshold_values["within_s"])
+
+    def process_second(self) -> None:
+        cluster = self.cluster
+        probes = cluster.shards.disks.probes
+        for case in list(self.cases.by_key.values()):
+            node = case.subject["node"]
+            if node not in probes.evidence and cluster.time.now_ms - case.seen_ms >= _NO_PROBE_MS:
+                self.cases.close_case(case.subject)
+            elif probes.state(node) not in (None, WORKING) and case.ceased_ms is None:
+                detail = f"The disk of {cluster.node_text(node)} was running out of space when a probe last worked."
+                self.cases.report_condition(case.subject, detail)
 
     def process_event(self, event: Event) -> None:
         node = event.subject_node
-        free_bytes = event.data["free_bytes"]
-        total_bytes = event.data["total_bytes"]
-        if not total_bytes or event.is_from_replaced_process or node not in self.cluster.members:
+        probe = self.cluster.shards.disks.probes.evidence.get(node)
+        if probe is None or not event.data["total_bytes"] or event.is_from_replaced_process:
             return
-        limits = self.threshold_values
-        samples = self._add_sample(node, free_bytes)
-        needed_bytes = max(
-            total_bytes * limits["percent"] / 100, limits["free_mib"] * _MIB, _lowest_rate(samples) * limits["within_s"]
-        )
-        if free_bytes >= needed_bytes:
-            self.cases.end_condition({"node": node})
-            return
-        free = _rough_size_text(free_bytes)
-        detail = f"The disk of {self.cluster.node_text(node)} may soon be full: {free} are free."
-        self.cases.report_condition({"node": node}, detail, values={"free": free}, lapses_after_ms=self.closes_after_ms)
-
-    def _add_sample(self, node: int, free_bytes: int) -> list[_Sample]:
-        """Store the free space if a sample is due, and return the node's samples, the oldest first."""
+        space = probe.space
+        subject = {"node": node}
         now_ms = self.cluster.time.now_ms
-        samples = self._samples.get(node, [])
-        if not samples or now_ms - samples[-1].at_ms >= _SAMPLE_MS:
-            samples = [*samples, _Sample(now_ms, free_bytes)][-_SAMPLES:]
-            self._samples.set_newest(node, samples)
-        return samples
+        needed_bytes = self._needed_bytes(space)
+        if subject not in self.cases:
+            self._goals.pop(node, None)
+            if space.free_bytes >= needed_bytes:
+                return
+        # The goal has to be within reach on a disk that was almost empty, too.
+        margin_bytes = min(space.free_bytes, space.total_bytes - space.free_bytes) * (_CLEARLY_MORE - 1)
+        goal_bytes, near_ms = self._goals.get(node, (space.free_bytes + max(0, int(margin_bytes)), now_ms))
+        is_near = space.free_bytes < needed_bytes * _CLEARLY_MORE
+        self._goals.set_newest(node, (goal_bytes, now_ms if is_near else near_ms))
+        if not is_near and space.free_bytes >= goal_bytes:
+            self.cases.end_condition(subject)
+        elif not is_near and now_ms - near_ms >= _CALM_MS:
+            self.cases.close_case(subject)
+        else:
+            detail = f"The disk of {self.cluster.node_text(node)} may soon be full: {space.text}."
+            self.cases.report_condition(subject, detail, values={"space": space.text})
 
 
-def _lowest_rate(samples: list[_Sample]) -> float:
-    """Return the bytes per second that a disk has lost in each interval at least."""
-    if len(samples) < _SAMPLES:
-        return 0
-    return min(1_000 * (old.free_bytes - new.free_bytes) / (new.at_ms - old.at_ms) for old, new in pairwise(samples))
+def _space_thresholds(within_s: int) -> tuple[Threshold, ...]:
+    return (
+        Threshold("free_mib", SHARD_BYTES // _MIB, 0, 1 << 30, meaning="MiB that should be free; a shard needs 256"),
+        Threshold("within_s", within_s, minimum=0, maximum=86_400, meaning="seconds for which the space must last"),
+    )
 
 
-def _rough_size_text(size_bytes: int) -> str:
-    """Return the next power of two, such as "less than 4 GiB", so that the sentence seldom changes."""
-    limit_mib = max(2, 1 << (size_bytes // _MIB).bit_length())
-    if limit_mib > 1_024:
-        return f"less than {limit_mib // 1_024:,} GiB"
-    return f"less than {limit_mib:,} MiB"
+class DiskRunningOut(_SpaceRule):
+    """A disk is about to be full. There is still time to prevent a loss of writes."""
+
+    name = "disk-running-out"
+    severity = "critical"
+    traits = Traits(precedence=29, course="disk space")
+    wording = Wording(
+        title="the [disk|disks] of {node} [is|are] running out of space",
+        ended="the [disk|disks] of {node} [was|were] running out of space",
+        rest="<{space}|>",
+        rest_of_each="<on {node}, {space}|>",
+        began="the lack of space on {node} became critical",
+        over="the lack of space on {node} is no longer critical",
+    )
+    opens_when = f"For `after_s`, less than {_TOO_LITTLE}."
+    thresholds = (*_space_thresholds(within_s=300), after_s(5))
+
+
+class DiskNearlyFull(_SpaceRule):
+    """The earlier stage of ``DiskRunningOut``."""
+
+    name = "disk-nearly-full"
+    severity = "warning"
+    traits = Traits(precedence=29, course="disk space")
+    wording = replace(
+        DiskRunningOut.wording,
+        title="the [disk|disks] of {node} may soon be full",
+        began="",
+        over="the [disk|disks] of {node} [has|have] enough space again",
+    )
+    opens_when = f"Less than `percent` (by default at most 100 GiB) or {_TOO_LITTLE}."
+    thresholds = (
+        Threshold("percent", _DEFAULT_PERCENT, minimum=0, maximum=100, meaning="share of the disk that should be free"),
+        *_space_thresholds(within_s=900),
+    )
+
+    def prepare_subjects(self) -> None:
+        super().prepare_subjects()
+        # The keyframes of 1.1.0 have this table.
+        self.create_subjects("samples", tuple[int, list[tuple[int, int]]])
+
+    def _needed_bytes(self, space: FreeSpace) -> float:
+        percent = self.threshold_values["percent"]
+        share_bytes = space.total_bytes * percent / 100
+        if percent == _DEFAULT_PERCENT:
+            share_bytes = min(share_bytes, _MAX_DEFAULT_SHARE_BYTES)
+        return max(share_bytes, super()._needed_bytes(space))

@@ -22,7 +22,7 @@ class FlushUnfinished(Rule):
     name = "flush-unfinished"
     severity = "critical"
     symbol = "noleader"
-    traits = Traits(precedence=4, may_lose_data=True, loses_data_at_start=True)
+    traits = Traits(precedence=4, may_lose_data=True, loses_data_at_start=True, course="lost keys")
     wording = Wording(
         title="[a flush|flushes] of {engine} did not finish",
         ended="[a flush|flushes] of {engine} did not finish in time",
@@ -33,7 +33,8 @@ class FlushUnfinished(Rule):
     )
     advice = Guidance(
         action="Copy the WAL of {engine} to another disk. Then check the free space and the errors of the disk.",
-        check="Read back the keys that were written to {engine} before {since}, and write the missing ones again.",
+        check="Read back the keys that were written to {engine} from the last flush that finished before {since} until"
+        " {until}. Write the missing ones again.",
         event_types="lsm",
     )
     opens_when = (

@@ -6,6 +6,7 @@
 from vizd.insight.rule import Guidance, NodeRule, Threshold, Wording, after_s
 from vizd.insight.traits import Traits
 from vizd.state.timeline.readings import StorageReading
+from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
 from vizd.verdicts.storage.disk_probes import HANGING, WORKING
 from vizd.verdicts.storage.disks import BLOCKED
@@ -139,13 +140,15 @@ class SlowFsync(NodeRule):
     closes_after_ms = 10_000
     opens_when = (
         "The 99th percentile of a node's fsync times is above `objective_ms` in each second with an fsync,"
-        f" for `after_s`, and there is no pause of {duration_text(_MAX_PAUSE_MS)}."
+        f" for `after_s`, and there is no pause of {duration_text(_MAX_PAUSE_MS)}. On a node without fsyncs, the"
+        " probes of its disk count instead."
     )
     closes_when = (
         f"It is not above `objective_ms` for {duration_text(closes_after_ms)}; or there is no fsync for"
         f" {duration_text(_LAPSES_AFTER_MS)}; or the node disconnects, restarts, leaves or dies."
     )
     limitations = "The percentiles are computed from bins, and can be wrong by up to 1/16."
+    kinds = ("Lsm.DiskProbe",)
     inputs = ("Wal.Fsync",)
     thresholds = (
         Threshold(
@@ -158,6 +161,21 @@ class SlowFsync(NodeRule):
         after_s(10),
     )
     named_after_ms = 3_000
+
+    def process_event(self, event: Event) -> None:
+        """Count the probe of an idle node like an fsync."""
+        node = event.subject_node
+        disk = self.cluster.shards.disks.evidence.get(node)
+        probe_ms = event.data["ms"]
+        # The next probe of a slow disk takes as long again.
+        pause_ms = probe_ms + _MAX_PAUSE_MS
+        if event.is_from_replaced_process or (disk and self.cluster.time.now_ms - disk.fsync_ms < pause_ms):
+            return
+        if probe_ms <= self.threshold_values["objective_ms"]:
+            self.cases.end_condition({"node": node})
+        else:
+            detail = f"Fsyncs of {self.cluster.node_text(node)} are slow: the probe of its disk took {probe_ms:,} ms."
+            self.cases.report_condition({"node": node}, detail, witnesses=(node,), lapses_after_ms=pause_ms)
 
     def process_second(self) -> None:
         second = self.cluster.time.second

@@ -3,6 +3,7 @@
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
 
+from collections.abc import Mapping
 from typing import Literal, NamedTuple
 
 from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wording, after_s
@@ -155,6 +156,10 @@ class WritesFailing(Rule):
         ),
     )
     adds_up = True
+
+    @staticmethod
+    def shows_failed_writes(values: Mapping[str, str]) -> bool:
+        return values != _UNANSWERED_VALUES
 
     def prepare_subjects(self) -> None:
         self._shares = _Shares(self)

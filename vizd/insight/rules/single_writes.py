@@ -3,7 +3,7 @@
 ``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
 """
 
-from collections.abc import Container
+from collections.abc import Container, Mapping
 from typing import ClassVar, NamedTuple
 
 from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Wording, after_s
@@ -58,6 +58,10 @@ class WritesOverdue(Rule):
     thresholds = (after_s(10),)
     adds_up = True
     stops_engine = True
+
+    @staticmethod
+    def shows_failed_writes(values: Mapping[str, str]) -> bool:
+        return True
 
     def prepare_subjects(self) -> None:
         self._engines: Subjects[Engine, _Overdue] = self.create_subjects("engines", tuple[Engine, _Overdue])

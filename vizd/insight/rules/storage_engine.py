@@ -12,7 +12,7 @@ from vizd.insight.rule import Guidance, NodeRule, Subjects, Wording, after_s
 from vizd.insight.traits import Traits
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
-from vizd.verdicts.storage.span import COMPACTION, DONE, FLUSH, Engine, Span
+from vizd.verdicts.storage.span import COMPACTION, DONE, FLUSH, Engine, Span, is_l0_stall
 from vizd.verdicts.storage.spans import STALL_LASTS_MS, OpenSpan, SpanChange
 
 __all__ = ["StallWithoutCompaction", "WritePressure"]
@@ -51,9 +51,9 @@ class StallWithoutCompaction(NodeRule):
         event_types="lsm,compaction",
     )
     opens_when = (
-        "Writes of an engine stall for `after_s`, and no compaction runs although level 0 has too many files. If level"
-        f" 0 has few files, it opens when no flush was reported for {duration_text(_FLUSH_LASTS_MS)}."
-        " A start after one that has not finished does not count."
+        "Writes of an engine stall for `after_s`, and no compaction runs although level 0 has 1.1 times its threshold"
+        f" of files. With fewer, it opens when no flush was reported for {duration_text(_FLUSH_LASTS_MS)}."
+        " A start after one that has not finished does not count, nor does a compaction that another has overtaken."
     )
     closes_when = (
         "The missing compaction starts; or the missing flush has started at the next stall; or no stall is reported for"
@@ -96,7 +96,7 @@ class StallWithoutCompaction(NodeRule):
         compactions = self.cluster.spans.of_engine(engine, COMPACTION)
         files = event.data["file_count"]
         allowed = event.data["threshold"]
-        needs_flush = files < allowed
+        needs_flush = not is_l0_stall(files, allowed)
         is_worked_on = self._is_flushing(engine) if needs_flush else any(map(self._is_working, compactions))
         if is_worked_on:
             self.cases.end_condition(event.engine_subject)
@@ -120,7 +120,7 @@ class StallWithoutCompaction(NodeRule):
 
     def _is_working(self, compaction: OpenSpan) -> bool:
         is_recent = self.cluster.time.now_ms - compaction.reported_ms < _COMPACTION_LASTS_MS
-        return is_recent and not compaction.follows_unfinished
+        return is_recent and not (compaction.follows_unfinished or compaction.is_overtaken)
 
     def _is_flushing(self, engine: Engine) -> bool:
         flushed_ms = self._flushed_ms.get(engine)

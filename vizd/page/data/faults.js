@@ -14,6 +14,7 @@ const WORDS = {
   "disk-hanging": "disk hangs",
   "disk-full": "disk full",
   "disk-failing": "disk errors",
+  "disk-running-out": "low space",
   "disk-nearly-full": "low space",
   "writes-overdue": "errors",
   "write-errors": "errors",

@@ -65,7 +65,7 @@ class WritePressure:
 
     def _l0_files_at_stall(self) -> int:
         """Return the number of L0 files at which write pressure ends in a stall."""
-        return L0_STALL_THRESHOLD + self._context.rng.randint(1, 6)
+        return L0_STALL_THRESHOLD + 1 + self._context.rng.randint(1, 6)
 
     def report_stalls_until(self, files: int, until_ms: float, then: Callable[[], object]) -> None:
         """Report stalls with ``files`` in L0 until the time ``until_ms``, and call ``then``."""

@@ -94,6 +94,15 @@ def _hang_write(cluster: ScenarioCluster) -> None:
     cluster.context.scheduler.after(_FAULT_S * 1_000 - 5_000, lambda: report(ended))
 
 
+def _skip_write(cluster: ScenarioCluster) -> None:
+    engine = cluster.random_engine()
+    report = partial(_report, cluster, engine.node, shard=engine.shard)
+    report(LsmEvt(operations=LsmEvt.Operations(writes_begun=1)))
+    after = cluster.context.scheduler.after
+    after(5_000, lambda: report(LsmEvt(writes_overdue=LsmEvt.WritesOverdue(count=1))))
+    after(6_000, lambda: report(LsmEvt(operations=LsmEvt.Operations(writes_begun=1, writes_ended=1))))
+
+
 SCENARIOS: Mapping[str, Scenario] = {
     "hung-probe": _disk_fault(
         f"the disk of one node hangs for {_FAULT_TEXT}",
@@ -106,6 +115,11 @@ SCENARIOS: Mapping[str, Scenario] = {
         [*map(_success, range(10, 0, -1)), *_failures("No space left on device", is_full=True)],
         ("disk-nearly-full", "disk-full", "shard-at-risk"),
     ),
+    "low-space": _disk_fault(
+        f"the disk of one node has almost no space for {_FAULT_TEXT}",
+        [_success(free_gib=0)] * _FAULT_S,
+        ("disk-running-out", "disk-nearly-full"),
+    ),
     "read-only-disk": _disk_fault(
         f"the file system of one node is read-only for {_FAULT_TEXT}",
         _failures("Read-only file system"),
@@ -115,6 +129,14 @@ SCENARIOS: Mapping[str, Scenario] = {
         f"all nodes probe their disks; on one, the directory of the probe is missing for the first {_FAULT_TEXT}",
         _start_with_wrong_directory,
         findings=("probe-failing",),
+        needs_planned_nodes=True,
+    ),
+    "skipped-write": repeated_fault(
+        _skip_write,
+        "the counters of one engine show a write that never ends, and a later one that does",
+        first_ms=_FIRST_FAULT_MS,
+        every_ms=10 * MINUTE_MS,
+        findings=("writes-lost",),
         needs_planned_nodes=True,
     ),
     "overdue-write": repeated_fault(

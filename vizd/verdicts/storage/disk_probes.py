@@ -3,9 +3,11 @@
 This is direct evidence: it needs no traffic, and no comparison with other nodes.
 """
 
+import re
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.nodes.members import GONE, Members
@@ -20,7 +22,7 @@ WORKING: Final = "working"
 HANGING: Final = "hanging"
 FULL: Final = "full"
 FAILING: Final = "failing"
-"""The probe has worked, and now ends with an error."""
+"""The probe ends with an error. It has worked before; or the device has failed, and the node stores nothing."""
 UNUSABLE: Final = "unusable"
 """Each probe of this process has ended with an error. It may have the wrong directory, so it shows nothing."""
 
@@ -28,6 +30,10 @@ HANGING_MS = 5_000
 """A disk hangs if a probe has not returned after this time. NoriKV gives up a write after as long."""
 _STOPPED_MS = 15_000
 """A node that talks for this time without a report has stopped its probe."""
+_DEVICE_ERROR = re.compile("Read-only file|(Input/output|I/O) error|needs cleaning|Stale|No such device|not connected")
+"""Matches the texts of the errors that a wrong directory does not explain. The events have no error number."""
+_IN_FLIGHT_MS = 2_000
+"""A write that is reported this soon after the first error may have preceded it."""
 
 
 class Probe(msgspec.Struct, array_like=True, frozen=True):
@@ -37,6 +43,8 @@ class Probe(msgspec.Struct, array_like=True, frozen=True):
     :ivar reported_ms: when the last report arrived.
     :ivar error: the text of the operating system; empty unless the last probe has failed.
     :ivar space: as of the last probe that has measured it.
+    :ivar is_unproven: each probe so far has ended with an error.
+    :ivar has_writes: the node has stored writes since its probes began to fail.
     """
 
     state: str
@@ -44,6 +52,8 @@ class Probe(msgspec.Struct, array_like=True, frozen=True):
     reported_ms: int
     error: str = ""
     space: FreeSpace = FreeSpace()
+    is_unproven: bool = False
+    has_writes: bool = False
 
 
 class DiskProbes:
@@ -72,7 +82,7 @@ class DiskProbes:
         """Process an event of one of ``PROBE_KINDS``, from a node with so many shards."""
         node = event.subject_node
         before = self.evidence.get(node)
-        state = _state_after(event, self.state(node))
+        state = _state_after(event, before)
         if state is None or node not in self._members:
             return
         now_ms = self._time.now_ms
@@ -86,7 +96,16 @@ class DiskProbes:
         space = before.space if before else FreeSpace()
         if event.data.get("total_bytes"):
             space = space.measured(now_ms, event.data["free_bytes"], event.data["total_bytes"], shard_count)
-        self.evidence[node] = Probe(state, since_ms, now_ms, error, space)
+        has_error = state in (FAILING, UNUSABLE)
+        is_unproven = has_error and _is_unproven(before)
+        has_writes = has_error and before is not None and before.has_writes
+        self.evidence[node] = Probe(state, since_ms, now_ms, error, space, is_unproven, has_writes)
+
+    def process_write(self, node: int) -> None:
+        """Process an fsync or an applied write of a node."""
+        probe = self.evidence.get(node)
+        if probe and probe.state in (FAILING, UNUSABLE) and self._time.now_ms - probe.since_ms >= _IN_FLIGHT_MS:
+            self.evidence[node] = replace(probe, has_writes=True)
 
     def process_restart(self, node: int) -> None:
         """Process that a node has a new process. Its probe may be set up differently, but no disk is repaired."""
@@ -116,11 +135,16 @@ class DiskProbes:
         return member.observed_ms(self._time, self.evidence[node].reported_ms) >= _STOPPED_MS
 
 
-def _state_after(event: Event, before: str | None) -> str | None:
+def _is_unproven(probe: Probe | None) -> bool:
+    return probe is None or probe.state == UNUSABLE or probe.is_unproven
+
+
+def _state_after(event: Event, before: Probe | None) -> str | None:
     if event.kind == "DiskProbe":
         return WORKING
     if event.kind == "DiskProbePending":
-        return HANGING if event.data["ms"] >= HANGING_MS else before
+        return HANGING if event.data["ms"] >= HANGING_MS else before.state if before else None
     if event.data["full"]:
         return FULL
-    return UNUSABLE if before in (None, UNUSABLE) else FAILING
+    has_device_failed = _DEVICE_ERROR.search(event.data["error"]) and not (before and before.has_writes)
+    return UNUSABLE if _is_unproven(before) and not has_device_failed else FAILING

@@ -167,6 +167,7 @@ class Disks:
     def count_fsync(self, node: int) -> bool:
         """Record an fsync, which ends all doubts about a disk. Return whether the node was doubted."""
         now_ms = self._time.now_ms
+        self.probes.process_write(node)
         before = self.evidence.get(node)
         was_doubted = before is not None and (self.has_missed_writes(node) or before.pause in (QUIET, BLOCKED))
         run_ms = now_ms

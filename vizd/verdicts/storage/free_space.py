@@ -6,7 +6,7 @@ on. Repeated falls are one, however short each is.
 """
 
 from collections.abc import Sequence
-from itertools import groupby
+from itertools import groupby, pairwise
 from typing import NamedTuple
 
 import msgspec
@@ -75,12 +75,16 @@ class FreeSpace(msgspec.Struct, array_like=True, frozen=True):
         if self.samples and at_ms - self.samples[-1].at_ms < _SAMPLE_MS:
             return FreeSpace(free_bytes, total_bytes, self.rate, self.samples)
         kept = [sample for sample in self.samples if at_ms - sample.at_ms <= TREND_MS]
-        sizes = [sample.free_bytes for sample in kept]
-        # Far more is free than compactions have ever returned. The old values would hide a new trend.
-        if sizes and free_bytes - max(sizes) > max(sizes) - min(sizes):
-            kept = []
         samples = (*kept, _Sample(at_ms, free_bytes, shards))
-        return FreeSpace(free_bytes, total_bytes, _rate(_losses(samples)), samples)
+        return FreeSpace(free_bytes, total_bytes, _rate(_losses(_since_clean_up(samples))), samples)
+
+
+def _since_clean_up(samples: Sequence[_Sample]) -> Sequence[_Sample]:
+    """Return the samples after a single large rise, or else all. The lowest value before it would hide a new trend."""
+    sizes = [sample.free_bytes for sample in samples]
+    rises = [max(0, new - old) for old, new in pairwise([sizes[0], *sizes])]
+    is_clean_up = max(rises) > max(sum(rises) / 2, (max(sizes) - min(sizes)) / 4)
+    return samples[rises.index(max(rises)) :] if is_clean_up else samples
 
 
 def _losses(samples: Sequence[_Sample]) -> list[_Loss]:
@@ -106,6 +110,10 @@ def _rate(losses: Sequence[_Loss]) -> float:
     runs = [(falls, list(run)) for falls, run in groupby(losses, key=lambda loss: loss.size_bytes > least_bytes)]
     is_falling, newest_run = runs[-1]
     current_rate = _rate_without_largest(newest_run) if is_falling else 0
+    largest_run = max((run for _, run in runs), key=_total)
+    # A fall that dwarfs all others has another cause, and is no repetition of them.
+    if _total(largest_run).size_bytes > 0.8 * _total(losses).size_bytes:
+        return max(current_rate, _rate([loss for _, run in runs if run is not largest_run for loss in run]))
     # The calm before the first fall says nothing about the time since.
     if not runs[0][0]:
         del runs[0]

@@ -21,6 +21,7 @@ __all__ = [
     "Engine",
     "Outcome",
     "Span",
+    "is_l0_stall",
     "subject_of",
 ]
 
@@ -39,6 +40,11 @@ ENDS = (DONE, RUNNING, FAILED, RESTARTED, STOPPED, LOST)
 
 Engine = tuple[int, int | None]
 """The node and the shard of an engine."""
+
+
+def is_l0_stall(file_count: int, threshold: int) -> bool:
+    """Return whether level 0 explains a stall. NoriKV stalls for it from 1.1 times the threshold, else for memory."""
+    return 10 * file_count >= 11 * threshold
 
 
 def subject_of(engine: Engine) -> dict[str, Any]:

@@ -31,6 +31,7 @@ from vizd.verdicts.storage.span import (
     Engine,
     Outcome,
     Span,
+    is_l0_stall,
 )
 
 __all__ = ["FLUSH_MS", "SPAN_KINDS", "STALL_LASTS_MS", "OpenSpan", "SpanChange", "Spans", "Trigger", "stall_indexes"]
@@ -76,7 +77,8 @@ class OpenSpan(msgspec.Struct, array_like=True, eq=False):
     :ivar follows_unfinished: the previous span of its kind and level has not finished, and this one has shown no
         progress yet.
     :ivar is_doubted: its end may be missing, although its node has lost no events.
-    :ivar is_overtaken: of a flush: one that started later has completed.
+    :ivar is_overtaken: of a flush: one that started later has completed. Of a compaction: another one has
+        started since its last event.
     :ivar seqnos: of a flush: how many writes it stores. It has fewer entries if they repeat keys.
     :ivar last_report: of a stall: its outcome if no further report follows.
     """
@@ -211,6 +213,7 @@ class Spans:
         if opened is None:
             opened = self._start(COMPACTION, event, {"start_unknown": True})
         opened.follows_unfinished = False
+        opened.is_overtaken = False
         if event.kind == "Finish":
             self._finish(opened, event, {"in_bytes": data["in_bytes"], "out_bytes": data["out_bytes"]})
         else:
@@ -222,6 +225,9 @@ class Spans:
         if previous is not None:
             end = LOST if self._may_lack_events(previous) else FAILED
             self._abandon(previous, end, self._time_in_span_ms(previous, event))
+        # NoriKV runs the compactions of an engine in sequence.
+        for earlier in self.of_engine(event.engine, COMPACTION):
+            earlier.is_overtaken = True
         opened = self._start(COMPACTION, event, {})
         opened.follows_unfinished = previous is not None
         self._note_change(opened, event)
@@ -241,7 +247,7 @@ class Spans:
             else:
                 max_files = max(files, last_report.details["max_file_count"])
         if opened is None:
-            reason = "Memory" if files < threshold else "L0Files"
+            reason = "L0Files" if is_l0_stall(files, threshold) else "Memory"
             opened = self._start(STALL, event, {"reason": reason, "file_count": files, "threshold": threshold})
         opened.reported_ms = self._time.now_ms
         if opened.span.end == LOST:
