@@ -57,7 +57,7 @@ class ShardTaskTests(PageTestCase):
         bars = "return [...document.querySelectorAll('.bars button')].map(each => each.textContent)"
         page.wait_for("each leader has a bar", lambda: page.run(bars) == ["db-1342", "db-2341", "db-3341"])
         page.shown("[data-sort=heat]").click()
-        page.wait_for("it is the first", lambda: page.text(".shard-table tbody td:last-child") == "97 %")
+        page.wait_for("it is the first", lambda: page.text(".shard-table tbody td:nth-child(8)") == "97 %")
         self.assertIn("1 on db-3", page.text(".shard-table tbody tr"))
         page.shown(".shard-table tbody tr").click()
         page.wait_for("the replica is shown", lambda: "stall" in page.text(".of-replica:last-child"))
