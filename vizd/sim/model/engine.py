@@ -262,9 +262,10 @@ class StorageEngine:
         if files < _MAX_L0_FILES:
             files += 1
             self._flusher.flush(then=self._waiting_files.append)
-        if files >= 1.1 * L0_STALL_THRESHOLD:
+        if files > L0_STALL_THRESHOLD:
             until_ms = self._context.scheduler.now_ms + _STALLED_SHARE * step_ms
-            self._pressure.report_stalls_until(files, until_ms, then=lambda: None)
+            # NoriKV stalls for level 0 only from 1.1 times the threshold.
+            self._pressure.report_stalls_until(files + 1, until_ms, then=lambda: None)
         self._replica.after(step_ms, lambda: self._accumulate_l0_files(files))
 
     def _compact_waiting_files(self) -> None:
