@@ -24,7 +24,9 @@ class CoincidenceTests(SynchronousTestCase):
         self.cluster.engine("Compaction.Finish", level=1)
         self.sync(1, ms=300)
         self.sync(45, ms=2)
-        self.assertRegex(self.check(), r"^An L1 compaction of shard 0 ran on node.1 when .* may be a coincidence")
+        self.assertRegex(
+            self.check(), r"lanes of node.1 .* An L1 compaction of shard 0 ran when .* may be a coincidence"
+        )
 
     def test_it_names_none_that_ended_early_or_began_later(self) -> None:
         self.cluster.engine("Compaction.Start", level=1)

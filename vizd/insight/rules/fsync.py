@@ -132,8 +132,8 @@ class SlowFsync(NodeRule):
     advice = Guidance(
         action="Check the disk and CPU load of {node}.",
         check=(
-            "<{compaction} ran on {node} when its fsyncs became slow, around {since}. That may be a coincidence:"
-            " compare both in the lanes of the node|Look for compactions or other disk load on {node} around {since}>."
+            "Look <at the lanes of {node} around {since}. {compaction} ran when its fsyncs became slow, which may be a"
+            " coincidence|for compactions or other disk load on {node} around {since}>."
         ),
         event_types="compaction",
     )
