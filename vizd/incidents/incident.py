@@ -91,6 +91,7 @@ class Impact:
     :ivar has_failed_writes: nodes have counted writes that failed or were overdue.
     :ivar may_have_failed_writes: the same, or a disk had errors, or writes had no outcome. Writes to the shards at risk
         may have worked.
+    :ivar is_forecast: it has critical problems, and all of them only foresee harm.
     """
 
     shards: int = 0
@@ -106,6 +107,7 @@ class Impact:
     has_failed_writes: bool = False
     stops: int = 0
     may_have_failed_writes: bool = False
+    is_forecast: bool = False
 
     @property
     def is_only_possible(self) -> bool:

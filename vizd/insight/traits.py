@@ -29,6 +29,7 @@ class Traits:
     :ivar fails_writes: if a node has this problem, writes to its shards may fail.
     :ivar delays_engine: if an engine has this problem, writes to it have to wait.
     :ivar delays_leader: if a node has this problem, writes to the shards that it leads may be slow.
+    :ivar is_forecast: its problems have done no harm yet. So a further critical problem is news.
     :ivar course: the problems of rules with the same such name are stages of one fault. They share an incident, which
         lasts until all have ended.
     """
@@ -48,4 +49,5 @@ class Traits:
     fails_writes: bool = False
     delays_engine: bool = False
     delays_leader: bool = False
+    is_forecast: bool = False
     course: str = ""

@@ -58,6 +58,7 @@ class Notice(msgspec.Struct):
     :ivar knowledge: that of each receiver, by its key.
     :ivar held_s: since when bad news about it waits for the extent of the failure; ``None`` if none does.
     :ivar is_only_possible: see ``Impact``.
+    :ivar is_forecast: see ``Stake``.
     """
 
     id: str
@@ -75,12 +76,13 @@ class Notice(msgspec.Struct):
     knowledge: dict[str, Knowledge] = {}
     held_s: float | None = None
     is_only_possible: bool = False
+    is_forecast: bool = False
 
     @property
     def stake(self) -> Stake:
         """What each receiver should know."""
         shards = 0 if self.level == ENDED else self.outage.shards
-        return Stake(self.level, shards, self.outage.stops, self.may_have_lost_data)
+        return Stake(self.level, shards, self.outage.stops, self.may_have_lost_data, self.is_forecast)
 
     @property
     def has_recovered(self) -> bool:
@@ -98,12 +100,18 @@ class Notice(msgspec.Struct):
         # ``ENDED`` is no severity, and has no key of its own. It gets that of the highest severity.
         level = min(self.level, CRITICAL)
         identity = [cluster_name, self.id, self.from_ms, level, self.outage.stops, self.may_have_lost_data]
+        # All other keys stay those of earlier releases, whose alerts may be open.
+        if self.is_forecast:
+            identity.append("forecast")
         digest = hashlib.sha256(msgspec.json.encode(identity)).hexdigest()
         return f"norikv-vizd-{digest[:20]}"
 
     def update(self, incident: Incident, now_s: float, log_ms: int = 0) -> None:
         """Process a new version of the incident. ``log_ms`` is the time of the log at ``now_s``; 0: not known."""
         impact = incident.impact
+        # An incident that has done harm never becomes a forecast again.
+        may_be_forecast = self.is_forecast or self.level < CRITICAL
+        self.is_forecast = impact.is_forecast and may_be_forecast
         if incident.open:
             self.level = max(self.level, level_of(incident.severity))
         else:
@@ -166,6 +174,7 @@ class Notice(msgspec.Struct):
         self.outage.stops = stake.stops
         self.level = stake.level
         self.may_have_lost_data = stake.may_have_lost_data
+        self.is_forecast = stake.is_forecast
         for receiver_key, knowledge in part.knowledge.items():
             self.known_by(receiver_key).merge(knowledge)
 

@@ -52,16 +52,19 @@ class Stake(msgspec.Struct, frozen=True):
     :ivar level: that of the highest severity so far, or ``ENDED``.
     :ivar shards: how many shards take no writes, or are at risk.
     :ivar stops: how often it was reported that writes have stopped, or that the outage has doubled.
+    :ivar is_forecast: it is critical only for a harm that is foreseen.
     """
 
     level: int = 0
     shards: int = 0
     stops: int = 0
     may_have_lost_data: bool = False
+    is_forecast: bool = False
 
     def is_worse_than(self, known: "Stake") -> bool:
         """Return whether somebody who knows the other stake has to be alerted."""
-        return self.level != ENDED and (self.level > known.level or self.harms_users_more_than(known))
+        has_come_true = known.is_forecast and not self.is_forecast
+        return self.level != ENDED and (self.level > known.level or has_come_true or self.harms_users_more_than(known))
 
     def harms_users_more_than(self, known: "Stake") -> bool:
         """Return whether writes have stopped anew and are not back, or data may be lost for the first time."""
@@ -75,6 +78,7 @@ class Stake(msgspec.Struct, frozen=True):
             shards=self.shards + other.shards,
             stops=self.stops + other.stops,
             may_have_lost_data=self.may_have_lost_data or other.may_have_lost_data,
+            is_forecast={each.is_forecast for each in (self, other) if each.level >= CRITICAL} == {True},
         )
 
 

@@ -197,3 +197,9 @@ class ProbeTests(SynchronousTestCase):
     def test_probes_that_keep_taking_eight_seconds_page(self) -> None:
         self.probe_slowly(8, times=5)
         self.assertEqual(self.cluster.kinds()[0], "failure")
+
+    def test_a_foreseen_full_disk_pages_again_even_if_no_shard_needs_it(self) -> None:
+        self.probe(10, node=2, free_bytes=200 << 20)
+        self.probe(60, "DiskProbeFailed", node=2, full=True)
+        self.assertEqual(self.cluster.kinds(), ["failure", "failure"])
+        self.assertEqual(self.cluster.titles()[1], "CRITICAL: The disk of node 2 is full.")

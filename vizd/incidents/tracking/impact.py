@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from vizd.incidents.incident import Impact
 from vizd.incidents.spans import join_spans
-from vizd.incidents.tracking.problem import RULES_BY_NAME, Problem
+from vizd.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem
 from vizd.incidents.tracking.record import Record
 from vizd.verdicts.phrases import duration_text, inflected, shard_count
 from vizd.verdicts.status import ShardStatus, Statuses
@@ -90,6 +90,7 @@ def impact_of(record: Record, statuses: Statuses) -> Impact:
         outages=tuple(record.outages),
         has_failed_writes=record.has_failed_writes,
         may_have_failed_writes=any(rule.traits.fails_writes for rule in rules),
+        is_forecast={rule.traits.is_forecast for rule in rules if rule.severity == CRITICAL} == {True},
         stops=max(len(record.outages), record.most_stops),
     )
 

@@ -236,7 +236,7 @@ class DiskRunningOut(_SpaceRule):
 
     name = "disk-running-out"
     severity = "critical"
-    traits = Traits(precedence=29, course="disk space")
+    traits = Traits(precedence=29, is_forecast=True, course="disk space")
     wording = Wording(
         title="the [disk|disks] of {node} [is|are] running out of space",
         ended="the [disk|disks] of {node} [was|were] running out of space",
