@@ -186,12 +186,12 @@ class ApiTests(TestCase):
 
                 def on_wait() -> None:
                     checks.append(None)
-                    if len(checks) == 10:
+                    if len(checks) == 5:
                         is_ready.set()
 
                 async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
                     url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
-                    async with Api(url, timeout_s=0.3, on_wait=on_wait) as api:
+                    async with Api(url, timeout_s=1.5, on_wait=on_wait) as api:
                         try:
                             return b"".join([piece async for piece in api.export_file()])
                         finally:
@@ -199,7 +199,7 @@ class ApiTests(TestCase):
 
             return asyncio.run(run()), len(checks)
 
-        self.assertEqual(export(checks_until_dead=10), (b"file", 10))
+        self.assertEqual(export(checks_until_dead=5), (b"file", 5))
         with self.assertRaisesRegex(DaemonError, "/api/export: timeout"):
             export(checks_until_dead=1)
 

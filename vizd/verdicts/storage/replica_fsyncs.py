@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
+from vizd.state.rounding import divide_up
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.nodes.members import Members
 from vizd.verdicts.shards.replicas import Group
@@ -69,10 +70,12 @@ class ReplicaFsyncs:
             return False
         replicas = shard.group.replicas
         leader = replicas.get(election.node)
-        recent_s = self._time.second - 1
+        elected_ms = max(election.at_ms, leadership.voted_ms)
+        # Fsyncs are known by their second. One that began just after the election may have only those of the votes.
+        recent_s = max(self._time.second - 1, divide_up(elected_ms + _ELECTION_FSYNCS_MS // 2, 1_000))
         if leader is None or leader.counts_writes or leader.fsync_s < recent_s:
             return False
-        if self._time.now_ms - max(election.at_ms, leadership.voted_ms) < _ELECTION_FSYNCS_MS:
+        if self._time.now_ms - elected_ms < _ELECTION_FSYNCS_MS:
             return False
         # The followers that send no data may have stored it too.
         lacking = [node for node, replica in replicas.items() if replica.fsync_s < recent_s]
