@@ -75,6 +75,28 @@ class ProgressTests(SynchronousTestCase):
         self.cluster.wait(40)
         self.assertEqual((self.cluster.received, self.cluster.all_incidents()), ([], []))
 
+    def test_a_planned_stop_of_all_nodes_pages_nobody_while_they_still_publish(self) -> None:
+        self.apply(15, 1, 2, 3)
+        for node in (1, 2, 3):
+            self.cluster.report("Leave", [node], [1, 2, 3])
+            self.cluster.wait(1)
+        self.cluster.wait(30)
+        self.assertEqual((self.verdict(), self.cluster.received), (("left", False), []))
+
+    def test_a_quick_rolling_restart_of_an_idle_shard_is_no_storm(self) -> None:
+        cluster = self.cluster
+        cluster.write(15, 1, 2, 3)
+        cluster.wait(30)
+        for node in (1, 2, 3):
+            cluster.leave(node)
+            cluster.wait(1)
+            # The first round of each election fails.
+            cluster.send(cluster.election(node % 3 + 1, 0, 1 + 2 * node))
+            cluster.revive(node)
+            cluster.wait(7)
+        cluster.wait(20)
+        self.assertEqual(cluster.received, [])
+
     def test_the_fsyncs_of_repeated_elections_are_no_writes(self) -> None:
         self.elect(2)
         self.assertEqual(self.verdict(), ("majority", False))

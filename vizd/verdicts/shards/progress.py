@@ -69,13 +69,16 @@ class Progress(msgspec.Struct, array_like=True):
         self.elections = 0
         self.had_trouble = False
 
-    def note_election(self, term: int, at_ms: int) -> None:
-        """Record an election. Further reports of the same term have no effect."""
+    def note_election(self, term: int, at_ms: int, *, is_expected: bool = False) -> None:
+        """Record an election. Further reports of the same term have no effect.
+
+        :param is_expected: the last leader has left or restarted. An idle shard shows no write between such elections.
+        """
         if term == self.term:
             return
         # Terms start again after a restart of all nodes.
         allowed_ms = min(max(1, term - self.term) * _TERM_MS, _MAX_TERMS_MS)
-        is_in_row = at_ms - self.elected_ms <= allowed_ms
+        is_in_row = at_ms - self.elected_ms <= allowed_ms and not is_expected
         self.elections = self.elections + 1 if is_in_row else 1
         self.elected_ms = at_ms
         self.term = term

@@ -172,11 +172,18 @@ class ShardEvents:
             self._store.elected.add(number)
             # A restated election can have happened at any earlier time.
             if not election.is_step_down and not event.restated:
-                shard.progress.note_election(event.data["term"], election.at_ms)
+                shard.progress.note_election(event.data["term"], election.at_ms, is_expected=self._has_gone(known))
         if self._members.is_watched(election.node):
             self._note_watched_leader(number, shard, known)
         elif is_new:
             self.new_leaders.append(NewLeader(number, election, is_first=known is None))
+
+    def _has_gone(self, election: Election | None) -> bool:
+        """Return whether the node of an election has left or restarted since."""
+        if election is None or election.node not in self._members:
+            return False
+        member = self._members[election.node]
+        return member.has_left or election.incarnation not in (None, member.incarnation)
 
     # Evidence from watchers.
 

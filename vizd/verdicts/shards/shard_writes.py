@@ -47,6 +47,7 @@ class Writes(NamedTuple):
 
 
 _MAJORITY = Writes("majority")
+_LEFT = Writes("left", "All its replicas have left.")
 
 
 class WritesJudge:
@@ -100,6 +101,9 @@ class WritesJudge:
             return self._without_majority(shard, quorum)
         leader = leader_state.leader
         if leader is None:
+            # Nodes that have left may publish for some time. They are not expected to elect a leader.
+            if self._have_all_left(shard, quorum):
+                return _LEFT
             return self._without_leader(shard, quorum, leader_state.state, leaderless, before)
         writes = self._with_leader(shard, quorum, leader)
         failing = self._failing_nodes(shard, leader)
@@ -131,7 +135,7 @@ class WritesJudge:
         if self.was_elected_without(shard, quorum):
             return self._verdict("majority-unseen", "it has elected a leader, but too few replicas can be seen")
         if self._have_all_left(shard, quorum):
-            return self._verdict("left", "all its replicas have left")
+            return _LEFT
         template = f"it has {quorum.possible} of {quorum.size} replicas, and needs {quorum.needed}"
         away = (*quorum.gone, *quorum.unseen)
         if away:
