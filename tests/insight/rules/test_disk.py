@@ -140,13 +140,20 @@ class ProbeTests(SynchronousTestCase):
         self.assertEqual(self.cluster.kinds(), ["failure"])
 
     def test_a_trend_that_has_stopped_ends_after_an_hour_without_a_recovery(self) -> None:
-        for free_gib in range(29, 20, -1):
+        for free_gib in range(45, 20, -3):
             self.probe(10, free_bytes=free_gib * GIB)
         self.probe(90, free_bytes=21 * GIB)
         self.assertEqual(self.cluster.kinds(), ["failure"])
         self.cluster.pause_daemon(3_600)
         self.probe(45, free_bytes=21 * GIB)
         self.assertEqual(self.cluster.kinds(), ["failure", "info"])
+
+    def test_a_long_compaction_pages_nobody_and_its_warning_ends_when_the_space_returns(self) -> None:
+        for free_gib in range(30, 21, -1):
+            self.probe(10, free_bytes=free_gib * GIB)
+        self.assertEqual(self.cluster.rules(), {"disk-nearly-full"})
+        self.probe(60, free_bytes=29 * GIB)
+        self.assertEqual((self.cluster.incidents.open_incidents(), self.cluster.kinds()), ([], []))
 
     def test_the_default_share_has_a_limit_in_bytes(self) -> None:
         self.probe(3, free_bytes=750 * GIB, total_bytes=16_384 * GIB)

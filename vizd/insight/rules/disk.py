@@ -11,7 +11,7 @@ from vizd.insight.traits import Traits
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
 from vizd.verdicts.storage.disk_probes import FAILING, FULL, HANGING, HANGING_MS, PROBE_KINDS, UNUSABLE, WORKING
-from vizd.verdicts.storage.free_space import SHARD_BYTES, FreeSpace
+from vizd.verdicts.storage.free_space import SHARD_BYTES, TREND_MS, FreeSpace
 
 __all__ = ["DiskHanging", "DiskFull", "DiskFailing", "DiskRunningOut", "DiskNearlyFull", "ProbeFailing"]
 
@@ -21,6 +21,7 @@ _TOGETHER_MS = 2_000
 """Probes meet a failure of shared storage within this time. They get one start, so the first message names them all."""
 _MIB = 1 << 20
 _CLEARLY_MORE = 1.25
+_RETURNED_SHARE = 0.75
 _DEFAULT_PERCENT = 5
 _MAX_DEFAULT_SHARE_BYTES = 100 << 30
 _CALM_MS = 3_600_000
@@ -171,9 +172,9 @@ class _SpaceRule(Rule):
     )
     closes_after_ms = 10_000
     closes_when = (
-        f"For {duration_text(closes_after_ms)}, a quarter more is free than at its start, and than the thresholds ask"
-        f" for. Without a recovery: only the latter has held for {duration_text(_CALM_MS)}; or the node stops its"
-        " probe, leaves or dies."
+        f"For {duration_text(closes_after_ms)}, a quarter more is free than the thresholds ask for; and a quarter more"
+        " than at its start, or most of what the disk had lost before. Without a recovery: only the first has held for"
+        f" {duration_text(_CALM_MS)}; or the node stops its probe, leaves or dies."
     )
     limitations = f"{_NEEDS_PROBE} The free space does not show a quota."
     kinds = ("Lsm.DiskProbe",)
@@ -184,7 +185,9 @@ class _SpaceRule(Rule):
         """For each case, the free bytes that end it, and when its disk was last near a threshold."""
 
     def _needed_bytes(self, space: FreeSpace) -> float:
-        return max(self.threshold_values["free_mib"] * _MIB, space.rate * self.threshold_values["within_s"])
+        # No lasting trend is faster than this. A short one may be a copy or a compaction, which will end.
+        lasting_rate = min(space.rate, 1_000 * space.highest_bytes / TREND_MS)
+        return max(self.threshold_values["free_mib"] * _MIB, lasting_rate * self.threshold_values["within_s"])
 
     def process_second(self) -> None:
         cluster = self.cluster
@@ -212,6 +215,8 @@ class _SpaceRule(Rule):
                 return
         # The goal has to be within reach on a disk that was almost empty, too.
         margin_bytes = min(space.free_bytes, space.total_bytes - space.free_bytes) * (_CLEARLY_MORE - 1)
+        # It is also reached if most of the space returns, as at the end of a compaction.
+        margin_bytes = min(margin_bytes, (space.highest_bytes - space.free_bytes) * _RETURNED_SHARE)
         goal_bytes, near_ms = self._goals.get(node, (space.free_bytes + max(0, int(margin_bytes)), now_ms))
         is_near = space.free_bytes < needed_bytes * _CLEARLY_MORE
         self._goals.set_newest(node, (goal_bytes, now_ms if is_near else near_ms))

@@ -51,6 +51,11 @@ class FreeSpace(msgspec.Struct, array_like=True, frozen=True):
     samples: tuple[_Sample, ...] = ()
 
     @property
+    def highest_bytes(self) -> int:
+        """The most that was free in ``TREND_MS``."""
+        return max([self.free_bytes, *(sample.free_bytes for sample in self.samples)])
+
+    @property
     def lasts_s(self) -> int | None:
         """The estimated seconds until the disk is full; ``None`` if that is not in sight."""
         if self.free_bytes >= self.rate * _FORESEEN_S:
