@@ -1,5 +1,8 @@
 """Plays the recordings in ``tests/real/outside/`` from servers with real gRPC and HTTP, in simulated time.
 
+A node is asked on its ports while it is stopped or frozen, and until it has answered afterwards. Its further answers go
+directly to the watcher's parsers, because the transport would take most of the time of a replay.
+
 ``python -m tests.support.watch.recordings [NAME]...`` prints what happened, and each sentence that the daemon said.
 With ``+published`` after a name, the nodes also publish the events of that name in ``tests/real/published/``.
 """
@@ -21,7 +24,7 @@ from tests.support.sim.node_process import Stream
 from tests.support.sim.score import Sample
 from tests.support.watch.server import NodeServer, encode_view
 from vizd.events.watchers import STAND_IN, WATCHER
-from vizd.watch.answers import View
+from vizd.watch.answers import Health, RequestTotals, View, parse_health, parse_metrics, parse_view
 from vizd.watch.changes import Changes
 from vizd.watch.node_number import node_number
 from vizd.watch.probe import NoAnswer, Probe, Refused
@@ -102,6 +105,22 @@ class _SimulatedStream:
         self.is_open = False
 
 
+class _ServerReader:
+    """Returns what a ``Probe`` gets from a running server, without a connection."""
+
+    def __init__(self, server: NodeServer) -> None:
+        self._server = server
+
+    async def view(self) -> View:
+        return parse_view(self._server.view)
+
+    async def health(self) -> Health:
+        return parse_health(self._server.bodies["/health"])
+
+    async def requests(self) -> RequestTotals:
+        return parse_metrics(self._server.bodies["/metrics"])
+
+
 class _WatchedNode:
     """A server, and the parts of the watcher that ask it. Its streams are those of the simulated daemon."""
 
@@ -117,6 +136,8 @@ class _WatchedNode:
         self._process: Process | None = None
         self._processes = 0
         self._has_timed_out = False
+        self._answering_start: int | None = None
+        """``server.starts`` at the last question, if that was answered."""
 
     def stop_watching(self) -> None:
         self.stand_in.cancel()
@@ -130,14 +151,18 @@ class _WatchedNode:
             return
         self._has_timed_out = is_frozen
         self.probe.timeout_s = 0.02 if is_frozen else 60
+        keeps_running = self.server.is_started and not is_frozen and self.server.starts == self._answering_start
+        source = _ServerReader(self.server) if keeps_running else self.probe
+        self._answering_start = None
         try:
-            view = await self.probe.view()
+            view = await source.view()
         except Refused as why:
             self._process_refusal(why)
         except NoAnswer:
             assert is_frozen
         else:
-            await self._publish(view)
+            await self._publish(view, source)
+            self._answering_start = self.server.starts
 
     def _process_refusal(self, why: Refused) -> None:
         if self._process is not None:
@@ -149,7 +174,7 @@ class _WatchedNode:
             trouble = WatchEvt.Trouble(address=self.server.name, reason=str(why), cause=why.cause)
             self.own.send([VizEvent(watch=WatchEvt(trouble=trouble))])
 
-    async def _publish(self, view: View) -> None:
+    async def _publish(self, view: View, source: Probe | _ServerReader) -> None:
         name = self.server.name
         node = node_number(name)
         now_ms = self._daemon.now_ms
@@ -166,7 +191,7 @@ class _WatchedNode:
             if is_restart:
                 self._requests = RequestCounter(node)
             self.has_answered = True
-            self.own.send(self._requests.advance(await self.probe.requests(), now_ms))
+            self.own.send(self._requests.advance(await source.requests(), now_ms))
             return
         events = []
         if is_restart or not self.has_answered:
@@ -180,8 +205,8 @@ class _WatchedNode:
         # The name of a node serves as its address.
         for each in [name, *(peer for peer in view.peers if not self._daemon.nodes[peer].has_answered)]:
             events += self._changes.location_events(node_number(each), each)
-        events += self._changes.health_events(await self.probe.health())
-        events += self._requests.advance(await self.probe.requests(), now_ms)
+        events += self._changes.health_events(await source.health())
+        events += self._requests.advance(await source.requests(), now_ms)
         self.stand_in.send(events)
 
 

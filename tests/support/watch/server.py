@@ -63,6 +63,7 @@ class NodeServer:
     :ivar swim_addresses: those that ``describe`` lists for other nodes, by name.
     :ivar bodies: by path: the body, or a function that writes the whole answer.
     :ivar running: cleared while the node is frozen.
+    :ivar starts: how often the ports were opened.
     :ivar asked: how often each method and path was requested.
     :ivar open_calls: the calls of ``WatchCluster`` that the client has not cancelled.
     :ivar most_at_once: the most HTTP requests that were open at the same time.
@@ -79,6 +80,7 @@ class NodeServer:
         self.describe({0: True} if shards is None else shards, epoch)
         self.running = threading.Event()
         self.running.set()
+        self.starts = 0
         self.asked = Counter[str]()
         self.open_calls: set[object] = set()
         self.most_at_once = 0
@@ -116,6 +118,7 @@ class NodeServer:
             threading.Thread(target=http.serve_forever, args=(0.02,), daemon=True).start()
             server.start()
             self._servers = server, http
+            self.starts += 1
         return self
 
     def stop(self) -> None:
