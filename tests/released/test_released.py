@@ -4,7 +4,6 @@ import contextlib
 import gzip
 import json
 import shutil
-import sys
 from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import Path
@@ -38,15 +37,13 @@ import time
 passed_ns = time.time_ns() - {ms} * 1_000_000
 wall_s, wall_ns = time.time, time.time_ns
 time.time, time.time_ns = lambda: wall_s() - passed_ns / 1e9, lambda: wall_ns() - passed_ns
-from twisted.scripts.twistd import run
-run()
 """
-"""Runs ``twistd`` with a clock that is set to a time. With the current time, the daemon would trim a recorded log."""
+"""Sets the clock of a daemon to a time. With the current time, the daemon would trim a recorded log."""
 
 
-def twistd_at(at_ms: int) -> list[str]:
-    """Return the command of a ``twistd`` whose clock begins at this time."""
-    return [sys.executable, "-c", AT_TIME.format(ms=at_ms), "-n", "--pidfile="]
+def clock_at(at_ms: int) -> str:
+    """Return the prelude of a daemon whose clock begins at this time."""
+    return AT_TIME.format(ms=at_ms)
 
 
 def differences(recorded: Any, current: Any, path: str = "") -> Iterator[str]:
@@ -152,7 +149,7 @@ class FilesTests(SynchronousTestCase):
             shutil.unpack_archive(folder / "data-directory.zip", directory)
             self.check_recording(folder, recorded, sealed_segments(directory))
             [at_ms] = (answer["at"] for answer in recorded["answers"].values() if "at" in answer)
-            self.check(self.daemon(f"--data-dir={directory}", twistd=twistd_at(at_ms)), recorded)
+            self.check(self.daemon(f"--data-dir={directory}", prelude=clock_at(at_ms)), recorded)
 
     def test_a_log_in_redis_has_the_same_content(self) -> None:
         for folder in VERSIONS:
@@ -246,7 +243,7 @@ class OutagesTests(SynchronousTestCase):
             confirming, failing, options = self.receivers()
             record = directory / "notifications.json"
             record.write_bytes(self.with_receivers(record.read_bytes(), folder, confirming, failing))
-            daemon = self.daemon(f"--data-dir={directory}", *options, twistd=twistd_at(recorded["at_ms"]))
+            daemon = self.daemon(f"--data-dir={directory}", *options, prelude=clock_at(recorded["at_ms"]))
             self.assertEqual(daemon.get("/api/stats")[1]["archive"]["errors"], 0)
             self.check_log(daemon, recorded, confirming, failing)
 
@@ -266,7 +263,7 @@ class OutagesTests(SynchronousTestCase):
         for folder in OUTAGES:
             archive = self.data_directory(folder) / "incidents"
             at_ms = expected(folder)["data_directory"]["at_ms"]
-            daemon = self.daemon(f"--incident-dir={archive}", twistd=twistd_at(at_ms))
+            daemon = self.daemon(f"--incident-dir={archive}", prelude=clock_at(at_ms))
             answers = expected(folder)["archive"]
             self.assertIn({"file": {"exact": True, "damage": []}}, answers.values())
             self.check_answers(answers, lambda path, daemon=daemon: daemon.get(path)[1])

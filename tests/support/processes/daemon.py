@@ -30,7 +30,8 @@ HEARTBEAT_S = 0.9
 TIMEOUT_S = 60
 LISTENING = r"listening: https?://\S+:(\d+) and gRPC on \S+:(\d+)"
 TWISTD_OPTIONS = ["-n", "--pidfile="]
-TWISTD = [sys.executable, "-c", "from twisted.scripts.twistd import run; run()", *TWISTD_OPTIONS]
+RUN_TWISTD = "from twisted.scripts.twistd import run; run()"
+TWISTD = [sys.executable, "-c", RUN_TWISTD, *TWISTD_OPTIONS]
 
 
 def environment(**extra: str) -> dict[str, str]:
@@ -61,12 +62,14 @@ class Daemon:
         through: Iterable[str] = (),
         until: str = LISTENING,
         twistd: Iterable[str] = TWISTD,
+        prelude: str = "",
         **extra: str,
     ) -> None:
         """
         :param through: a command that runs the command of the daemon.
         :param until: a pattern for the line to wait for.
         :param twistd: the command of ``twistd`` with its own options.
+        :param prelude: Python code that runs before a preloaded ``twistd``, whose modules are already imported then.
         """
         self._place = tempfile.TemporaryDirectory()
         self.lines: list[str] = []
@@ -76,11 +79,13 @@ class Daemon:
         self._output = os.fdopen(reading)
         self.process: subprocess.Popen[bytes] | PreloadedProcess
         if twistd is TWISTD and not through and preloaded.can_run(environment(**extra)):
+            program = ("-c", f"{prelude}\n{RUN_TWISTD}") if prelude else ("twistd",)
             self.process = PreloadedProcess(
-                "twistd", *TWISTD_OPTIONS, *arguments,
+                *program, *TWISTD_OPTIONS, *arguments,
                 cwd=self._place.name, environment=environment(**extra), stdout=writing, stderr=writing,
             )  # fmt: skip
         else:
+            assert not prelude, "this daemon is not preloaded"
             self.process = Child(
                 [*through, *twistd, *arguments],
                 cwd=self._place.name, env=environment(**extra), stdout=writing, stderr=writing,
