@@ -4,6 +4,7 @@ import json
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import Any
 
 from vizd.eventlog.marks import PublisherMark
@@ -98,7 +99,10 @@ class Term:
 
 @dataclass
 class Model:
-    """Folds windows like ``Projection``, but has no limit in bytes."""
+    """Folds windows like ``Projection``, but has no limit in bytes.
+
+    :ivar fresh_until_ms: no kept event expires up to this time.
+    """
 
     max_age_ms: int
     max_keys: int = 10**9
@@ -110,6 +114,7 @@ class Model:
     order: int = 0
     lost_forever: bool = False
     lost_ms: int | None = None
+    fresh_until_ms: float = math.inf
 
     def fold(self, window: Window) -> None:
         before_ms, self.latest_ms = self.latest_ms, max(self.latest_ms, window.end_ms)
@@ -138,8 +143,7 @@ class Model:
 
     def fold_event(self, fragment: bytes, is_restated: bool = False) -> None:
         self.order += 1
-        said = json.loads(fragment)
-        kind, fields = kind_and_fields(said)
+        said, kind, fields = _parse(fragment)
         if kind not in KEPT:
             return
         event_class, life, names = KEPT[kind]
@@ -153,6 +157,7 @@ class Model:
         expires = event_class == GAUGES or kind in LASTS_MS or kind in AS_LONG_AS_THE_LOG
         lasts_ms = LASTS_MS.get(kind, math.inf) if expires else None
         self.kept[key] = Kept(event_class, lasts_ms, self.order, fragment, self.latest_ms)
+        self.fresh_until_ms = min(self.fresh_until_ms, self.expiry_ms(self.kept[key]))
 
     def is_newest(self, kind: str, publisher: int, fields: dict[str, Any], ts: int) -> bool:
         shard, term = fields["shard"], fields["term"]
@@ -174,14 +179,14 @@ class Model:
             return True
         return is_new_term or publisher in (known.elected, known.elected_by)
 
+    def expiry_ms(self, kept: Kept) -> float:
+        """Return the last time at which an event is in the state."""
+        return math.inf if kept.lasts_ms is None else kept.end_ms + min(kept.lasts_ms, self.max_age_ms)
+
     def expire(self) -> None:
-        fresh_ms, latest_ms = self.latest_ms - self.max_age_ms, self.latest_ms
-        for key in [
-            key
-            for key, kept in self.kept.items()
-            if kept.lasts_ms is not None and (kept.end_ms < fresh_ms or kept.end_ms + kept.lasts_ms < latest_ms)
-        ]:
-            del self.kept[key]
+        if self.latest_ms > self.fresh_until_ms:
+            self.kept = {key: kept for key, kept in self.kept.items() if self.latest_ms <= self.expiry_ms(kept)}
+            self.fresh_until_ms = min(map(self.expiry_ms, self.kept.values()), default=math.inf)
 
     def keep_bounds(self) -> None:
         while len(self.kept) > self.max_keys:
@@ -210,6 +215,13 @@ class Model:
             for kept in sorted(self.kept.values(), key=lambda kept: -kept.order)
             if kept.event_class == event_class
         ]
+
+
+@lru_cache(maxsize=1 << 15)  # Tests fold the same events again for each position that they check.
+def _parse(fragment: bytes) -> tuple[dict[str, Any], str, dict[str, Any]]:
+    """Return an event, and its ``kind_and_fields``."""
+    said = json.loads(fragment)
+    return said, *kind_and_fields(said)
 
 
 def kind_and_fields(said: dict[str, Any]) -> tuple[str, dict[str, Any]]:

@@ -93,9 +93,9 @@ class Case(SynchronousTestCase):
     def seq_of(self, said: Any) -> int:
         return parse_position(self.log.epoch, said["position"]).position.seq
 
-    def replayed(self, seq: int, max_age_ms: int = HOUR_MS) -> Model:
+    def replayed(self, seq: int) -> Model:
         """Return the state after window ``seq``, computed by the model."""
-        model = Model(max_age_ms)
+        model = Model(HOUR_MS)
         for window in self.log.windows[:seq]:
             model.fold(window)
         return model
@@ -451,15 +451,19 @@ class ModelTests(Case):
             self.log.add_windows(list(WindowWriter().windows(self.random_steps(chance, 250))))
             self.now_ms = max(window.end_ms for window in self.log.windows) + 100
             first_ms, trimmed = self.log.windows[0].start_ms, self.log.windows[: self.log.oldest.seq]
-            for _ in range(20):
-                at_ms = chance.randrange(first_ms - 100, self.now_ms)
-                answer = self.get(f"at={at_ms}")
+            times_ms = [chance.randrange(first_ms - 100, self.now_ms) for _ in range(20)]
+            answers = [(at_ms, self.get(f"at={at_ms}")) for at_ms in times_ms]
+            model, folded = Model(self.MAX_AGE_MS), 0
+            # In the order of time, so that the model folds each window once.
+            for at_ms, answer in sorted(answers, key=lambda each: each[0]):
                 if at_ms < max([first_ms, *(window.end_ms for window in trimmed)]):
                     self.assertEqual(answer.status, 410)
                     gone += 1
                     continue
                 behind = next((each.seq - 1 for each in self.log.windows if each.end_ms > at_ms), self.log.head.seq)
-                model = self.replayed(behind, self.MAX_AGE_MS)
+                for window in self.log.windows[folded:behind]:
+                    model.fold(window)
+                folded = behind
                 said = answer.json
                 self.assertEqual((said["at"], self.seq_of(said)), (at_ms, behind))
                 self.assertEqual(said["events"], list(map(json.loads, model.fragments())), (seed, at_ms))
