@@ -325,13 +325,19 @@ class LogContract:
 
     async def check_keyframes(self, log: ILog) -> None:
         """Check that each position has a recent keyframe, which includes all windows before it."""
+        known_by_content: dict[tuple[bytes, ...], list[int]] = {}
         for window in await self.follow(log, log.oldest):
             keyframe = await log.read_keyframe(window.position)
             self.assertLessEqual(keyframe.position.seq, window.seq)
             self.assertLess(window.seq - keyframe.position.seq, 150)
             self.assertGreaterEqual(keyframe.position.seq, log.oldest.seq)
-            known = [int(piece) for piece in keyframe.pieces()]
-            self.assertEqual(known, list(range(1, keyframe.position.seq + 1)))
+            # Many positions have the same keyframe, which is decompressed once.
+            while keyframe.make_pieces(100):
+                pass
+            content = tuple(keyframe._packed)
+            if content not in known_by_content:
+                known_by_content[content] = [int(piece) for piece in keyframe.pieces()]
+            self.assertEqual(known_by_content[content], list(range(1, keyframe.position.seq + 1)))
         self.assertEqual((await log.read_keyframe(log.oldest)).position, log.oldest)
         if log.oldest.seq:
             with self.assertRaises(LookupError):
