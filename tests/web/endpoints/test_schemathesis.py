@@ -14,6 +14,8 @@ SEED = 9
 EXAMPLES = 15
 """For each endpoint and phase. The whole test takes about ten seconds."""
 TIMEOUT_S = 400
+SCHEMATHESIS = "import gc; gc.set_threshold(500_000, 50); from schemathesis.cli import schemathesis; schemathesis()"
+"""Its command, with the garbage collector set as for the tests."""
 CHECKS = (
     "not_a_server_error", "status_code_conformance", "content_type_conformance", "response_headers_conformance",
     "response_schema_conformance", "negative_data_rejection", "positive_data_acceptance", "unsupported_method",
@@ -51,7 +53,7 @@ class SchemathesisTests(SynchronousTestCase):
         document.write_text(json.dumps(daemon.get("/api/openapi.json")[1]))
         asked = subprocess.run(
             [
-                sys.executable, "-m", "schemathesis.cli", "run", str(document.absolute()),
+                sys.executable, "-c", SCHEMATHESIS, "run", str(document.absolute()),
                 "--url", f"http://127.0.0.1:{daemon.http_port}",
                 "--checks", ",".join(CHECKS), "--phases", "coverage,fuzzing",
                 "--max-examples", str(EXAMPLES), "--seed", str(SEED), "--generation-deterministic", "--no-color",
