@@ -1,6 +1,8 @@
 """A new kind of event needs one entry in the catalogue, one message in the proto file, and one command."""
 
 import json
+import tempfile
+from functools import cache
 from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
@@ -81,15 +83,24 @@ DESCRIBE = """
 import { describe } from "./vizd/page/text/describe.js";
 console.log(JSON.stringify(describe(JSON.parse(process.argv[1]), (node) => `N${node}`)));
 """
+SCRATCH = tempfile.TemporaryDirectory(prefix="vizd-recipe-")
+"""Removed when the process ends."""
+
+
+@cache
+def tree_with_new_kinds() -> CopiedTree:
+    """Follow the recipe, once for all tests. They do not change the result."""
+    tree = CopiedTree(Path(tempfile.mkdtemp(dir=SCRATCH.name), "tree"))
+    tree.insert(PROTO, MESSAGE, before="  message L0Stall {\n")
+    tree.insert(PROTO, ONEOF_FIELDS, before="  }\n}\n\nmessage RaftEvt {\n")
+    tree.insert("vizd/events/catalogue.py", ENTRY, before="    ),\n)\n\n_RAFT = ")
+    tree.run("python", "tools/generate.py")
+    return tree
 
 
 class NewEventTests(SynchronousTestCase):
     def setUp(self) -> None:
-        self.tree = CopiedTree(Path(self.mktemp()))
-        self.tree.insert(PROTO, MESSAGE, before="  message L0Stall {\n")
-        self.tree.insert(PROTO, ONEOF_FIELDS, before="  }\n}\n\nmessage RaftEvt {\n")
-        self.tree.insert("vizd/events/catalogue.py", ENTRY, before="    ),\n)\n\n_RAFT = ")
-        self.tree.run("python", "tools/generate.py")
+        self.tree = tree_with_new_kinds()
 
     def test_an_event_of_a_new_kind_reaches_all_clients_and_documents(self) -> None:
         daemon = Daemon(PYTHONPATH=str(self.tree.root))
