@@ -53,7 +53,7 @@ SLOW_GROUPS = (
         "tests.page.test_archive",
         "tests.page.test_file",
     ),
-    ("tests.verdicts.test_real_clusters",),
+    ("tests.verdicts.test_real_clusters", "tests.availability.test_record", "tests.test_keyframe_copies"),
     ("tests.watch.test_recordings",),
     ("tests.watch.test_both_sources", "tests.test_past"),
     ("tests.test_packaging",),
