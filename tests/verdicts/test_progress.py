@@ -111,6 +111,16 @@ class ProgressTests(SynchronousTestCase):
             self.apply(1, 1, 2, 3)
         self.assertEqual((self.cluster.received, self.cluster.rules()), ([], {"election-storm"}))
 
+    def test_after_an_outage_only_a_write_shows_that_the_new_leader_works(self) -> None:
+        for outage_s, term, verdict in ((5, 2, ("quiet", False)), (15, 3, ("recovering", True))):
+            self.cluster.write(15, 1, 2, 3)
+            self.cluster.send(self.cluster.event("Raft.StepDown", 1, shard=0, term=term))
+            self.cluster.wait(outage_s)
+            self.cluster.send(self.cluster.election(1, 0, term))
+            self.assertEqual(self.verdict(), verdict)
+            self.cluster.write(4, 1, 2, 3)
+            self.assertEqual(self.verdict(), ("majority", False))
+
     def test_a_leader_that_has_left_leads_only_while_it_applies_writes(self) -> None:
         self.apply(15, 1, 2, 3)
         self.cluster.report("Leave", [1], [1, 2, 3])

@@ -44,6 +44,7 @@ class Progress(msgspec.Struct, array_like=True):
     :ivar elections: the number of elections in a row since ``written_ms``.
     :ivar elected_ms: when the last election was, and ``term`` in which term.
     :ivar storm_ends_ms: until when the next election is expected, if these are a storm.
+    :ivar reported_ms: when the report of the last election arrived.
     :ivar had_trouble: since ``written_ms``, the shard has been at risk, or has been known to take no writes.
     """
 
@@ -54,6 +55,7 @@ class Progress(msgspec.Struct, array_like=True):
     elected_ms: int = 0
     term: int = 0
     storm_ends_ms: int = 0
+    reported_ms: int = 0
     had_trouble: bool = False
 
     def note_write(self, now_ms: int) -> None:
@@ -69,7 +71,7 @@ class Progress(msgspec.Struct, array_like=True):
         self.elections = 0
         self.had_trouble = False
 
-    def note_election(self, term: int, at_ms: int, *, is_expected: bool = False) -> None:
+    def note_election(self, term: int, at_ms: int, now_ms: int, *, is_expected: bool = False) -> None:
         """Record an election. Further reports of the same term have no effect.
 
         :param is_expected: the last leader has left or restarted. An idle shard shows no write between such elections.
@@ -78,9 +80,11 @@ class Progress(msgspec.Struct, array_like=True):
             return
         # Terms start again after a restart of all nodes.
         allowed_ms = min(max(1, term - self.term) * _TERM_MS, _MAX_TERMS_MS)
-        is_in_row = at_ms - self.elected_ms <= allowed_ms and not is_expected
+        is_idle = not self.is_used or at_ms - self.written_ms > _MAX_GAP_MS
+        is_in_row = at_ms - self.elected_ms <= allowed_ms and not (is_expected and is_idle)
         self.elections = self.elections + 1 if is_in_row else 1
         self.elected_ms = at_ms
+        self.reported_ms = now_ms
         self.term = term
         self.storm_ends_ms = at_ms + allowed_ms
 
@@ -112,7 +116,8 @@ class Progress(msgspec.Struct, array_like=True):
     def expected_until_ms(self) -> int:
         """Until when a write is expected as proof that the last election has ended an outage; 0 if none is."""
         pause_ms = self.elected_ms - self.written_ms
-        follows_outage = self.elections > 0 and self.longest_pause_ms <= pause_ms <= _MAX_GAP_MS
+        may_be_outage = self.had_trouble or pause_ms <= _MAX_GAP_MS
+        follows_outage = self.elections > 0 and pause_ms >= self.longest_pause_ms and may_be_outage
         return self.elected_ms + _RESUMING_MS if self.is_used and follows_outage else 0
 
     def may_be_blocked_by(self, hanging_ms: int) -> bool:

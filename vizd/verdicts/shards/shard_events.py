@@ -108,6 +108,7 @@ class ShardEvents:
         elif not self._members.has_open(node, replica.seen_s):
             # A new process of the node has opened the shard again.
             replica.first_s = second
+            replica.counts_writes = False
             self._store.to_judge.add(number)
         replica.seen_s = second
         if is_fsync and replica.fsync_s != second:
@@ -172,7 +173,10 @@ class ShardEvents:
             self._store.elected.add(number)
             # A restated election can have happened at any earlier time.
             if not election.is_step_down and not event.restated:
-                shard.progress.note_election(event.data["term"], election.at_ms, is_expected=self._has_gone(known))
+                is_expected = self._has_gone(known)
+                shard.progress.note_election(
+                    event.data["term"], election.at_ms, self._time.now_ms, is_expected=is_expected
+                )
         if self._members.is_watched(election.node):
             self._note_watched_leader(number, shard, known)
         elif is_new:

@@ -47,6 +47,7 @@ class Writes(NamedTuple):
 
 
 _MAJORITY = Writes("majority")
+_QUIET = Writes("quiet", "It has a leader and a majority, and has stored no write for some time.")
 _LEFT = Writes("left", "All its replicas have left.")
 
 
@@ -115,6 +116,10 @@ class WritesJudge:
             shard.recovery = self._recovery_judge.continue_recovery(shard, quorum, leader, recovery)
             if shard.recovery is not None:
                 return self._verdict("recovering", "it has a leader again, but its replicas may still be catching up")
+        # After an outage of any length, an election does not show that writes get through again.
+        if writes.reason == "majority" and self._time.now_ms < shard.progress.expected_until_ms:
+            shard.judge_again(shard.progress.expected_until_ms)
+            return _QUIET
         return writes
 
     def _verdict(self, reason: WritesReason, template: str, nodes: tuple[int, ...] = ()) -> Writes:
@@ -251,12 +256,8 @@ class WritesJudge:
         if blocking:
             return self._verdict("stalled", "its writes ended when {node} began to hang", blocking)
         quiet = {node for node, replica in shard.group.replicas.items() if self._disks.is_quiet(node, replica.fsync_s)}
-        # An election after an outage does not show that writes get through again.
-        awaits_write = self._time.now_ms < shard.progress.expected_until_ms
-        if awaits_write:
-            shard.judge_again(shard.progress.expected_until_ms)
-        if awaits_write or (quiet and _are_needed(quiet, quorum, leader)):
-            return self._verdict("quiet", "it has a leader and a majority, and has stored no write for some time")
+        if quiet and _are_needed(quiet, quorum, leader):
+            return _QUIET
         return _MAJORITY
 
     def _is_seen_committing(self, shard: Shard, quorum: Quorum, leader: int) -> bool:

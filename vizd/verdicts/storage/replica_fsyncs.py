@@ -70,7 +70,8 @@ class ReplicaFsyncs:
             return False
         replicas = shard.group.replicas
         leader = replicas.get(election.node)
-        elected_ms = max(election.at_ms, leadership.voted_ms)
+        # The fsyncs of an election arrive as late as its report.
+        elected_ms = max(election.at_ms, leadership.voted_ms, shard.progress.reported_ms)
         # Fsyncs are known by their second. One that began just after the election may have only those of the votes.
         recent_s = max(self._time.second - 1, divide_up(elected_ms + _ELECTION_FSYNCS_MS // 2, 1_000))
         if leader is None or leader.counts_writes or leader.fsync_s < recent_s:
