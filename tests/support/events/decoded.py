@@ -87,10 +87,14 @@ def followed(log: MemoryLog) -> Projection:
     return projection
 
 
-def updates_of(log: MemoryLog, frames: FrameCache) -> ClusterUpdates:
-    """Return the findings and incidents of ``log`` as messages for clients."""
+def updates_of(log: MemoryLog, frames: FrameCache, *, has_findings: bool) -> ClusterUpdates:
+    """Return the findings and incidents of ``log`` as messages for clients.
+
+    :param has_findings: if false, there are never any. Making them takes much time with many windows.
+    """
     folds = Folds(Settings(3_600_000))
-    folds.subscribe_to(log)
+    if has_findings:
+        folds.subscribe_to(log)
     return ClusterUpdates(folds.insight, folds.incidents, Present(folds.silences, folds.cluster), frames)
 
 

@@ -115,13 +115,14 @@ class FakeSocketClient:
 class FakeSocketServer:
     """A log, its clients and a clock."""
 
-    def __init__(self, log: MemoryLog | None = None, max_clients: int = 100) -> None:
+    def __init__(self, log: MemoryLog | None = None, max_clients: int = 100, *, has_findings: bool = False) -> None:
+        """:param has_findings: see ``updates_of``."""
         self.log = log or memory_log()
         self.clock = Clock()
         self.slots = ReadSlots()
         self.turns = ReadScheduler(self.clock)
         frames, projection = FrameCache(self.log.epoch), followed(self.log)
-        updates = updates_of(self.log, frames)
+        updates = updates_of(self.log, frames, has_findings=has_findings)
         self.clients = Clients(
             self.log, max_clients, self.clock, self.clock.seconds, updates.change_count, reactor_limit=lambda: math.inf
         )

@@ -17,7 +17,6 @@ from tests.support.certificates import Authority
 from tests.support.events.decoded import draft, followed, fsyncs, memory_log, updates_of
 from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.web.parts import some_parts
-from vizd.eventlog.memory import MemoryLog
 from vizd.state.newest.projection import Projection
 from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.source import ConflationSource
@@ -40,13 +39,13 @@ __all__ = []
 class PortCase(TestCase):
     """The HTTP port of a daemon, on a free port. Its timeouts use a fake clock.
 
-    :cvar has_findings: findings and incidents are made from the log. This takes much time with many windows.
+    :cvar has_findings: see ``updates_of``.
     """
 
     timeout = 120
     max_clients = 3
     scheme = "ws"
-    has_findings = True
+    has_findings = False
 
     def setUp(self) -> None:
         self.clock = Clock()
@@ -54,7 +53,7 @@ class PortCase(TestCase):
         self.projection = followed(self.log)
         turns = self.turns = ReadScheduler(reactor)
         frames = FrameCache(self.log.epoch)
-        updates = updates_of(self.log if self.has_findings else MemoryLog("empty", 1, 1 << 30), frames)
+        updates = updates_of(self.log, frames, has_findings=self.has_findings)
         self.clients = Clients(
             self.log,
             self.max_clients,

@@ -271,6 +271,8 @@ class ConversationTests(BudgetCase):
 
 
 class FindingMessageTests(BudgetCase):
+    has_findings = True
+
     async def test_open_findings_are_sent_first_and_then_each_change_with_the_same_id(self) -> None:
         def talk(ws: ClientConnection) -> None:
             self.assertEqual(hear(ws)["type"], "connected")

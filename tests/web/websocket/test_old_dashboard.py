@@ -38,7 +38,7 @@ class OldDashboard:
 
 class OldDashboardTests(SynchronousTestCase):
     def setUp(self) -> None:
-        self.server = FakeSocketServer()
+        self.server = FakeSocketServer(has_findings=True)
         self.dashboard = OldDashboard()
 
     def append(self, *events: WindowEvent) -> None:
@@ -63,7 +63,7 @@ class OldDashboardTests(SynchronousTestCase):
     def test_with_state_once_it_counts_no_election_twice_after_a_gap(self) -> None:
         for state, counts in ((StateRequest.NEWEST, {1: 2, 2: 2}), (StateRequest.ONCE, {1: 1, 2: 2})):
             self.dashboard = OldDashboard()
-            self.server = FakeSocketServer()
+            self.server = FakeSocketServer(has_findings=True)
             self.elect(1, 1)
             self.elect(2, 1)
             client = self.connect(state=state, max_lag_ms=100)

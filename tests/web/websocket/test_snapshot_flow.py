@@ -118,7 +118,6 @@ class Case(PortCase):
     """A log with short segments that keeps all windows."""
 
     max_clients = 20
-    has_findings = False
     max_bytes = 1 << 30
 
     def setUp(self) -> None:

@@ -14,7 +14,7 @@ from vizd.web.websocket.dashboard import Dashboard
 
 class GroupTests(SynchronousTestCase):
     def setUp(self) -> None:
-        self.server = FakeSocketServer()
+        self.server = FakeSocketServer(has_findings=True)
         self.woken = Counter[Dashboard]()
         wake = Dashboard.wake
 
