@@ -154,7 +154,7 @@ class RiskJudge:
         if not (status.at_risk or status.is_stopped):
             shard.trouble_ms = None
             return
-        shard.progress.had_trouble = True
+        shard.progress.note_trouble(self._time.now_ms)
         if shard.trouble_ms is None:
             shard.trouble_ms = self._trouble_start_ms(shard, quorum)
             shard.noticed_ms = self._time.now_ms
