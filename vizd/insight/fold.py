@@ -89,7 +89,7 @@ class Insight:
         self._update_findings()
 
     def _is_outdated(self, event: Event, mark: PublisherMark | None) -> bool:
-        """Return whether the report of an engine comes from a buffer, and says nothing about the present."""
+        """Return whether the report of an engine comes from a buffer, and is too old to use."""
         # A node that the daemon makes wait has no newer reports.
         if mark is not None and mark.is_waiting:
             return False

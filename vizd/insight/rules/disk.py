@@ -25,7 +25,7 @@ _RETURNED_SHARE = 0.75
 _DEFAULT_PERCENT = 5
 _MAX_DEFAULT_SHARE_BYTES = 100 << 30
 _CALM_MS = 3_600_000
-"""A disk that has stopped filling far from its limits is not reported for ever."""
+"""The finding about a disk that has stopped filling far from its limits ends after this time."""
 _NO_PROBE_MS = 30_000
 """A new process has this long to start its probe."""
 _TOO_LITTLE = "`free_mib` is free, or [the trend](verdicts.md#disks) uses up the space in `within_s`"

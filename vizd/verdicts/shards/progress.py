@@ -61,7 +61,7 @@ class Progress(msgspec.Struct, array_like=True):
     def note_write(self, now_ms: int) -> None:
         """Record that the shard has written."""
         pause_ms = min(now_ms - self.written_ms, _MAX_GAP_MS)
-        # An outage says nothing about the clients. If they had stopped before it, the usual gap is outdated too.
+        # A pause during an outage is not due to the clients. If they had stopped before it, the usual gap is outdated.
         was_outage = self.trouble_ms > 0 or (self.elections > 0 and pause_ms < _MAX_GAP_MS)
         if self.is_blocked:
             self.blocked_ms = now_ms

@@ -143,7 +143,9 @@ def _state_after(event: Event, before: Probe | None) -> str | None:
     if event.kind == "DiskProbe":
         return WORKING
     if event.kind == "DiskProbePending":
-        return HANGING if event.data["ms"] >= HANGING_MS else before.state if before else None
+        if event.data["ms"] >= HANGING_MS:
+            return HANGING
+        return before.state if before else None
     if event.data["full"]:
         return FULL
     has_device_failed = _DEVICE_ERROR.search(event.data["error"]) and not (before and before.has_writes)

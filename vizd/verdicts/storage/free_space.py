@@ -22,7 +22,7 @@ TREND_MS = 600_000
 _MIN_TREND_MS = 60_000
 _SAMPLE_MS = 10_000
 _FORESEEN_S = 86_400
-"""The trend of some minutes says nothing about a later time."""
+"""The trend covers only some minutes, so no estimate reaches further than this."""
 
 
 class _Sample(NamedTuple):
@@ -72,7 +72,12 @@ class FreeSpace(msgspec.Struct, array_like=True, frozen=True):
             return free
         if self.lasts_s < 60:
             return f"{free}, enough for less than a minute"
-        step_s = 60 if self.lasts_s < 900 else 300 if self.lasts_s < 5_400 else 3_600
+        if self.lasts_s < 900:
+            step_s = 60
+        elif self.lasts_s < 5_400:
+            step_s = 300
+        else:
+            step_s = 3_600
         return f"{free}, enough for about {duration_text(round(self.lasts_s / step_s) * step_s * 1_000)}"
 
     def measured(self, at_ms: int, free_bytes: int, total_bytes: int, shards: int) -> "FreeSpace":
@@ -119,7 +124,7 @@ def _rate(losses: Sequence[_Loss]) -> float:
     # A fall that dwarfs all others has another cause, and is no repetition of them.
     if _total(largest_run).size_bytes > 0.8 * _total(losses).size_bytes:
         return max(current_rate, _rate([loss for _, run in runs if run is not largest_run for loss in run]))
-    # The calm before the first fall says nothing about the time since.
+    # The time before the free space first fell is not part of the trend.
     if not runs[0][0]:
         del runs[0]
     return max(current_rate, _rate_without_largest([_total(run) for _, run in runs]))
