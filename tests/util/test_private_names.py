@@ -5,9 +5,10 @@ import subprocess
 import sys
 from pathlib import Path
 
+from autobahn.websocket.protocol import WebSocketProtocol
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.util.private_names import require_class
+from vizd.util.private_names import require_class, require_server_names
 
 
 class PrivateNamesTests(SynchronousTestCase):
@@ -15,6 +16,13 @@ class PrivateNamesTests(SynchronousTestCase):
         for path, name in (("twisted.web.gone.Request", "_encoder"), ("twisted.web.server.Request", "_gone")):
             error = self.assertRaises(SystemExit, require_class, path, [name])
             self.assertRegex(str(error), "^vizd: the installed twisted has no .*gone.* constraints.txt")
+
+    def test_a_hook_of_a_limit_is_required_although_it_has_no_underscore(self) -> None:
+        hook = WebSocketProtocol.onFrameBegin
+        del WebSocketProtocol.onFrameBegin
+        self.addCleanup(setattr, WebSocketProtocol, "onFrameBegin", hook)
+        error = self.assertRaises(SystemExit, require_server_names)
+        self.assertRegex(str(error), "autobahn has no .*onFrameBegin")
 
     def test_the_start_is_refused(self) -> None:
         receivers = Path(self.mktemp())

@@ -1,5 +1,7 @@
 """Checks that the libraries still have the private names that the daemon reads, sets or overrides.
 
+A name also counts as private if it has no underscore, but is in none of the library's interfaces.
+
 Python would not notice that an override is never called. A limit or a notification would then be off without a sign.
 """
 
@@ -11,12 +13,37 @@ from pkgutil import resolve_name
 __all__ = ["require_class", "require_server_names"]
 
 _SERVER_NAMES = {
-    "twisted.web.http.HTTPChannel": ("_log", "_respondToBadRequestAndDisconnect"),
-    "twisted.web.server.Request": ("_encoder", "_handleStar"),
+    "twisted.web.http.HTTPChannel": (
+        "_log",
+        "_respondToBadRequestAndDisconnect",
+        "allContentReceived",
+        "allHeadersReceived",
+        "checkPersistence",
+        "requestDone",
+        "totalHeadersSize",
+    ),
+    "twisted.web.server.Request": (
+        "_encoder",
+        "_handleStar",
+        "gotLength",
+        "handleContentChunk",
+        "parseCookies",
+        "requestReceived",
+    ),
     "twisted.protocols.tls.TLSMemoryBIOProtocol": ("_handshakeDone",),
     "twisted.internet.tcp.Server": ("socket", "dataBuffer", "_tempDataBuffer"),
     "twisted.python.logfile.LogFile": ("_file",),
-    "autobahn.twisted.websocket.WebSocketServerProtocol": ("_closeConnection", "_fail_connection"),
+    "autobahn.twisted.websocket.WebSocketServerProtocol": (
+        "_closeConnection",
+        "_fail_connection",
+        "closedByMe",
+        "current_frame",
+        "data",
+        "failedByMe",
+        "onFrameBegin",
+        "processData",
+        "sendCloseFrame",
+    ),
     "autobahn.websocket.compress.PerMessageDeflate": ("_decompressor",),
 }
 
