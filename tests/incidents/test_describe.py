@@ -1,7 +1,10 @@
 """Each sentence about an incident has an event or a verdict behind it."""
 
+import msgspec
+
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from tests.support.sim.recordings import played
+from vizd.incidents.incident import Impact
 
 
 class DescribeTests(ScriptedTests):
@@ -40,6 +43,10 @@ class DescribeTests(ScriptedTests):
                 "may_have_failed_writes": False,
             },
         )
+
+    def test_writes_may_have_failed_if_an_earlier_release_has_stored_that_they_have(self) -> None:
+        stored = msgspec.json.decode(b'{"has_failed_writes": true}', type=Impact)
+        self.assertTrue(stored.may_have_failed_writes)
 
     def test_the_restarts_of_a_node_after_its_first_one_are_one_step(self) -> None:
         [incident] = [each for each in played("busy/crash-loop").incidents.between(None, None) if each.nodes == (3,)]

@@ -109,6 +109,11 @@ class Impact:
     may_have_failed_writes: bool = False
     is_forecast: bool = False
 
+    def __post_init__(self) -> None:
+        # The incidents that release 1.1.0 has stored have only ``has_failed_writes``.
+        if self.has_failed_writes:
+            object.__setattr__(self, "may_have_failed_writes", True)
+
     @property
     def is_only_possible(self) -> bool:
         """Whether writes may have failed, while nothing shows that any has failed or stopped."""

@@ -106,8 +106,7 @@ def impact_clauses(impact: Impact, format_duration: Callable[[int], str] = durat
         yield shard_count(f"{{shards}} took no writes for [|up to ]{stopped_for}", impact.shards)
 
     at_risk_for = format_duration(impact.unknown_ms) + in_all
-    # Versions that release 1.1.0 has stored have only ``has_failed_writes``.
-    if impact.unknown_shards and (impact.may_have_failed_writes or impact.has_failed_writes):
+    if impact.unknown_shards and impact.may_have_failed_writes:
         yield shard_count(f"writes to {{shards}} may have failed for [|up to ]{at_risk_for}", impact.unknown_shards)
     elif impact.unknown_shards:
         yield shard_count(f"{{shards}} probably took no writes for [|up to ]{at_risk_for}", impact.unknown_shards)
