@@ -1,6 +1,6 @@
 """``python -m tests.released.record``: record the names and files of this version.
 
-It runs daemons for about five minutes, with a data directory and with a Redis server, and writes the
+It runs daemons with a data directory and with a Redis server, and writes the
 folder ``tests/released/VERSION``:
 
     names.json           all public names, see ``names``
