@@ -2,7 +2,8 @@
 
 import time
 from collections.abc import Iterator
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from bench.harness.busy import BusyCluster
 from bench.harness.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages

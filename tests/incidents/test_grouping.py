@@ -1,6 +1,6 @@
 """Which problems become one incident, and when it begins and ends."""
 
-from dataclasses import replace
+from msgspec.structs import replace
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from vizd.eventlog.marks import PublisherId

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+import msgspec
 from markdown_it import MarkdownIt
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -69,7 +70,7 @@ class ReportTests(SynchronousTestCase):
     def long_outage(self, history_ms: int) -> LoggedCluster:
         """Node 2 is dead for five minutes and returns with a new version. Meanwhile the daemon misses events."""
         cluster = LoggedCluster(history_ms)
-        cluster.happen([], *(replace(mark(node, connected=True), version="1.0") for node in (1, 2, 3)))
+        cluster.happen([], *(msgspec.structs.replace(mark(node, connected=True), version="1.0") for node in (1, 2, 3)))
         cluster.wait(20)
         cluster.kill(2)
         cluster.wait(10)
@@ -79,7 +80,9 @@ class ReportTests(SynchronousTestCase):
         cluster.wait(300)
         self.assertRegex(only_report(cluster), r"\| [\d :.-]+ \|  \| Node 2 had closed its stream")
         self.assertRegex(only_report(cluster), r"\n- .* `vizctl forget [^`]+`\n")
-        cluster.happen([window_event("Swim.Alive", node=2)], replace(mark(2, 2, connected=True), version="1.1"))
+        cluster.happen(
+            [window_event("Swim.Alive", node=2)], msgspec.structs.replace(mark(2, 2, connected=True), version="1.1")
+        )
         cluster.wait(45)
         return cluster
 
@@ -101,7 +104,7 @@ class ReportTests(SynchronousTestCase):
     def test_it_does_not_change_after_the_end(self) -> None:
         cluster = self.long_outage(3_600_000)
         text = only_report(cluster)
-        cluster.happen([], replace(mark(1, 2, connected=True, name="other"), version="2.0"))
+        cluster.happen([], msgspec.structs.replace(mark(1, 2, connected=True, name="other"), version="2.0"))
         cluster.wait(5)
         self.assertEqual(only_report(cluster), text)
 
@@ -120,7 +123,9 @@ class ReportTests(SynchronousTestCase):
     def test_names_and_versions_stay_text(self) -> None:
         def parsed(name: str) -> list[tuple[str, str]]:
             cluster = LoggedCluster()
-            cluster.happen([], mark(1, connected=True), replace(mark(2, connected=True, name=name), version=name))
+            cluster.happen(
+                [], mark(1, connected=True), msgspec.structs.replace(mark(2, connected=True, name=name), version=name)
+            )
             cluster.happen([window_event("Swim.Confirm", node=2)], mark(2, connected=False, name=name))
             cluster.wait(3)
             blocks = MarkdownIt("commonmark").enable(["table", "strikethrough"]).parse(only_report(cluster))

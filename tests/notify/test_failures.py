@@ -1,8 +1,8 @@
 """Which messages a failure causes, from the events on: one for each piece of news, with its own name and time."""
 
-from dataclasses import replace
 from datetime import UTC, datetime
 
+from msgspec.structs import replace
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.notified_cluster import NotifiedCluster

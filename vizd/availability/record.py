@@ -45,6 +45,11 @@ class Record:
         """Add a period. It replaces what was known about its time. An empty one is ignored."""
         if period.to_ms <= period.from_ms:
             return
+        # Nearly every window only makes the newest period longer.
+        newest = self.periods[-1] if self.periods else None
+        if newest is not None and newest.to_ms == period.from_ms and newest.state == period.state:
+            self.periods[-1] = Period(newest.from_ms, period.to_ms, period.state)
+            return
         # Periods that only touch the new one are included, so that they are joined with it.
         first = bisect_left(self.periods, period.from_ms, key=_end_of)
         end = bisect_right(self.periods, period.to_ms, key=_start_of)

@@ -5,7 +5,10 @@ A mark also stores the request of an operator to forget a node, or to start or e
 
 from bisect import bisect_left
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
+
+import msgspec
+from msgspec.structs import replace
 
 from vizd.events.watchers import WATCHER, is_stand_in, is_watcher
 
@@ -88,11 +91,11 @@ class SilenceRequest:
         return PublisherMark(placeholder, first_seq=1, last_seq=0, refused=True, silence=self)
 
 
-@dataclass(frozen=True, slots=True)
-class PublisherMark:
+class PublisherMark(msgspec.Struct, frozen=True):
     """What happened to the stream of one publisher at one point of a window.
 
-    Marks are stored, so their fields must keep their names. A seq here numbers the events of the publisher.
+    Marks are stored, so their fields must keep their names. A seq here numbers the events of the publisher. Each
+    message makes a mark, and a frozen dataclass would take ten times as long to create.
 
     :ivar first_seq: the lowest seq that this mark accounts for; ``last_seq + 1`` if there is none.
     :ivar last_seq: the highest seq that is accounted for; 0 before the first event of an incarnation.

@@ -6,6 +6,8 @@ The coalescer calls ``WindowBuilder.tick`` with the messages and the time.
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
+import msgspec
+
 from vizd.eventlog.clock import LogClock
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.marks import PublisherMark
@@ -18,8 +20,7 @@ ROUNDING_MS = 5
 """The time of the log may advance this much more than the monotonic clock, because both are rounded. More is a jump."""
 
 
-@dataclass(frozen=True, slots=True)
-class ReceivedMessage:
+class ReceivedMessage(msgspec.Struct, frozen=True):
     """A decoded message of a publisher, or a change of its connection.
 
     :ivar facets: for each event, the properties that filters test.
@@ -33,8 +34,7 @@ class ReceivedMessage:
     size_bytes: int
 
 
-@dataclass(frozen=True, slots=True)
-class _Instant:
+class _Instant(msgspec.Struct, frozen=True):
     """One moment, by two clocks."""
 
     log_ms: int

@@ -82,7 +82,7 @@ class Incidents:
             starts_ms = [record.from_ms for record in self._groups.records.values()]
             self._observer.drop_old(needed_ms=min(starts_ms, default=time.now_ms))
 
-        changes = [(rule, change) for rule in self._insight.rules for change in rule.cases.of_window]
+        changes = [(rule, change) for rule in self._insight.rules_with_changes() for change in rule.cases.of_window]
         has_changed = bool(changes or cluster.statuses.of_window or cluster.members.have_changed)
         # Most windows end here, after a few microseconds.
         if not (has_changed or time.is_new_second):

@@ -14,6 +14,8 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
+import msgspec
+
 from vizd.eventlog.marks import CLOSED, INTERRUPTED, SILENT, PublisherId, PublisherMark
 from vizd.events.watchers import is_watcher
 from vizd.ingest.errors import CallError, StatusName
@@ -143,8 +145,7 @@ class Stream:
     has_node_ended: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class MessageAccount:
+class MessageAccount(msgspec.Struct, frozen=True):
     """What is new in a message.
 
     :ivar duplicates: how many events at its beginning were received before.

@@ -6,6 +6,7 @@ Only the events that a rule needs are decoded. They are selected by kind, so a f
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import compress
 
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.window import Position, Window
@@ -49,6 +50,7 @@ class Insight:
         self._shard_rules = self._rules_that_override(Rule.process_shard_status)
         self._span_rules = self._rules_that_override(Rule.process_span)
         self._rules_by_kind = {kind: [rule for rule in self._rules if str(kind) in rule.kinds] for kind in KINDS}
+        self._changes_of_rules = [rule.cases.of_window for rule in self._rules]
         self._seen_inputs: set[str] = set()
         """The ``Rule.inputs`` that have occurred: kinds and types of events, ``Hello`` and ``sent_ms``."""
 
@@ -97,7 +99,7 @@ class Insight:
         return now_ms - event_time_ms(event, self._cluster.members, now_ms) > STALL_LASTS_MS
 
     def _clear_changes(self) -> None:
-        for rule in self._rules:
+        for rule in self.rules_with_changes():
             rule.cases.of_window.clear()
 
     def trim(self, before_ms: int) -> None:
@@ -268,6 +270,10 @@ class Insight:
     def rules(self) -> Sequence[Rule]:
         """The rules that are enabled, in the order of ``RULES``."""
         return self._rules
+
+    def rules_with_changes(self) -> Iterator[Rule]:
+        """Yield the rules whose problems the current window has changed. Fast, because most windows have none."""
+        return compress(self._rules, self._changes_of_rules)
 
     @property
     def no_data(self) -> list[str]:

@@ -1,8 +1,8 @@
 """A cluster whose windows are folded one by one, and the findings and incidents about it."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 
+from msgspec.structs import replace
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import WindowEvent

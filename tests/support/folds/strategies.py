@@ -1,12 +1,13 @@
 """Hypothesis strategies for logs: consecutive windows with any events, as a daemon creates them."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import cache
 from itertools import product
 from typing import Any
 
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from tests.support.events.decoded import WindowEvent, window_event
 from vizd.eventlog.block import Block, FacetTable

@@ -35,7 +35,7 @@ _REPORTS = kind_table(lambda kind: str(kind).startswith(("Lsm.DiskProbe", "Lsm.O
 _MAX_WINDOW_S = 10
 """A window of up to this length shows that nothing happened until its end. In a longer one, the daemon was paused."""
 _WINDOWS_PER_ROUND = 100
-"""Each node is compacted at least once in about this many windows. To compact all in one window would take too long."""
+"""A round of compactions takes at most about this many windows. To compact all in one window would take too long."""
 _NODE_BYTES = 2_000
 """The approximate memory size of a node without records."""
 
@@ -142,9 +142,10 @@ class Timeline:
     def fold(self, window: Window) -> None:
         """Process the next window of the log, with all its events."""
         second = window.start_ms // 1_000
+        is_new_second = second != self._open_second
         if self._open_second is None:
             self._oldest_ms = window.start_ms
-        elif second != self._open_second:
+        elif is_new_second:
             self._close_seconds_before(second)
         self._open_second = second
         self.newest_ms = max(self.newest_ms, window.end_ms)
@@ -157,6 +158,8 @@ class Timeline:
             if left_out:
                 self._left_out_s = second
                 self._make_room_for_publisher(left_out)
+        if is_new_second and not self._indexes_to_compact:
+            self._start_round(second)
         self._compact_next_nodes(second)
 
     def _add_report(self, fragment: bytes, at_ms: int) -> None:
@@ -207,16 +210,18 @@ class Timeline:
         self.flush()
         self._node_table.remove_node(node)
 
-    def _compact_next_nodes(self, second: int) -> None:
-        """Compact the next few nodes of the current round. A *round* compacts the counts, and then each node once.
+    def _start_round(self, second: int) -> None:
+        """Start a *round*, which compacts the counts, and then each node once. A second needs at most one.
 
         :param second: the open second.
         """
-        for _ in range(1 + len(self.nodes) // _WINDOWS_PER_ROUND):
-            if not self._indexes_to_compact:
-                self.counts.compact(second, self._oldest_s)
-                self._indexes_to_compact.extend(self._node_table.by_index)
-                continue
+        self.counts.compact(second, self._oldest_s)
+        self._indexes_to_compact.extend(self._node_table.by_index)
+
+    def _compact_next_nodes(self, second: int) -> None:
+        """Compact the next few nodes of the current round."""
+        count = min(len(self._indexes_to_compact), 1 + len(self.nodes) // _WINDOWS_PER_ROUND)
+        for _ in range(count):
             node = self._node_table.by_index.get(self._indexes_to_compact.popleft())
             if node is not None:
                 self._compact_node(node, second)
