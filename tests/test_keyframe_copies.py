@@ -81,5 +81,5 @@ class CopyTests(SynchronousTestCase):
     def test_each_scenario_with_findings(self) -> None:
         for name, scenario in SCENARIOS.items():
             if scenario.findings:
-                simulation = Simulation(name, rate=20, tick_ms=1_000, shards=4).run(40).end()
+                simulation = Simulation(name, rate=20, tick_ms=1_000, shards=4).receive(40).end()
                 self.check(windows_of(simulation), f"of {name}")

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from vizd.events.catalogue import TYPES, Kind
+from vizd.events.catalogue import KINDS, Kind
 from vizd.wire.vizd_pb2 import (
     SWIM_KIND_ALIVE,
     CacheEvt,
@@ -17,6 +17,7 @@ REASONS = {
     "WalAge": FlushReason.FLUSH_REASON_WAL_AGE,
     "Manual": FlushReason.FLUSH_REASON_MANUAL,
 }
+_KINDS = {(kind.type.name, kind.name): kind for kind in KINDS}
 
 
 def event_of(said: dict[str, Any]) -> VizEvent:
@@ -32,8 +33,7 @@ def event_of(said: dict[str, Any]) -> VizEvent:
 def kind_named(type_name: str, kind: Any) -> Kind:
     """Return the kind for the values of ``type`` and ``kind``; ``kind`` is an object, a string or ``None``."""
     name = kind["kind"] if isinstance(kind, dict) else kind or ""
-    [found] = [line for each in TYPES if each.name == type_name for line in each.kinds if line.name == name]
-    return found
+    return _KINDS[type_name, name]
 
 
 def fill(event: VizEvent, kind: Kind, data: dict[str, Any]) -> None:

@@ -39,7 +39,7 @@ def write_hour(directory: Path) -> None:
     with patch.dict(SCENARIOS, hour=Scenario("a slow disk, and later a dead node", _start)):
         simulation = Simulation("hour", RATE, tick_ms=1_000, seed=1, start_ms=now_ms - MINUTES * MINUTE_MS)
     simulation.log.listen(lambda window: log.append(_draft(window)))
-    simulation.run(MINUTES * 60).end()
+    simulation.receive(MINUTES * 60).end()
     ensureDeferred(log.close())
 
 

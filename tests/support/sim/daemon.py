@@ -6,14 +6,18 @@ handling, registry, decoder, inbox, coalescer and log to the folds. Only the tra
 
 import asyncio
 import selectors
+from collections import deque
 from collections.abc import Callable
 from typing import Self
+
+from twisted.internet.task import Clock
 
 from tests.support.sim.node_process import MANY_EVENTS, Process
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Position, Window
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds, Settings
+from vizd.ingest.ack_pacer import AckPacer
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.publish import PublishCalls
 from vizd.ingest.registry import Registry
@@ -45,6 +49,7 @@ class SimulatedDaemon:
 
     :ivar told: each version of each finding in order, with ``opened``, ``updated`` or ``closed``.
     :ivar allowance: the events that the nodes may deliver in a tick; ``None``: no limit.
+    :ivar folded_ms: the end of the window that is being folded, or was folded last.
     """
 
     def __init__(self, tick_ms: int = 100, start_ms: int = START_MS, allowance: int | None = None) -> None:
@@ -56,8 +61,9 @@ class SimulatedDaemon:
         self.told: list[tuple[Finding, str]] = []
         self.insight.listen(lambda finding, word: self.told.append((finding, word)))
         self.log = MemoryLog("here", _KEPT_MS, 1 << 30)
-        self.log.listen(self._fold)
-        self.start_ms = self.now_ms = start_ms
+        self._unfolded: deque[Window] = deque()
+        self.log.listen(self._unfolded.append)
+        self.start_ms = self.now_ms = self.folded_ms = start_ms
         self.loop = _SimulatedLoop()
         self._tick_ms = tick_ms
         self._inbox = Inbox()
@@ -65,6 +71,9 @@ class SimulatedDaemon:
         self._builder = WindowBuilder(self.log, start_ms, 0)
         self.calls = self.loop.run_until_complete(self._made_calls())
         self._inbox.on_drained = self.calls.resume_reading
+        self._ack_clock = Clock()
+        self._acks = AckPacer(self._ack_clock, self.calls.acknowledge_marks)
+        self.log.listen(self._acks.add_window)
         self._watching = self.loop.create_task(self.calls.mark_silent_nodes())  # Loops keep weak references.
 
     async def _made_calls(self) -> PublishCalls:
@@ -80,15 +89,37 @@ class SimulatedDaemon:
 
     def run(self, seconds: float) -> Self:
         """Simulate this many seconds."""
+        self.receive(seconds)
+        self.fold_until(self.now_ms)
+        return self
+
+    def receive(self, seconds: float) -> Self:
+        """Simulate this many seconds, but only store the windows. The folds have no effect on what is stored.
+
+        It is faster to do one thing for many windows, because the processor's caches hold the code of only one.
+        """
         for _ in range(round(seconds * 1_000 / self._tick_ms)):
             self.now_ms += self._tick_ms
             self.loop.now_s += self._tick_ms / 1_000
             self.publish()
             self.loop.settle(self.has_unread)
             self._builder.tick(self._inbox.drain_messages(), self.now_ms, self.now_ms - self.start_ms)
+            self._ack_clock.advance(self._tick_ms / 1_000)
             if self.allowance is not None:
                 self._inbox.renew_allowance(self.allowance)
         return self
+
+    def fold_until(self, at_ms: int) -> None:
+        """Fold the stored windows that have ended by this time."""
+        folds = self.folds
+        while self._unfolded and self._unfolded[0].end_ms <= at_ms:
+            window = self._unfolded.popleft()
+            self.folded_ms = window.end_ms
+            # Not with ``Folds.fold``, which only logs an error.
+            for each in (folds.coverage, folds.timeline, folds.cluster, self.insight, self.incidents):
+                each.fold(window)
+            folds.availability.fold(window)
+            folds.storage.fold(window)
 
     def end(self) -> Self:
         """Close the event loop. ``run`` cannot be called any more."""
@@ -104,14 +135,6 @@ class SimulatedDaemon:
             (window,) = done.value.windows
             return window
         raise AssertionError("the log has not answered")
-
-    def _fold(self, window: Window) -> None:
-        # Not with ``Folds.fold``, which only logs an error.
-        for each in (self.folds.coverage, self.folds.timeline, self.folds.cluster, self.insight, self.incidents):
-            each.fold(window)
-        self.folds.availability.fold(window)
-        self.folds.storage.fold(window)
-        self.calls.acknowledge_marks(window.marks)
 
 
 class Simulation(SimulatedDaemon):

@@ -36,16 +36,18 @@ class Run:
         self.simulation.log.listen(self.windows.append)
         self.incidents.listen(lambda incident, word: self.told.append((self.now_s, word, incident)))
         for _ in range(seconds):
-            self.simulation.run(1)
-            self.summaries.append(self.incidents.summary())
-            self.incidents_after_s.append(self.incidents.between(None, None))
-            self.open_findings.append(len(self.simulation.insight.open_findings()))
+            self.simulation.receive(1)
             self.down_after_s.append(set(self.simulation.cluster.down_nodes))
             isolated = self.simulation.cluster.parts.membership.isolated_nodes
             self.sides_after_s.append(
                 (tuple(sorted(isolated)), tuple(sorted(self.simulation.cluster.names.keys() - isolated)))
             )
         self.simulation.end()
+        for second in range(1, seconds + 1):
+            self.simulation.fold_until(START_MS + 1_000 * second)
+            self.summaries.append(self.incidents.summary())
+            self.incidents_after_s.append(self.incidents.between(None, None))
+            self.open_findings.append(len(self.simulation.insight.open_findings()))
 
     def one(self) -> Incident:
         """Return the only incident."""
@@ -54,8 +56,8 @@ class Run:
 
     @property
     def now_s(self) -> float:
-        """The time after the start."""
-        return (self.simulation.now_ms - START_MS) / 1_000
+        """The time of the folds after the start."""
+        return (self.simulation.folded_ms - START_MS) / 1_000
 
 
 def run(

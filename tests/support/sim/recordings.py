@@ -8,6 +8,7 @@ import gzip
 import json
 import re
 import sys
+from bisect import bisect_right
 from collections import deque
 from functools import cache
 from pathlib import Path
@@ -105,8 +106,10 @@ class Recording(SimulatedDaemon):
         self.messages = Messages(self.folds)
         self._publishers = RecordedPublishers(self, lines)
         no_writes = {int(shard): spans for shard, spans in self.truth["no_writes"].items()}
-        while (at_ms := self.now_ms - self.start_ms + SAMPLE_MS) < self.truth["length_ms"] - 1_000:
-            self.run(SAMPLE_MS / 1_000)
+        sample_times_ms = range(SAMPLE_MS, self.truth["length_ms"] - 1_000, SAMPLE_MS)
+        self.receive(sample_times_ms[-1] / 1_000)
+        for at_ms in sample_times_ms:
+            self.fold_until(self.start_ms + at_ms)
             self.messages.deliver(at_ms)
             self.samples.append(Sample(self.folds, at_ms))
             sending = [node for node in self._publishers.messages_ms if self._sends(node, at_ms)]
@@ -120,7 +123,8 @@ class Recording(SimulatedDaemon):
         """Return whether a node has run, and sent messages, throughout the last 4 s."""
         if not any(begin <= at_ms - 4_000 and at_ms <= end for begin, end in self.truth["running"].get(str(node), ())):
             return False
-        recent = [each for each in self._publishers.messages_ms[node][-100:] if each > at_ms - 4_000]
+        times_ms = self._publishers.messages_ms[node]
+        recent = times_ms[bisect_right(times_ms, at_ms - 4_000) : bisect_right(times_ms, at_ms)]
         return bool(recent) and recent[0] < at_ms - 2_500 and recent[-1] > at_ms - 1_500
 
     def has_unread(self) -> bool:

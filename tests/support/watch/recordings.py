@@ -234,14 +234,16 @@ class WatchedRecording(SimulatedDaemon):
         with asyncio.Runner() as self._runner:
             try:
                 while self._lines:
-                    self.run(1)
-                    self.messages.deliver(self.now_ms - self.start_ms)
-                    self.samples.append(Sample(self.folds, self.now_ms - self.start_ms))
+                    self.receive(1)
             finally:
                 for node in self.nodes.values():
                     self._runner.run(node.probe.close())
                     node.server.stop()
         self.end()
+        for at_ms in range(1_000, self.now_ms - self.start_ms + 1, 1_000):
+            self.fold_until(self.start_ms + at_ms)
+            self.messages.deliver(at_ms)
+            self.samples.append(Sample(self.folds, at_ms))
 
     def has_unread(self) -> bool:
         watchers = self.nodes.values()
