@@ -8,7 +8,7 @@ from pathlib import Path
 from twisted.python.modules import getModule
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.parallel import Progress, groups_of, module_groups
+from tests.parallel import Progress, groups_of, module_groups, quick_groups
 from tests.support.paths import ROOT
 
 _TESTS = """
@@ -78,6 +78,10 @@ class ParallelTests(SynchronousTestCase):
     def test_a_quick_run_skips_a_test_that_starts_a_program(self) -> None:
         ran = self.run_modules("--quick", test_two=_TESTS_WITH_PROGRAM)
         self.assertEqual((ran.returncode, ran.stdout.splitlines()[-1]), (0, "1 passed, 0 failed"))
+
+    def test_a_quick_run_has_the_short_groups_the_new_ones_and_that_with_a_daemon(self) -> None:
+        groups = [("long", "shared"), ("short",), ("new",), ("tests.test_smoke",)]
+        self.assertEqual(quick_groups(groups, {"long": 60, "short": 3, "tests.test_smoke": 60}), groups[1:])
 
     def test_failed_tests_and_modules_that_cannot_be_imported_fail_the_run(self) -> None:
         ran = self.run_modules(test_two=_TESTS, test_broken="import what_is_missing")

@@ -34,8 +34,7 @@ from tests.support.runner import prepare_for_tests
 
 PROCESSES_PER_CORE = 2
 """More than one, because tests also wait for processes, sockets and browsers. With more, each needs more CPU time."""
-SLOW_GROUPS = (
-    ("tests.system.test_night",),
+SHARED_GROUPS = (
     ("tests.page.test_live", "tests.page.test_past", "tests.page.test_history", "tests.page.test_token"),
     (
         "tests.page.test_incident",
@@ -43,7 +42,6 @@ SLOW_GROUPS = (
         "tests.web.test_proxies",
         "tests.insight.test_everywhere",
     ),
-    ("bench.tests.test_invariants_system",),
     ("tests.insight.test_scenarios", "tests.incidents.test_scenarios", "tests.incidents.test_restored"),
     (
         "tests.page.test_tasks",
@@ -54,17 +52,11 @@ SLOW_GROUPS = (
         "tests.page.test_file",
     ),
     ("tests.verdicts.test_real_clusters", "tests.availability.test_record", "tests.test_keyframe_copies"),
-    ("tests.watch.test_recordings",),
     ("tests.watch.test_both_sources", "tests.test_past"),
-    ("tests.test_packaging",),
-    ("tests.web.websocket.test_snapshot_flow",),
-    ("tests.sim.test_scenarios",),
-    ("tests.cli.test_vizctl",),
     ("tests.web.endpoints.test_state", "tests.archive.test_service"),
     ("tests.verdicts.test_random_faults", "tests.incidents.test_limits"),
     ("bench.tests.test_durability", "tests.eventlog.redis.test_log", "tests.system.test_paused"),
     ("tests.incident_file.test_recorded", "tests.web.endpoints.test_schemathesis", "tests.eventlog.disk.test_log"),
-    ("tests.recipes.test_new_event",),
     (
         "tests.page.test_firefox",
         "tests.system.test_clients",
@@ -73,11 +65,12 @@ SLOW_GROUPS = (
         "tests.test_tap",
     ),
 )
-"""These take longest, so ``--quick`` leaves them out. The modules of a group share a process, and
-with it a browser and the scenarios that are already simulated."""
-_SLOW_MODULES = frozenset(name for group in SLOW_GROUPS for name in group)
+"""The modules of a group share a process, and with it a browser and the scenarios that are already simulated."""
+_GROUPED_MODULES = frozenset(name for group in SHARED_GROUPS for name in group)
 QUICK_WITH_DAEMON = ("tests.test_smoke",)
 """``--quick`` runs this group although it starts a daemon, so that one event goes the whole way."""
+_QUICK_BELOW_S = 8
+"""``--quick`` leaves out the other groups that have taken this long. The rest takes about two minutes on two cores."""
 _COSTS_FILE = Path(__file__).with_name("costs.json")
 """The seconds that the longer groups have taken, by their first module. ``--record-costs`` writes it."""
 _SHORT_S = 3
@@ -107,17 +100,22 @@ class Result:
 
 
 def module_groups() -> list[tuple[str, ...]]:
-    """Return all test modules: ``SLOW_GROUPS``, then each other one alone, the largest first."""
+    """Return all test modules: ``SHARED_GROUPS``, then each other one alone, the largest first."""
     found = [*ROOT.glob("tests/**/test_*.py"), *ROOT.glob("bench/tests/test_*.py")]
     files = sorted(found, key=lambda file: (-file.stat().st_size, file))
     names = [".".join(file.relative_to(ROOT).with_suffix("").parts) for file in files]
-    return [*SLOW_GROUPS, *((name,) for name in names if name not in _SLOW_MODULES)]
+    return [*SHARED_GROUPS, *((name,) for name in names if name not in _GROUPED_MODULES)]
 
 
 def groups_of(name: str) -> list[tuple[str, ...]]:
     """Return the groups for a name on the command line. Those of a package include the modules of its subpackages."""
     groups = [tuple(module for module in group if module.startswith(f"{name}.")) for group in module_groups()]
     return [group for group in groups if group] or [(name,)]
+
+
+def quick_groups(groups: Sequence[tuple[str, ...]], costs_s: Mapping[str, float]) -> list[tuple[str, ...]]:
+    """Return the groups that ``--quick`` runs."""
+    return [group for group in groups if group == QUICK_WITH_DAEMON or costs_s.get(group[0], 0) < _QUICK_BELOW_S]
 
 
 class _ProgramGuard:
@@ -223,7 +221,7 @@ def _print_result(names: Sequence[str], result: Result, progress: str, *, is_qui
         print(result.report, flush=True)
 
 
-def _run_groups(groups: Sequence[Sequence[str]], *, is_quick: bool) -> dict[str, Result]:
+def _run_groups(groups: Sequence[Sequence[str]], costs_s: Mapping[str, float], *, is_quick: bool) -> dict[str, Result]:
     """Run some groups, the longest first. Return the result of each, by its first module."""
     process_count = PROCESSES_PER_CORE * len(os.sched_getaffinity(0))
     pool = ProcessPoolExecutor(
@@ -232,7 +230,6 @@ def _run_groups(groups: Sequence[Sequence[str]], *, is_quick: bool) -> dict[str,
         initializer=_prepare_process,
         initargs=(is_quick,),
     )
-    costs_s = json.loads(_COSTS_FILE.read_text())
     progress = Progress(groups, costs_s, process_count)
     longest_first = sorted(groups, key=lambda group: -costs_s.get(group[0], 0))
     started_s = time.monotonic()
@@ -263,9 +260,10 @@ def main(arguments: Sequence[str]) -> int:
     options = parser.parse_args(arguments)
 
     groups = [group for name in options.names for group in groups_of(name)] or module_groups()
+    costs_s = json.loads(_COSTS_FILE.read_text())
     if options.quick:
-        groups = [group for group in groups if _SLOW_MODULES.isdisjoint(group)]
-    results_by_name = _run_groups(groups, is_quick=options.quick)
+        groups = quick_groups(groups, costs_s)
+    results_by_name = _run_groups(groups, costs_s, is_quick=options.quick)
     if options.record_costs:
         _record_costs(results_by_name)
     results = results_by_name.values()
