@@ -5,4 +5,4 @@ Events arrive in ``ingest`` and are stored in ``eventlog``. From the log, ``stat
 operators. ``docs/internals/architecture.md`` describes the design.
 """
 
-__version__ = "1.1.0"
+__version__ = "1.2.0"
