@@ -14,8 +14,6 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-import msgspec
-
 from vizd.eventlog.marks import CLOSED, INTERRUPTED, SILENT, PublisherId, PublisherMark
 from vizd.events.watchers import is_watcher
 from vizd.ingest.errors import CallError, StatusName
@@ -145,7 +143,8 @@ class Stream:
     has_node_ended: bool = False
 
 
-class MessageAccount(msgspec.Struct, frozen=True):
+@dataclass(frozen=True, slots=True)
+class MessageAccount:
     """What is new in a message.
 
     :ivar duplicates: how many events at its beginning were received before.

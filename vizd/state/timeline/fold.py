@@ -35,7 +35,7 @@ _REPORTS = kind_table(lambda kind: str(kind).startswith(("Lsm.DiskProbe", "Lsm.O
 _MAX_WINDOW_S = 10
 """A window of up to this length shows that nothing happened until its end. In a longer one, the daemon was paused."""
 _WINDOWS_PER_ROUND = 100
-"""A round of compactions takes at most about this many windows. To compact all in one window would take too long."""
+"""Each node is compacted at least once in about this many windows. To compact all in one window would take too long."""
 _NODE_BYTES = 2_000
 """The approximate memory size of a node without records."""
 
@@ -158,9 +158,9 @@ class Timeline:
             if left_out:
                 self._left_out_s = second
                 self._make_room_for_publisher(left_out)
-        if is_new_second and not self._indexes_to_compact:
-            self._start_round(second)
-        self._compact_next_nodes(second)
+        # Within a second, a further round would find nothing to do.
+        if is_new_second or self._indexes_to_compact:
+            self._compact_next_nodes(second)
 
     def _add_report(self, fragment: bytes, at_ms: int) -> None:
         envelope = msgspec.json.decode(fragment)
@@ -210,18 +210,16 @@ class Timeline:
         self.flush()
         self._node_table.remove_node(node)
 
-    def _start_round(self, second: int) -> None:
-        """Start a *round*, which compacts the counts, and then each node once. A second needs at most one.
+    def _compact_next_nodes(self, second: int) -> None:
+        """Compact the next few nodes of the current round. A *round* compacts the counts, and then each node once.
 
         :param second: the open second.
         """
-        self.counts.compact(second, self._oldest_s)
-        self._indexes_to_compact.extend(self._node_table.by_index)
-
-    def _compact_next_nodes(self, second: int) -> None:
-        """Compact the next few nodes of the current round."""
-        count = min(len(self._indexes_to_compact), 1 + len(self.nodes) // _WINDOWS_PER_ROUND)
-        for _ in range(count):
+        for _ in range(1 + len(self.nodes) // _WINDOWS_PER_ROUND):
+            if not self._indexes_to_compact:
+                self.counts.compact(second, self._oldest_s)
+                self._indexes_to_compact.extend(self._node_table.by_index)
+                continue
             node = self._node_table.by_index.get(self._indexes_to_compact.popleft())
             if node is not None:
                 self._compact_node(node, second)
