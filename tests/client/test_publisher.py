@@ -110,10 +110,14 @@ publisher.emit(VizEvent(ts_ms=1, swim={"node": 1}))
 
 class ForkTests(PeerTestCase):
     def run_program(self, steps: str) -> tuple[list[str], list[int]]:
-        """Return the results of ``close``, and the numbers of the stored events."""
+        """Return the words that it prints, and the numbers of the stored events."""
         peer = self.converse(store_all)
         command = [sys.executable, "-c", FORKING_PROGRAM + steps, peer.target]
-        output = subprocess.check_output(command, text=True, stderr=subprocess.DEVNULL, timeout=PATIENCE_S)
+        # A publisher of an earlier test has set it in this process.
+        variables = {name: text for name, text in os.environ.items() if name != "GRPC_ENABLE_FORK_SUPPORT"}
+        output = subprocess.check_output(
+            command, env=variables, text=True, stderr=subprocess.DEVNULL, timeout=PATIENCE_S
+        )
         return output.split(), [event.ts_ms for event in peer.stored]
 
     def test_a_publisher_from_before_a_fork_starts_in_the_child(self) -> None:
@@ -122,6 +126,11 @@ class ForkTests(PeerTestCase):
     def test_after_the_start_only_the_parent_sends_and_the_child_can_close(self) -> None:
         steps = "publisher.start(); publisher.flush(60); fork_and_publish(2); print(publisher.close(60))"
         self.assertEqual(self.run_program(steps), (["False", "True"], [1]))
+
+    def test_grpc_starts_no_threads_in_the_child_because_they_can_crash_it(self) -> None:
+        count_threads = "os.wait() if os.fork() else print(len(os.listdir('/proc/self/task')), flush=True)"
+        steps = f"publisher.start(); publisher.flush(60); {count_threads}; os._exit(0)"
+        self.assertEqual(self.run_program(steps), (["1"], [1]))
 
 
 class PublisherTests(PeerTestCase):

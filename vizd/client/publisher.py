@@ -14,6 +14,7 @@ takes them from there.
 """
 
 import logging
+import os
 import secrets
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
@@ -138,6 +139,8 @@ class Publisher:
         :raises RuntimeError: the thread was stopped, or the call is from that thread.
         """
         if self._running is None:
+            # Otherwise gRPC restarts its threads in the child of a later fork, and they sometimes crash that process.
+            os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")
             self._thread.start()
             self._running = self._thread.submit(self._sender.run())
 
