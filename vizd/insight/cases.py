@@ -37,7 +37,7 @@ _UPDATE_INTERVAL_MS = 1_000
 class Cases:
     """The cases of one rule. The rule reports its condition here, and ``update_findings`` turns that into findings.
 
-    :ivar of_window: the changes of problems in the current window.
+    :ivar of_window: the changes of problems in the current window. It must stay the same list: ``Insight`` keeps it.
     :cvar MAX_SUBJECTS: the most cases at once: one for each shard that the verdicts keep. Further subjects are ignored.
     :cvar MAX_OPEN: the most findings that are open at once; further ones open when others close. A user does not
         read more findings of one rule, and no rule can displace the findings of others.

@@ -45,7 +45,7 @@ class Progress(msgspec.Struct, array_like=True):
     :ivar elected_ms: when the last election was, and ``term`` in which term.
     :ivar storm_ends_ms: until when the next election is expected, if these are a storm.
     :ivar reported_ms: when the report of the last election arrived.
-    :ivar trouble_ms: when the shard was first at risk or known to take no writes, since ``written_ms``; else 0.
+    :ivar first_trouble_ms: when the shard was first at risk or known to take no writes, since ``written_ms``; else 0.
     """
 
     written_ms: int = 0
@@ -56,24 +56,24 @@ class Progress(msgspec.Struct, array_like=True):
     term: int = 0
     storm_ends_ms: int = 0
     reported_ms: int = 0
-    trouble_ms: int = 0
+    first_trouble_ms: int = 0
 
     def note_write(self, now_ms: int) -> None:
         """Record that the shard has written."""
         pause_ms = min(now_ms - self.written_ms, _MAX_GAP_MS)
         # A pause during an outage is not due to the clients. If they had stopped before it, the usual gap is outdated.
-        was_outage = self.trouble_ms > 0 or (self.elections > 0 and pause_ms < _MAX_GAP_MS)
+        was_outage = self.first_trouble_ms > 0 or (self.elections > 0 and pause_ms < _MAX_GAP_MS)
         if self.is_blocked:
             self.blocked_ms = now_ms
         if not was_outage and now_ms // 1_000 != self.written_ms // 1_000:
             self.gap_ms = max(pause_ms, int(self.gap_ms * _GAP_DECAY))
         self.written_ms = now_ms
         self.elections = 0
-        self.trouble_ms = 0
+        self.first_trouble_ms = 0
 
     def note_trouble(self, now_ms: int) -> None:
         """Record that the shard is at risk, or is known to take no writes."""
-        self.trouble_ms = self.trouble_ms or now_ms
+        self.first_trouble_ms = self.first_trouble_ms or now_ms
 
     def note_election(self, term: int, at_ms: int, now_ms: int, *, is_expected: bool = False) -> None:
         """Record an election. Further reports of the same term have no effect.
@@ -120,7 +120,7 @@ class Progress(msgspec.Struct, array_like=True):
     def expected_until_ms(self) -> int:
         """Until when a write is expected as proof that the last election has ended an outage; 0 if none is."""
         pause_ms = self.elected_ms - self.written_ms
-        outage_ms = min(self.trouble_ms or self.elected_ms, self.elected_ms)
+        outage_ms = min(self.first_trouble_ms or self.elected_ms, self.elected_ms)
         was_idle_before = outage_ms - self.written_ms > _MAX_GAP_MS
         follows_outage = self.elections > 0 and pause_ms >= self.longest_pause_ms and not was_idle_before
         return self.elected_ms + _RESUMING_MS if self.is_used and follows_outage else 0
