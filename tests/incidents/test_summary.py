@@ -1,5 +1,9 @@
 """The summary of the cluster, now and at earlier instants."""
 
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.events.decoded import window_event
+from tests.support.folds.folded_cluster import FoldedIncidents
 from tests.support.folds.scripted_cluster import START_MS, ScriptedCluster, ScriptedTests
 from vizd.incidents.history import versions
 from vizd.incidents.text.summary import summarize_stored
@@ -166,6 +170,26 @@ class EarlierInstantTests(ScriptedTests):
         kept = {at_ms: text for at_ms, text in said.items() if at_ms >= cluster.incidents.complete_from_ms}
         self.assertEqual({at_ms: cluster.said(at_ms) for at_ms in kept}, kept)
         self.assertTrue(5 < len(kept) < 100)
+
+
+class QuietClusterTests(SynchronousTestCase):
+    """Without events, the log has only one window a second."""
+
+    def elect(self, folded: FoldedIncidents, shard: int) -> None:
+        folded.happen([window_event("Raft.LeaderElected", 1, None, folded.now_ms, shard=shard, node=1, term=1)])
+
+    def test_a_state_that_lasts_a_second_is_sent_to_clients_and_stays_in_the_past(self) -> None:
+        for offset_ms in range(0, 1_000, 50):
+            folded = FoldedIncidents()
+            folded.connect(1)
+            folded.wait(1_000 + offset_ms)
+            self.elect(folded, shard=1)
+            self.elect(folded, shard=2)
+            elected_ms = folded.now_ms
+            folded.wait(999)  # The clocks are rounded, so an empty window can be shorter than a second.
+            self.assertEqual(folded.incidents.newest_summary().shards["led"], 2, offset_ms)
+            self.elect(folded, shard=3)
+            self.assertEqual(folded.incidents.summary(elected_ms).shards["led"], 2, offset_ms)
 
 
 class ElectionTests(ScriptedTests):

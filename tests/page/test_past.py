@@ -14,7 +14,7 @@ from tests.support.events.decoded import WindowEvent, window_event
 from tests.support.page.case import PageTestCase, alive, elected
 from tests.support.page.chromium import Page
 from tests.support.page.recorded_log import write_log
-from tests.support.processes.daemon import Daemon
+from tests.support.processes.daemon import Daemon, hear
 
 STEP_MS = 1_000
 """The step of an arrow key."""
@@ -40,6 +40,17 @@ class PastTests(PageTestCase):
         self.nodes = [self.connect(number, f"node-{number}") for number in (1, 2)]
         self.tell(self.nodes[0], alive(1))
         self.tell(self.nodes[1], alive(2), elected(1, 2, term=2))
+
+    def wait_for_stored_summary(self) -> None:
+        """Wait until the past has the current state. The daemon stores about one summary a second, and sends these."""
+        changed_ms = self.daemon.get("/api/incidents")[1]["summary"]["at_ms"]
+        with self.daemon.watch("?json=true&state=false&incidents=true") as stream:
+
+            def is_stored() -> bool:
+                message = hear(stream)
+                return message["type"] == "summary" and message["at_ms"] >= changed_ms
+
+            self.daemon.wait_until(is_stored)
 
     def open_live(self) -> Page:
         page = self.open()
@@ -81,6 +92,7 @@ class PastTests(PageTestCase):
         page.wait_for("it is live", lambda: page.mode == "live")
 
     def test_space_pauses_the_page_and_escape_shows_what_has_happened_since(self) -> None:
+        self.wait_for_stored_summary()
         page = self.open_live()
         page.press(" ")
         page.wait_for("it is held", lambda: page.mode == "past")
@@ -88,6 +100,7 @@ class PastTests(PageTestCase):
         # The page estimates the daemon's clock, and can be ahead by half the time of a ping.
         page.wait_for("that time has passed", lambda: time.time() * 1_000 > instant_ms)
         self.tell(self.nodes[0], elected(1, 1, term=3))
+        self.wait_for_stored_summary()
         self.assertTrue(page.leads("2", shard=1))
         self.assertEqual(self.instant_ms(page), instant_ms)
         page.press(Keys.ESCAPE)

@@ -41,6 +41,8 @@ CLOSES_AFTER_MS = 30_000
 """By default, an incident ends when its problems have been over for this time."""
 _UPDATE_MS = 1_000
 """Updates are made once a second. But a change that follows this time without changes gets an update at once."""
+_MAX_WAIT_MS = 975
+"""The last change waits this long for an update. It is a little less than an empty window, whose length is rounded."""
 
 
 class Incidents:
@@ -84,8 +86,10 @@ class Incidents:
 
         changes = [(rule, change) for rule in self._insight.rules_with_changes() for change in rule.cases.of_window]
         has_changed = bool(changes or cluster.statuses.of_window or cluster.members.have_changed)
+        # The empty window after a change usually starts in the same second. The one after it comes a second later.
+        needs_update = time.is_new_second or self._has_overdue_change()
         # Most windows end here, after a few microseconds.
-        if not (has_changed or time.is_new_second):
+        if not (has_changed or needs_update):
             return
         self._descriptions.drop_summary()
         self._absences.fold()
@@ -95,7 +99,7 @@ class Incidents:
             self._refresh_records()
         elif has_new_risks(cluster):
             self._descriptions.note_change(self._groups.records.values())
-        if time.is_new_second or self._is_update_due():
+        if needs_update or self._is_update_due():
             self._update()
 
     def flush(self) -> None:
@@ -115,6 +119,11 @@ class Incidents:
             record.update_state(now_ms)
             record.update_links(current_links(self._cluster.members, record.absences), now_ms)
             count_outages(record, self._cluster.statuses, now_ms)
+
+    def _has_overdue_change(self) -> bool:
+        """Return whether the last change has no version yet, and has waited for ``_MAX_WAIT_MS``."""
+        changed_ms = self._descriptions.changed_ms
+        return changed_ms is not None and self._time.now_ms - changed_ms >= _MAX_WAIT_MS
 
     def _is_update_due(self) -> bool:
         """Return whether a change must not wait: it follows a calm time, or an incident opens, merges or ends."""
