@@ -107,6 +107,52 @@ publisher.emit(VizEvent(ts_ms=1, swim={"node": 1}))
 """
 """The start of a program. The process of the tests cannot fork, because it has threads of gRPC."""
 
+FORK_DURING_EMIT = """
+import signal, threading
+from vizd.client.encode import event_class_of, framed_event
+
+is_adding, is_forking = threading.Event(), threading.Event()
+os.register_at_fork(before=is_forking.set)
+
+def events_that_wait_for_the_fork():
+    is_adding.set()
+    is_forking.wait()
+    event = VizEvent(ts_ms=2, swim={"node": 1})
+    yield framed_event(event), event_class_of(event)
+
+publisher.start()
+publisher.flush(60)
+threading.Thread(target=publisher._outbox.add, args=[events_that_wait_for_the_fork()]).start()
+is_adding.wait()
+os.register_at_fork(after_in_child=lambda: signal.alarm(30))
+fork_and_publish(3)
+print(publisher.close(60))
+"""
+"""The outbox reads the generator while it has its lock. The alarm ends a child that hangs."""
+
+CLOSE_ONE_OF_TWO = """
+import gc, threading
+from vizd.client.thread import PublisherThread
+
+def other_threads():
+    return [each for each in threading.enumerate() if each is not threading.main_thread()]
+
+second = PublisherThread("second")
+second.start()
+publisher.start()
+publisher.close(60)
+del publisher
+for thread in other_threads():
+    if thread.name == "vizd-publisher-1":
+        thread.join()
+gc.collect()
+print(any("poll" in thread.name for thread in other_threads()))
+second.stop()
+for thread in other_threads():
+    thread.join()
+print(threading.active_count())
+"""
+
 
 class ForkTests(PeerTestCase):
     def run_program(self, steps: str) -> tuple[list[str], list[int]]:
@@ -131,6 +177,12 @@ class ForkTests(PeerTestCase):
         count_threads = "os.wait() if os.fork() else print(len(os.listdir('/proc/self/task')), flush=True)"
         steps = f"publisher.start(); publisher.flush(60); {count_threads}; os._exit(0)"
         self.assertEqual(self.run_program(steps), (["1"], [1]))
+
+    def test_a_child_can_emit_and_close_although_another_thread_was_emitting(self) -> None:
+        self.assertEqual(self.run_program(FORK_DURING_EMIT), (["False", "True"], [1, 2]))
+
+    def test_the_poller_of_grpc_outlives_the_channels_and_ends_with_the_threads(self) -> None:
+        self.assertEqual(self.run_program(CLOSE_ONE_OF_TWO), (["True", "1"], [1]))
 
 
 class PublisherTests(PeerTestCase):

@@ -14,6 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from queue import Empty, SimpleQueue
 
+from vizd.client.fork_lock import FORK_LOCK
 from vizd.wire.vizd_pb2 import LsmEvt, VizEvent
 
 __all__ = ["DiskProbe"]
@@ -37,8 +38,8 @@ class DiskProbe:
         self._emit = emit
         self._now_ms = now_ms
         self._file: Path | None = None
-        self._stopped = threading.Event()
-        self._emitting = threading.Lock()
+        self._is_stopped = False
+        """Not a ``threading.Event``, whose lock the child of a fork could inherit from a waiting thread."""
         self._requests: SimpleQueue[Path | None] = SimpleQueue()
         """The file to probe, one at a time; ``None`` ends the thread."""
         self._results: SimpleQueue[LsmEvt] = SimpleQueue()
@@ -57,24 +58,24 @@ class DiskProbe:
     def stop(self) -> None:
         """Emit nothing more. This does not wait for the disk."""
         # An event after the publisher is closed would count as lost.
-        with self._emitting:
-            self._stopped.set()
+        with FORK_LOCK:
+            self._is_stopped = True
 
     def _run_probes(self) -> None:
         while file := self._requests.get():
             self._results.put(_probe(file))
 
     def _report_probes(self) -> None:
-        while not self._stopped.is_set():
+        while not self._is_stopped:
             self._requests.put(self._file)
             self._report_until_returned()
-            self._stopped.wait(_INTERVAL_S)
+            time.sleep(_INTERVAL_S)
         self._requests.put(None)
 
     def _report_until_returned(self) -> None:
         # The waits are added up. A clock would blame the disk for a time in which the whole process was frozen.
         waited_s = 0.0
-        while not self._stopped.is_set():
+        while not self._is_stopped:
             try:
                 result = self._results.get(timeout=_INTERVAL_S)
             except Empty:
@@ -87,9 +88,10 @@ class DiskProbe:
 
     def _report(self, event: LsmEvt) -> None:
         event.node = self._node
-        with self._emitting:
-            if not self._stopped.is_set():
-                self._emit(VizEvent(ts_ms=self._now_ms(), lsm=event))
+        report = VizEvent(ts_ms=self._now_ms(), lsm=event)
+        with FORK_LOCK:
+            if not self._is_stopped:
+                self._emit(report)
 
 
 def _probe(file: Path) -> LsmEvt:

@@ -1,16 +1,16 @@
 """The send buffer between the threads that emit events and the event loop that sends them.
 
-A lock protects the buffer, and is only held briefly. The event loop is woken once per batch, not once per event.
+``FORK_LOCK`` protects the buffer. The event loop is woken once per batch, not once per event.
 ``SendBuffer`` decides which events are kept and which are dropped. The outbox also remembers the newest transitions,
 for a daemon that asks for them again, and lets coroutines wait until events are received or stored.
 """
 
 import asyncio
-import threading
 from collections.abc import Callable, Iterable
 
 from vizd.client.buffer import Batch, SendBuffer
 from vizd.client.encode import EMPTY_EVENT, ENVELOPE_BYTES
+from vizd.client.fork_lock import FORK_LOCK
 from vizd.client.newest_transitions import MAX_EVENT_BYTES, MAX_KEYS, NewestTransitions
 from vizd.client.stats import Counts
 from vizd.events.catalogue import EventClass
@@ -46,7 +46,6 @@ class Outbox:
         self._buffer = buffer
         self._buffer.limit_event_bytes(DEFAULT_MAX_MESSAGE_BYTES - ENVELOPE_BYTES, instead=EMPTY_EVENT)
         self._newest = NewestTransitions()
-        self._lock = threading.Lock()
         self._call_soon = call_soon
         self._closed = False
         self._progress = asyncio.Event()
@@ -55,7 +54,7 @@ class Outbox:
     def add(self, events: Iterable[tuple[bytes, EventClass]]) -> None:
         """Append framed events, each with its class; from any thread. After ``close`` they are counted as dropped."""
         buffer = self._buffer
-        with self._lock:
+        with FORK_LOCK:
             waiting_before = buffer.waiting
             if self._closed:
                 for _, event_class in events:
@@ -74,13 +73,13 @@ class Outbox:
 
     def close(self) -> None:
         """Accept no more events; from any thread."""
-        with self._lock:
+        with FORK_LOCK:
             self._closed = True
 
     def counts(self) -> Counts:
         """Return the number of events in each state; from any thread."""
         buffer = self._buffer
-        with self._lock:
+        with FORK_LOCK:
             return Counts(
                 emitted=buffer.emitted,
                 restated=buffer.restated,
@@ -94,12 +93,12 @@ class Outbox:
     @property
     def sendable(self) -> int:
         """The number of events that ``take`` can return now."""
-        with self._lock:
+        with FORK_LOCK:
             return self._buffer.sendable
 
     def take(self, max_events: int, max_bytes: int) -> tuple[Batch, int]:
         """Return the next batch, which can be empty, and the total number of events dropped so far."""
-        with self._lock:
+        with FORK_LOCK:
             return self._buffer.take(max_events, max_bytes), self._buffer.dropped_total
 
     def process_welcome(self, welcome: Welcome) -> None:
@@ -110,7 +109,7 @@ class Outbox:
         :raises ValueError: the daemon has stored events that were never sent.
         """
         max_message_bytes = welcome.max_message_bytes or DEFAULT_MAX_MESSAGE_BYTES
-        with self._lock:
+        with FORK_LOCK:
             self._buffer.rewind(welcome.stored_through, welcome.max_in_flight)
             self._buffer.follow_advice(welcome.advised_in_flight, is_backed_up=False)
             self._buffer.limit_event_bytes(max_message_bytes - ENVELOPE_BYTES, instead=EMPTY_EVENT)
@@ -123,14 +122,14 @@ class Outbox:
 
         :raises ValueError: the daemon acks events that were never sent.
         """
-        with self._lock:
+        with FORK_LOCK:
             self._buffer.acked(stored_through)
             self._buffer.received(received_through)
         self._notify_progress()
 
     def follow_advice(self, advised_in_flight: int, *, is_backed_up: bool) -> None:
         """Process the advice in an ``Ack``. Call it before ``acknowledge``, which wakes the sender."""
-        with self._lock:
+        with FORK_LOCK:
             self._buffer.follow_advice(advised_in_flight, is_backed_up=is_backed_up)
 
     def _notify_progress(self) -> None:
@@ -140,7 +139,7 @@ class Outbox:
     @property
     def is_empty(self) -> bool:
         """Whether all emitted events are acked or dropped; from any thread."""
-        with self._lock:
+        with FORK_LOCK:
             return self._buffer.oldest > self._buffer.emitted
 
     async def received(self) -> None:
@@ -149,7 +148,7 @@ class Outbox:
 
     async def flushed(self) -> None:
         """Wait until all events that were emitted before the call are acked or dropped."""
-        with self._lock:
+        with FORK_LOCK:
             last_emitted = self._buffer.emitted
         await self._wait_until(lambda: self._buffer.oldest > last_emitted)
 
@@ -157,7 +156,7 @@ class Outbox:
         """Wait until ``condition`` returns true. It is called with the lock held, after each answer of the daemon."""
         while True:
             self._progress.clear()
-            with self._lock:
+            with FORK_LOCK:
                 if condition():
                     return
             await self._progress.wait()

@@ -14,7 +14,6 @@ takes them from there.
 """
 
 import logging
-import os
 import secrets
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
@@ -139,8 +138,6 @@ class Publisher:
         :raises RuntimeError: the thread was stopped, or the call is from that thread.
         """
         if self._running is None:
-            # Otherwise gRPC restarts its threads in the child of a later fork, and they sometimes crash that process.
-            os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")
             self._thread.start()
             self._running = self._thread.submit(self._sender.run())
 
@@ -202,7 +199,8 @@ class Publisher:
     def cancel(self) -> None:
         """Abort the stream, as a lost connection does, and send nothing more. This does not wait."""
         self._end_emitting()
-        if self._running is not None:
+        # In the child of a fork, the future and its lock belong to a thread that does not exist.
+        if self._running is not None and self._thread.runs:
             self._running.cancel()
 
     def _end_emitting(self) -> None:

@@ -5,7 +5,6 @@
 
 import asyncio
 import logging
-import threading
 from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass, field
 from typing import Any
@@ -13,6 +12,7 @@ from typing import Any
 import grpc
 
 from vizd.client.credentials import Token
+from vizd.client.fork_lock import FORK_LOCK
 from vizd.client.grpc_calls import Metadata, channel_options, open_async_channel, token_metadata
 from vizd.client.outbox import Outbox
 from vizd.client.reconnect import Reconnect
@@ -68,13 +68,12 @@ class Sender:
         self._rejected_on_earlier_streams = 0
         self._fenced = False
         self._last_error: str | None = None
-        self._rejected_lock = threading.Lock()
-        """Keeps ``stats`` from counting the rejected events of a stream twice while that stream ends."""
 
     @property
     def stats(self) -> PublisherStats:
         """The current counters and the last error."""
-        with self._rejected_lock:
+        # Without the lock, the rejected events of a stream could be counted twice while that stream ends.
+        with FORK_LOCK:
             rejected = self._rejected_on_earlier_streams
             if self._stream is not None:
                 rejected += self._stream.rejected
@@ -187,7 +186,7 @@ class Sender:
             try:
                 await self._stream.run(hello, self._on_welcome)
             finally:
-                with self._rejected_lock:
+                with FORK_LOCK:
                     self._rejected_on_earlier_streams += self._stream.rejected
                     self._stream = None
 

@@ -1,10 +1,15 @@
 """A thread with an asyncio event loop, in which publishers send their events. Several publishers can share it."""
 
 import asyncio
+import os
 import threading
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
 from typing import Any, TypeVar
+
+import grpc.aio
+
+from vizd.client.fork_lock import FORK_LOCK
 
 __all__ = ["PublisherThread"]
 
@@ -29,7 +34,6 @@ class PublisherThread:
         self._thread: threading.Thread | None = None
         self._early_callbacks: list[Callable[[], object]] = []
         """Those from before the start. A publisher adds one when its first batch begins, and one when it is full."""
-        self._starting = threading.Lock()
         self._ended = threading.Event()
 
     def start(self) -> None:
@@ -39,10 +43,15 @@ class PublisherThread:
         """
         if self._ended.is_set():
             raise RuntimeError("a stopped publisher thread cannot start again: create a new one")
-        with self._starting:
+        with FORK_LOCK:
             if self._thread is not None:
                 return
+            # Otherwise gRPC restarts its threads in the child of a later fork, and they sometimes crash that process.
+            os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")
             self._loop = asyncio.new_event_loop()
+            # All event loops of a process share one poller of gRPC. Freeing the last channel would close its socket
+            # while they still read it. So this loop counts as a user of the poller until it is closed.
+            self._loop.call_soon(grpc.aio.init_grpc_aio)
             for callback in self._early_callbacks:
                 self._loop.call_soon(callback)
             self._early_callbacks.clear()
@@ -51,12 +60,13 @@ class PublisherThread:
 
     def stop(self) -> None:
         """Cancel all tasks, and wait until they have ended; from another thread. Further calls have no effect."""
+        with FORK_LOCK:
+            if self._thread is None:
+                self._ended.set()
         # After a fork, the child has no thread to wait for.
         if self.runs:
             self.call_soon(self._loop.stop)
             self._ended.wait()
-        else:
-            self._ended.set()
 
     @property
     def runs(self) -> bool:
@@ -80,15 +90,13 @@ class PublisherThread:
         raise RuntimeError(f"the publisher thread {problem}")
 
     def call_soon(self, callback: Callable[[], object]) -> bool:
-        """Call ``callback`` on the event loop, from any thread. Return ``False`` if the thread was stopped."""
-        if self._ended.is_set():
+        """Call ``callback`` on the event loop, from any thread. Return ``False`` after a stop, or in a forked child."""
+        with FORK_LOCK:
+            if self._thread is None and not self._ended.is_set():
+                self._early_callbacks.append(callback)
+                return True
+        if not self.runs:
             return False
-        if self._thread is None:
-            with self._starting:
-                # Another thread may have started it meanwhile.
-                if self._thread is None:
-                    self._early_callbacks.append(callback)
-                    return True
         self._loop.call_soon_threadsafe(callback)
         return True
 
@@ -102,6 +110,7 @@ class PublisherThread:
             self._ended.set()
             self._loop.run_until_complete(asyncio.sleep(LINGER_S))
             self._loop.close()
+            grpc.aio.shutdown_grpc_aio()
 
     def _cancel_tasks(self) -> None:
         """Cancel the remaining tasks, and run the event loop until they have ended."""
