@@ -24,6 +24,7 @@ PACKAGES = {
     "redis-cli": "redis-tools",
     "redis-server": "redis-server",
     "setsid": "util-linux",
+    "sqlite3": "sqlite3",
     "systemd-analyze": "systemd",
     "unshare": "util-linux",
 }

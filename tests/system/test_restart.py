@@ -1,9 +1,13 @@
 """A daemon with a data directory, and the next one with the same directory."""
 
 import contextlib
+import re
 import signal
+import sqlite3
+import subprocess
 import tempfile
 from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +15,9 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
-from tests.support.processes.daemon import Daemon, Publisher, hear, run_to_end
+from tests.support.paths import ROOT
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, Publisher, hear, run_to_end
+from tests.support.programs import program
 
 
 class RestartTests(SynchronousTestCase):
@@ -68,6 +74,48 @@ class RestartTests(SynchronousTestCase):
                     position = self.follow(ws, range(acked, acked + 20))
                 acked += 20
                 daemon.end(number)
+
+    def recipes(self) -> list[list[str]]:
+        """Return the manual's commands for a backup and for a restore, with the directories of this test."""
+        program("sqlite3")
+        manual = (ROOT / "docs/howto/operations.md").read_text()
+        section = manual.partition("## Back up, restore")[2].partition("\n## ")[0]
+        place = self.directory.parent
+        paths = {"/var/lib/norikv-vizd": self.directory, "COPY": place / "copy", "OLD": place / "old"}
+        section = re.sub("|".join(paths), lambda name: str(paths[name[0]]), section)
+        return [[program("bash"), "-ec", script] for script in section.split("```")[1::2]]
+
+    def test_the_manuals_backup_ends_beside_commits_and_is_restored_over_a_killed_daemon(self) -> None:
+        back_up, restore = self.recipes()
+        daemon = self.start()
+        other_files = [self.directory / "incidents/notes", self.directory / "watched-addresses.json"]
+        for path in other_files:
+            path.parent.mkdir(exist_ok=True)
+            path.write_text("{}")
+        # A copy of this size takes several windows, so one that starts again at each commit does not end.
+        with contextlib.closing(sqlite3.connect(self.directory / "log.sqlite3", timeout=TIMEOUT_S)) as database:
+            database.execute("CREATE TABLE filler AS SELECT zeroblob(40 << 20)")
+
+        with contextlib.closing(daemon.publisher()) as node, ThreadPoolExecutor() as threads:
+            self.publish(node, 0)
+            acked_before = node.seq
+            backup = threads.submit(subprocess.run, back_up, check=True, timeout=TIMEOUT_S)
+            while not backup.done():
+                self.publish(node, node.seq, count=1)
+            backup.result()
+            acked_after = node.seq
+            self.publish(node, node.seq)
+            daemon.end(signal.SIGKILL)
+        self.assertTrue((self.directory / "log.sqlite3-wal").stat().st_size)
+
+        subprocess.run(restore, check=True, timeout=TIMEOUT_S)
+        restored = self.start()
+        history = self.history(restored)
+        self.assertEqual(history, list(range(len(history))))
+        self.assertIn(len(history), range(acked_before, acked_after + 1))
+        self.assertFalse(restored.has_said("damaged"))
+        self.assertEqual([path.read_text() for path in other_files], ["{}", "{}"])
+        self.assertEqual([path for path in self.directory.rglob("*") if path.stat().st_mode & 0o077], [])
 
     def test_connected_nodes_count_as_disconnected_since_the_last_window(self) -> None:
         daemon = self.start()

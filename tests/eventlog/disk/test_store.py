@@ -45,6 +45,12 @@ class StoreTests(SynchronousTestCase):
         with contextlib.closing(self.open().connect()) as connection:
             self.assertEqual(connection.execute("PRAGMA fullfsync").fetchone(), (1,))
 
+    def test_a_copy_with_another_journal_mode_gets_a_write_ahead_log(self) -> None:
+        Store(self.directory).close()
+        self.change("PRAGMA journal_mode = DELETE")
+        with contextlib.closing(self.open().connect()) as connection:
+            self.assertEqual(connection.execute("PRAGMA journal_mode").fetchone(), (b"wal",))
+
     def test_a_missing_directory_is_created_for_its_owner_only(self) -> None:
         self.open()
         self.assertEqual(stat.S_IMODE(self.directory.stat().st_mode), 0o700)

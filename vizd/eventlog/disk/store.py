@@ -179,6 +179,8 @@ class Store:
             with self._translating_errors(), contextlib.closing(self.connect()) as connection:
                 self.epoch = self._read_or_create_epoch(connection)
                 _check_writable(connection)
+                # A restored copy can have another mode, in which each reader would block the commits.
+                connection.execute("PRAGMA journal_mode = WAL")
         except DamagedDatabase as why:
             self._replace_damaged(str(why))
 
