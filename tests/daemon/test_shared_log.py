@@ -103,6 +103,17 @@ class LateTests(TestCase):
         late = await self.opened("60")
         self.assertIn("LeaderElected", repr(view_contents(late.folds.projection.view())))
 
+    async def test_an_error_while_reading_is_logged_and_not_reported_as_another_log(self) -> None:
+        self.server.ask("ACL", "SETUSER", "default", "-hmget")
+        with logged() as lines:
+            shared = await self.opened()
+            self.server.ask("ACL", "SETUSER", "default", "+hmget")
+            reason = await shared.replaced
+        texts = "\n".join(text for _, text in lines)
+        self.assertRegex(texts, "can't read the log in Redis, starting without it: .*(permissions|can't run)")
+        self.assertNotIn("another log", texts)
+        self.assertEqual(reason, "Redis answers, but this daemon has started without its log")
+
     async def test_without_a_keyframe_the_state_is_truncated(self) -> None:
         await self.written()
         self.server.ask("DEL", KEYFRAMES)

@@ -67,7 +67,7 @@ async def open_shared_log(
         try:
             starting_point = await _read_starting_point(connector, config.buffer_bytes, reactor)
         except RedisError:
-            # The log reports the error itself, until Redis is available.
+            # The log reports errors of the connection itself, until Redis is available.
             empty = StartingPoint(secrets.token_bytes(EPOCH_BYTES))
             shared = _create_shared_log(config, connector, empty, reactor, monotonic)
             shared.log.start_without_redis()
@@ -107,13 +107,16 @@ async def _read_and_start(log: RedisLog, where: str) -> None:
 async def _read_starting_point(connector: Connector, max_bytes: int, reactor: Any) -> StartingPoint:
     """Return the point at which to start reading. Waits while Redis contains something that cannot be read.
 
-    :raises RedisError: Redis can't be reached.
+    :raises RedisError: Redis can't be reached, does not answer, or refuses a command.
     """
     logged_error = ""
     while True:
         connection = await connector.connect()
         try:
             return await find_starting_point(connection, max_bytes)
+        except RedisError as error:
+            _logger.error("can't read the log in Redis, starting without it: {why}", why=error)
+            raise
         except ValueError as error:
             if str(error) != logged_error:
                 logged_error = str(error)

@@ -100,6 +100,7 @@ class BaseLog:
     """
 
     peer_lag_s = 0.0
+    is_lagging = False
 
     def __init__(
         self,

@@ -56,6 +56,7 @@ class ILog(Interface):
         "How many seconds another daemon of the same log may be ahead. A client that comes from it with a position"
         " after the head waits this long for the window."
     )
+    is_lagging: bool = Attribute("Whether windows that other daemons have stored ``peer_lag_s`` ago may be unread.")
     can_append: bool = Attribute("Whether windows can be appended now. False while too many bytes wait to be stored.")
 
     def start() -> None:

@@ -21,6 +21,14 @@ class RedisLogContractTests(LogContract, Logs):
     async def settle(self, log: ILog) -> None:
         await log.flush()
 
+    async def test_it_lags_until_it_has_read_the_stream_to_its_end_again(self) -> None:
+        now_s = 0.0
+        log = await self.make(monotonic=lambda: now_s)
+        self.assertFalse(log.is_lagging)
+        now_s += log.peer_lag_s
+        self.assertTrue(log.is_lagging)
+        await self.until(lambda: not log.is_lagging)
+
     async def test_a_listener_receives_a_window_although_an_earlier_listener_has_failed(self) -> None:
         log = await self.make()
         received: list[Window] = []

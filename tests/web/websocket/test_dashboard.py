@@ -73,6 +73,17 @@ class BeginTests(SynchronousTestCase):
         server.pass_time(10)
         self.assertEqual((peer.heard(), peer.socket.close_codes), ([], [1001]))
 
+    def test_a_position_after_the_head_is_a_restart_only_if_the_log_does_not_lag(self) -> None:
+        for is_lagging, types, close_codes in ((True, [], [1013]), (False, ["connected", "gap"], [])):
+            log = memory_log()
+            log.peer_lag_s = 0.1
+            log.is_lagging = is_lagging
+            server = FakeSocketServer(log)
+            peer = FakeSocketClient(server, position=position_to_text(log.epoch, Position(9, 9, 9_000)))
+            server.pass_time(1)
+            self.assertEqual([each["type"] for each in peer.heard()], types)
+            self.assertEqual(peer.socket.close_codes, close_codes)
+
     def test_an_error_after_the_wait_for_the_log_is_logged_and_ends_the_connection(self) -> None:
         log = memory_log()
         log.peer_lag_s = 0.1

@@ -1,6 +1,6 @@
 """One connection to a Redis server, with or without TLS. It is the only module that uses txredisapi.
 
-Each answer has a time limit, and each error becomes a ``RedisError`` with a text for users.
+A wait for an answer ends if Redis is silent, and each error becomes a ``RedisError`` with a text for users.
 """
 
 import re
@@ -13,6 +13,7 @@ from twisted.internet.defer import CancelledError, Deferred
 from twisted.internet.endpoints import wrapClientTLS
 from twisted.internet.interfaces import IHandshakeListener
 from twisted.internet.protocol import Factory, connectionDone
+from twisted.protocols.policies import TimeoutMixin
 from twisted.python.failure import Failure
 from zope.interface import implementer
 
@@ -23,8 +24,9 @@ __all__ = ["CONNECT_TIMEOUT_S", "RedisConnection", "RedisError", "RedisRefusal",
 
 CONNECT_TIMEOUT_S = 5.0
 """The limit for the TCP connection, and again for the TLS handshake. A host that drops packets gives no error."""
-REPLY_TIMEOUT_S = 5.0
-"""A connection on which an answer takes longer is closed."""
+SILENCE_TIMEOUT_S = 5.0
+"""A connection is closed if a command waits, and no data arrives for this long. A whole answer may take longer: a large
+keyframe on a slow link does."""
 _ADVICE = {
     "OOM ": "the memory of Redis is full: increase its maxmemory",
     "READONLY ": "--redis-url leads to a read-only replica: use the address of the primary",
@@ -55,31 +57,46 @@ class RedisRefusal(RedisError):
 
 
 @implementer(IHandshakeListener)
-class _Protocol(txredisapi.RedisProtocol):
-    """The protocol of txredisapi, with deferreds for the handshake and the end.
+class _Protocol(txredisapi.RedisProtocol, TimeoutMixin):
+    """The protocol of txredisapi, with a limit for silence, and deferreds for the handshake and the end.
 
     :ivar secured: fires when the TLS handshake is complete; fails if the connection is lost before.
     :ivar disconnected: fires when the connection is lost.
     :ivar has_answered: the server has sent data.
+    :ivar has_timed_out: the silence of the server has ended the connection.
     :ivar tls_error: the error of TLS that has ended the connection, if any.
     """
 
     def __init__(self) -> None:
         # Do not convert the bytes of answers to text or numbers.
-        super().__init__(charset=None, convertNumbers=False, replyTimeout=REPLY_TIMEOUT_S)
+        super().__init__(charset=None, convertNumbers=False)
         self.secured: Deferred[None] = Deferred()
         self.disconnected: Deferred[None] = Deferred()
         self.has_answered = False
+        self.has_timed_out = False
         self.tls_error: SSL.Error | None = None
+
+    def execute_command(self, *command: Any, **options: Any) -> Any:
+        answer = super().execute_command(*command, **options)
+        # A further command must not extend the wait of an earlier one.
+        if self.timeOut is None:
+            self.setTimeout(SILENCE_TIMEOUT_S)
+        return answer
 
     def dataReceived(self, data: bytes, unpause: bool = False) -> None:
         self.has_answered = True
         super().dataReceived(data, unpause)
+        self.setTimeout(SILENCE_TIMEOUT_S if self.replyQueue.waiting else None)
+
+    def timeoutConnection(self) -> None:
+        self.has_timed_out = True
+        self.transport.abortConnection()
 
     def handshakeCompleted(self) -> None:
         self.secured.callback(None)
 
     def connectionLost(self, reason: Failure = connectionDone) -> None:
+        self.setTimeout(None)
         if isinstance(reason.value, SSL.Error):
             self.tls_error = reason.value
         super().connectionLost(reason)
@@ -144,12 +161,12 @@ class RedisConnection:
             return await send()
         except txredisapi.ResponseError as why:
             raise RedisRefusal(refusal_text(str(why))) from None
-        except txredisapi.TimeoutError:
-            raise RedisError(f"Redis has not answered for {REPLY_TIMEOUT_S:g} s") from None
         except txredisapi.RedisError:
             raise RedisError(self._loss_text()) from None
 
     def _loss_text(self) -> str:
+        if self._protocol.has_timed_out:
+            return f"Redis has not answered for {SILENCE_TIMEOUT_S:g} s"
         text = "the connection to Redis is lost"
         if not self.address.is_tls or self._protocol.has_answered:
             return text

@@ -116,6 +116,7 @@ class RedisLog(BaseRedisLog):
         self._last_stalled_number = 0
         """The number of the newest window of this daemon that has waited during a stall."""
         self.late_through_seq = 0
+        self._is_without_redis = False
 
     # Starting and stopping.
 
@@ -136,6 +137,7 @@ class RedisLog(BaseRedisLog):
 
         This log stores nothing. As soon as Redis is available, it ends and fires ``when_replaced``.
         """
+        self._is_without_redis = True
         self._waiters.skip_start()
         self._start_reading()
         self.start()
@@ -223,7 +225,17 @@ class RedisLog(BaseRedisLog):
 
         :raises LogReplaced: Redis lacks what this daemon has read.
         """
-        return await self._reader.check_position(connection, self.head.seq)
+        try:
+            return await self._reader.check_position(connection, self.head.seq)
+        except LogReplaced as why:
+            if not self._is_without_redis:
+                raise
+            # This log was never in Redis, so no other one has replaced it.
+            raise LogReplaced("Redis answers, but this daemon has started without its log", why.lacking_epoch) from None
+
+    @property
+    def is_lagging(self) -> bool:  # type: ignore[override]  # A constant in ``BaseLog``.
+        return self._monotonic() - self._reader.read_until_s >= self.peer_lag_s
 
     def now_ms(self) -> int:
         """Return the time of Redis, in milliseconds since the Unix epoch. Can be called in any thread."""

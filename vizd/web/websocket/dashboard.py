@@ -44,6 +44,7 @@ START_RETRY_S = 0.02
 # Close codes.
 GOING_AWAY = 1001
 INTERNAL_ERROR = 1011
+TRY_AGAIN_LATER = 1013
 TOO_SLOW = 4008
 
 
@@ -154,11 +155,16 @@ class Dashboard:
             self._stage = _Stage.WAITING_FOR_LOG
             self._socket.set_reading(is_reading=False)
             log_wait = ensureDeferred(_wait_for_log(self._services, position))
-            self._continue_after(log_wait, self._start_after_log_wait)
+            self._continue_after(log_wait, lambda: self._start_after_log_wait(position))
         else:
             self._start_session()
 
-    def _start_after_log_wait(self) -> None:
+    def _start_after_log_wait(self, position: str) -> None:
+        log = self._services.log
+        if log.is_lagging and is_after_head(log, position):
+            # The position may be valid. A stream from the head would then repeat events.
+            self._close(TRY_AGAIN_LATER, "the daemon has not read the shared log up to this position yet")
+            return
         self._stage = _Stage.STREAMING
         self._start_session()
         if not self._is_full:
