@@ -134,8 +134,11 @@ class Vizd(MultiService):
         self._storage = _create_log(context)
         log = self._storage.log
         folds = self._storage.folds
-        self._coalescer = _create_coalescer(context, log, self._cpu_times)
-        self._staleness = StalenessMonitor(log, self._coalescer, reactor, monotonic, context.wall_ms)
+        self._demo = _create_demo(context)
+        self._coalescer = _create_coalescer(context, log, self._cpu_times, self._has_recording_ended)
+        self._staleness = StalenessMonitor(
+            log, self._coalescer, reactor, monotonic, context.wall_ms, self._has_recording_ended
+        )
         renewal = create_renewal(context)
         notifier = create_notifier(context, folds, self._staleness, lambda: self.status.expiries(), memory)
         self._sessions = self._create_sessions()
@@ -151,7 +154,6 @@ class Vizd(MultiService):
         self.status.archive = archive
         opened_files = None if archive is None else create_opened_files(archive, parts, reactor)
         self._http = create_http(context, dataclasses.replace(parts, archive=archive), opened_files)
-        self._demo = _create_demo(context)
         self._watch = self._create_watch()
 
         clients = self._sessions.clients
@@ -200,6 +202,9 @@ class Vizd(MultiService):
         self._sessions.updates.present.stale = None if staleness is None else staleness.fields()
         # While the daemon is stale, no new window wakes the clients.
         self._sessions.clients.waker.schedule_wake()
+
+    def _has_recording_ended(self) -> bool:
+        return self._demo is not None and self._demo.has_ended
 
     def _cpu_times(self) -> CpuTimes:
         return CpuTimes(
@@ -396,7 +401,9 @@ def _create_log(context: Context) -> LogService:
     return LogService(log, folds, is_shared=context.shared is not None)
 
 
-def _create_coalescer(context: Context, log: ILog, cpu_times: Callable[[], CpuTimes]) -> Coalescer:
+def _create_coalescer(
+    context: Context, log: ILog, cpu_times: Callable[[], CpuTimes], has_recording_ended: Callable[[], bool]
+) -> Coalescer:
     builder = WindowBuilder(log, context.wall_ms(), int(context.monotonic() * 1000))
     return Coalescer(
         inbox=context.inbox,
@@ -405,7 +412,7 @@ def _create_coalescer(context: Context, log: ILog, cpu_times: Callable[[], CpuTi
         reactor=context.reactor,
         monotonic=context.monotonic,
         wall_ms=context.wall_ms,
-        can_append=lambda: log.can_append,
+        can_append=lambda: log.can_append and not has_recording_ended(),
         call_from_thread=context.reactor.callFromThread,
         cpu_times=cpu_times,
     )
@@ -448,6 +455,7 @@ def _create_demo(context: Context) -> "Demo | DemoFile | None":
         return None
     from vizd.daemon.demo import Demo, DemoFile
 
+    access = context.credentials.publisher_access()
     if context.config.demo_file is not None:
-        return DemoFile(context.reactor, context.credentials.publisher_access(), context.config.demo_file)
-    return Demo(context.reactor, context.credentials.publisher_access())
+        return DemoFile(context.reactor, access, context.config.demo_file, context.registry.totals)
+    return Demo(context.reactor, access)

@@ -15,7 +15,7 @@ from twisted.logger import Logger
 
 from vizd.coalescer import Coalescer
 from vizd.eventlog.interfaces import ILog, as_stalling
-from vizd.messages.incidents import Stale
+from vizd.messages.incidents import RECORDING_ENDED, Stale
 from vizd.verdicts.phrases import duration_text
 
 __all__ = ["Staleness", "StalenessMonitor"]
@@ -74,10 +74,12 @@ class StalenessMonitor(Service):
         reactor: IReactorTime,
         monotonic: Callable[[], float],
         wall_ms: Callable[[], int],
+        has_recording_ended: Callable[[], bool] = lambda: False,
     ) -> None:
         """
         :param monotonic: a monotonic clock, in seconds.
         :param wall_ms: a wall clock, in milliseconds since the Unix epoch.
+        :param has_recording_ended: returns whether the log stands still at the end of ``--demo-file``.
         """
         self.current: Staleness | None = None
         self._log = log
@@ -85,6 +87,7 @@ class StalenessMonitor(Service):
         self._coalescer = coalescer
         self._monotonic = monotonic
         self._wall_ms = wall_ms
+        self._has_recording_ended = has_recording_ended
         self._listeners: list[Callable[[], object]] = []
         self._loop = LoopingCall(self._check)
         self._loop.clock = reactor
@@ -129,7 +132,7 @@ class StalenessMonitor(Service):
             return
         self._failed_checks += 1
         # ``_check_stall_at_start`` can have made the daemon stale after fewer checks.
-        if self.current is not None or self._failed_checks >= STALE_AFTER_CHECKS:
+        if self.current is not None or self._failed_checks >= STALE_AFTER_CHECKS or self._has_recording_ended():
             self._await_waiting_windows()
             self._report_stale()
 
@@ -168,6 +171,8 @@ class StalenessMonitor(Service):
 
     def _find_reason(self) -> str:
         """Return why nothing is stored, as a clause without a full stop."""
+        if self._has_recording_ended():
+            return RECORDING_ENDED
         stall = self._stalling.stall
         if stall is not None:
             return stall.reason.removesuffix(".")

@@ -3,10 +3,12 @@
 import io
 import shutil
 from pathlib import Path
+from typing import Any
 
 from tests.support.paths import NODE_CRASH
-from tests.support.processes.daemon import run_to_end
+from tests.support.processes.daemon import Daemon, run_to_end
 from tests.support.processes.incident_files import ReplayCase, events_in, exported
+from vizd.wire.vizd_pb2 import VizEvent
 
 
 class RecordedIncidentTests(ReplayCase):
@@ -28,8 +30,32 @@ class DemoFileTests(ReplayCase):
         daemon.wait_for_stats(lambda stats: stats["total_events_received"] > 300)
         stats = daemon.get("/api/stats")[1]
         self.assertLess(abs(stats["oldest_event_ms"] - events_in(exported(daemon))[0]["ts"]), 5_000)
+        self.assertEqual({publisher["version"] for publisher in stats["publishers"]}, {"replayed"})
         self.assertEqual(daemon.end(), 0)
         self.assertEqual([line for line in daemon.lines if "Traceback" in line], [])
+
+    def test_the_log_stands_still_from_the_end_of_the_file_until_a_node_publishes(self) -> None:
+        def publish(daemon: Daemon, number: int) -> None:
+            node = daemon.publisher(number, f"node-{number}")
+            self.addCleanup(node.close)
+            node.send([VizEvent(wal={"node": number, "fsync": {"ms": 1}})])
+            node.wait_stored()
+
+        source = self.daemon()
+        publish(source, 1)
+        file = Path(self.mktemp()).absolute()
+        file.write_bytes(exported(source).read())
+        daemon = self.daemon("--demo-file", str(file))
+
+        def summary() -> Any:
+            return daemon.get("/api/incidents")[1]["summary"]
+
+        daemon.wait_until(lambda: "stale" in summary())
+        self.assertEqual((summary()["title"], summary()["severity"]), ("The recording has ended.", None))
+        self.assertEqual({node["connected"] for node in daemon.get("/api/coverage")[1]["nodes"]}, {True})
+
+        publish(daemon, 2)
+        daemon.wait_until(lambda: "stale" not in summary())
 
     def test_the_replay_has_a_publishing_token(self) -> None:
         tokens = Path(self.mktemp()).absolute()

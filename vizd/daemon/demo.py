@@ -11,6 +11,7 @@ from twisted.logger import Logger, LogLevel
 from vizd.config.credentials import PublisherAccess
 from vizd.incident_file.reader import IncidentReader
 from vizd.incident_file.replay import Replay
+from vizd.ingest.registry import Totals
 from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.runner import SimulationRunner, wall_ms
 from vizd.sim.scenarios.probes import report_probes_and_counters
@@ -40,6 +41,9 @@ class _DaemonLogHandler(logging.Handler):
 
 class Demo:
     """A simulated cluster that publishes from ``start`` to ``stop``."""
+
+    has_ended = False
+    """Unlike a recording, a simulation has no end."""
 
     def __init__(self, reactor: Any, access: PublisherAccess) -> None:
         self._reactor = reactor
@@ -76,12 +80,23 @@ class Demo:
 class DemoFile:
     """Replays an incident file once, at its original speed and with its times moved to now."""
 
-    def __init__(self, reactor: Any, access: PublisherAccess, path: Path) -> None:
+    def __init__(self, reactor: Any, access: PublisherAccess, path: Path, totals: Totals) -> None:
+        """:param totals: counts the events that this daemon receives."""
         self._reactor = reactor
         self._access = access
         self._path = path
+        self._totals = totals
+        self._received_at_end: int | None = None
         self._replay: Replay | None = None
         self._replay_future: Future[None] | None = None
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether the whole file is stored, and no event has arrived since.
+
+        The log has to stand still meanwhile. Otherwise the end of the streams would look like the failure of all nodes.
+        """
+        return self._totals.received == self._received_at_end
 
     def start(self, target: str) -> None:
         """Start to publish.
@@ -91,7 +106,7 @@ class DemoFile:
         """
         file = self._path.open("rb")
         incident = IncidentReader(file)
-        self._replay = Replay(incident, target, **self._access.publisher_arguments())
+        self._replay = Replay(incident, target, on_stored=self._note_end, **self._access.publisher_arguments())
         self._replay_future = self._replay.start()
 
         # The thread of the replay calls this at the end of the file.
@@ -101,6 +116,9 @@ class DemoFile:
                 self._reactor.callFromThread(self._log_result, incident, self._replay, future.exception())
 
         self._replay_future.add_done_callback(on_done)
+
+    def _note_end(self) -> None:
+        self._received_at_end = self._totals.received
 
     def _log_result(self, incident: IncidentReader, replay: Replay, error: BaseException | None) -> None:
         path = str(self._path)

@@ -38,6 +38,8 @@ WELCOME_TIMEOUT_S = 10.0
 _WELCOME_POLL_S = 0.01
 FLUSH_TIMEOUT_S = 30.0
 """The maximum time to wait for the last acks of a node."""
+_VERSION = "replayed"
+"""What the nodes report as their version. The page shows it."""
 _TIMING = StreamTiming(linger_s=0.0, confirms=True)
 """Events are sent at once, and the daemon confirms their receipt, for which the next node waits."""
 
@@ -124,6 +126,10 @@ class _Streams:
             if disconnects and disconnects[0].from_ms < at_ms:
                 await self._publishers.pop(node).wait_closed(FLUSH_TIMEOUT_S)
 
+    async def flush(self) -> None:
+        """Wait until the daemon has acked the events of all streams, for at most ``FLUSH_TIMEOUT_S``."""
+        await asyncio.gather(*(publisher.wait_flushed(FLUSH_TIMEOUT_S) for publisher in self._publishers.values()))
+
     async def close(self, timeout_s: float) -> bool:
         """Close all streams. Return whether the daemon has acked their events."""
         closings = [publisher.wait_closed(timeout_s) for publisher in self._publishers.values()]
@@ -196,6 +202,7 @@ class Replay:
         credentials: grpc.ChannelCredentials | None = None,
         tls_name: str | None = None,
         progress: Callable[[int], None] | None = None,
+        on_stored: Callable[[], None] = lambda: None,
     ) -> None:
         """
         :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
@@ -203,15 +210,18 @@ class Replay:
         :param shift: whether to move the times of the events so that the incident starts now.
         :param token: is passed to each ``Publisher``, as are ``credentials`` and ``tls_name``.
         :param progress: called in another thread, with the end of the next window.
+        :param on_stored: called in another thread after the last event, before the streams are closed.
         """
         self._incident = incident
         self._speed = speed
         self._shift = shift
         self._progress = progress
+        self._on_stored = on_stored
         self._thread = PublisherThread("vizd-replay")
         create_publisher = partial(
             Publisher,
             target,
+            node_version=_VERSION,
             thread=self._thread,
             token=token,
             credentials=credentials,
@@ -237,7 +247,9 @@ class Replay:
     async def _run(self) -> None:
         try:
             await self._publish_file()
-            self.result.stored = await self._streams.close(FLUSH_TIMEOUT_S)
+            await self._streams.flush()
+            self._on_stored()
+            self.result.stored = await self._streams.close(timeout_s=0)
         except BaseException:
             await self._streams.close(timeout_s=0)
             raise

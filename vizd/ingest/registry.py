@@ -134,6 +134,7 @@ class Stream:
     :ivar next_seq: the lowest seq at which the next message may start.
     :ivar silent: nothing was received for so long that the node counts as disconnected.
     :ivar has_node_ended: a watcher has seen the end of the node's process.
+    :ivar version: ``Hello.node_version``.
     """
 
     known: KnownPublisher
@@ -141,6 +142,7 @@ class Stream:
     next_seq: int = 1
     silent: bool = False
     has_node_ended: bool = False
+    version: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -283,7 +285,7 @@ class Registry:
         skipped_seqs = max(0, next_seq - 1 - known.accounted_through)
         lost = self._count_lost(known, skipped_seqs)
         known.accounted_through += skipped_seqs
-        stream = Stream(known, abort)
+        stream = Stream(known, abort, version=version or "")
         self.streams[publisher.node] = stream
         marks.append(self._mark(known, lost=lost, version=version))
         return stream, marks

@@ -179,6 +179,10 @@ class _ShardCounts(TypedDict):
     ]
 
 
+RECORDING_ENDED = "the recording has ended"
+"""The ``Stale.reason`` of a daemon that has replayed its ``--demo-file``. The page compares it."""
+
+
 class Stale(TypedDict):
     """The daemon stores no new events, so what it knows about the cluster is old."""
 

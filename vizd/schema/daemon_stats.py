@@ -90,6 +90,7 @@ def _read_archive(daemon: Any) -> dict[str, Any] | None:
 PUBLISHER_FIELDS = (
     Statistic("node", U32, "number of the node", lambda stream: stream.known.publisher.node),
     Statistic("name", STRING, "name of the node", lambda stream: stream.known.publisher.name),
+    Statistic("version", STRING, "its `node_version`; can be empty", lambda stream: stream.version),
     Statistic("connected", BOOLEAN, "false if the node has sent nothing for 5 s", lambda stream: not stream.silent),
     Statistic("stored_through", integer(), "highest stored seq", lambda stream: stream.known.stored_through),
     Statistic("received", COUNT, "accepted events", lambda stream: stream.known.received),

@@ -46,7 +46,7 @@ CONNECTED_LOGGED_EVERY_S = 1.0
 """How often the number of connected nodes is checked. It is logged if it has changed."""
 
 _VERSION = "simulated"
-"""What the nodes report as their version."""
+"""What the nodes report as their version. The page shows it."""
 
 _log = logging.getLogger("vizd.sim")
 _nodes_log = logging.getLogger("vizd.sim.nodes")

@@ -85,12 +85,13 @@ def _not_known(last: Summary, stale: messages.Stale) -> Summary:
     :param last: the summary as of the last stored window.
     """
     severity = last.severity if last.severity == "critical" else None
+    has_recording_ended = stale["reason"] == messages.RECORDING_ENDED
     return Summary(
         severity=severity,
-        title="The state of the cluster is not known.",
-        rest=stale["text"],
+        title="The recording has ended." if has_recording_ended else "The state of the cluster is not known.",
+        rest="" if has_recording_ended else stale["text"],
         also=f"Before that: {last.title} {last.rest}".rstrip(),
-        short="State not known",
+        short="Recording ended" if has_recording_ended else "State not known",
         nodes={"total": last.nodes["total"], "up": 0},
         shards={"total": last.shards["total"], "led": 0, "with_writes": 0, "without_writes": 0},
         at_ms=last.at_ms,
