@@ -4,8 +4,12 @@ import random
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.eventlog.drafts import draft
+from tests.support.eventlog.redis import Logs
 from tests.support.processes.redis_server import RedisServer
+from tests.support.tcp_proxy import Proxy
 from vizd.eventlog.keyframe import STATE, MultipartKeyframe
+from vizd.eventlog.redis.keyframes import MAX_SHARED_BYTES, MIN_INTERVAL_MS
 from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES, LOG, PRUNE_KEYFRAMES
 from vizd.eventlog.window import START
 from vizd.eventlog.zstd import decompress
@@ -31,6 +35,29 @@ class PruningTests(SynchronousTestCase):
 
     def test_a_daemon_of_an_earlier_epoch_deletes_nothing(self) -> None:
         self.assertEqual(self.prune("aa"), [self.names, self.names])
+
+
+class UploadTests(Logs):
+    KEEPS = False
+
+    async def test_a_large_keyframe_is_stored_on_an_extra_connection_that_ends_afterwards(self) -> None:
+        server = self.redis()
+        proxy = Proxy(server.port)
+        self.addCleanup(proxy.close)
+        piece = random.Random(1).randbytes(MAX_SHARED_BYTES + 1)
+        log = await self.opened(f"redis://127.0.0.1:{proxy.port}", keyframe=lambda: [piece])
+        connections = proxy.connections
+        # One keyframe is due after these windows. Its pieces are made during the next appends.
+        log.append(draft(0))
+        log.append(draft(50, length_ms=MIN_INTERVAL_MS))
+        while not int(server.ask("HLEN", FOLDS)):
+            log.append(draft(MIN_INTERVAL_MS, length_ms=1))
+            await log.flush()
+        self.assertEqual(proxy.connections, connections + 1)
+        # The shared connection remains, beside the one that asks.
+        await self.until(lambda: len(server.ask("CLIENT", "LIST").splitlines()) == 2)
+        await self.opened(server.url)
+        self.assertEqual(list(self.beginning.pieces(STATE)), [piece])
 
 
 class DamageTests(SynchronousTestCase):

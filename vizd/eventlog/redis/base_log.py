@@ -11,7 +11,7 @@ from vizd.eventlog.block import Block, BlockHeader
 from vizd.eventlog.keyframe import STATE, Keyframe, MultipartKeyframe
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.redis.connection import RedisConnection
-from vizd.eventlog.redis.keyframes import KeyframeUploader, longest_interval_ms
+from vizd.eventlog.redis.keyframes import ExtraConnection, KeyframeUploader, longest_interval_ms
 from vizd.eventlog.redis.startup import StartingPoint
 from vizd.eventlog.redis.trimming import StreamLimits
 from vizd.eventlog.redis.unread_blocks import UnreadBlock, block_places
@@ -89,11 +89,11 @@ class BaseRedisLog(MemoryLog):
         is_complete = self._keyframe_uploader.start_if_due(self.head)
         return self._parts(is_complete)
 
-    def _offer_keyframe(self, connection: RedisConnection) -> None:
+    def _offer_keyframe(self, connection: RedisConnection, extra_connection: ExtraConnection) -> None:
         """Let the uploader store a complete keyframe, if one is ready."""
         segment_keyframes = (segment.keyframe for segment in self._segments)
         keyframes = chain(segment_keyframes, self._boundaries.pending_keyframes)
-        self._keyframe_uploader.store_when_made(connection, keyframes)
+        self._keyframe_uploader.store_when_made(connection, extra_connection, keyframes)
 
     def _stream_limits(self) -> StreamLimits:
         """Return what Redis may delete from the stream with the next append."""

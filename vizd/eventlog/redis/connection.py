@@ -72,6 +72,7 @@ class _Protocol(txredisapi.RedisProtocol, TimeoutMixin):
         super().__init__(charset=None, convertNumbers=False)
         self.secured: Deferred[None] = Deferred()
         self.disconnected: Deferred[None] = Deferred()
+        self.silence_timeout_s = SILENCE_TIMEOUT_S
         self.has_answered = False
         self.has_timed_out = False
         self.tls_error: SSL.Error | None = None
@@ -80,13 +81,13 @@ class _Protocol(txredisapi.RedisProtocol, TimeoutMixin):
         answer = super().execute_command(*command, **options)
         # A further command must not extend the wait of an earlier one.
         if self.timeOut is None:
-            self.setTimeout(SILENCE_TIMEOUT_S)
+            self.setTimeout(self.silence_timeout_s)
         return answer
 
     def dataReceived(self, data: bytes, unpause: bool = False) -> None:
         self.has_answered = True
         super().dataReceived(data, unpause)
-        self.setTimeout(SILENCE_TIMEOUT_S if self.replyQueue.waiting else None)
+        self.setTimeout(self.silence_timeout_s if self.replyQueue.waiting else None)
 
     def timeoutConnection(self) -> None:
         self.has_timed_out = True
@@ -137,6 +138,10 @@ class RedisConnection:
         self.address = address
         self.is_from_sentinel = False
 
+    def allow_silence(self, timeout_s: float) -> None:
+        """Replace ``SILENCE_TIMEOUT_S`` for later commands. Redis is silent until it has received a whole command."""
+        self._protocol.silence_timeout_s = timeout_s
+
     async def call(self, *command: str | bytes | int) -> Any:
         """Send a command and return the answer.
 
@@ -166,7 +171,7 @@ class RedisConnection:
 
     def _loss_text(self) -> str:
         if self._protocol.has_timed_out:
-            return f"Redis has not answered for {SILENCE_TIMEOUT_S:g} s"
+            return f"Redis has not answered for {self._protocol.silence_timeout_s:g} s"
         text = "the connection to Redis is lost"
         if not self.address.is_tls or self._protocol.has_answered:
             return text

@@ -7,7 +7,8 @@ and are only needed to start a daemon, so only the newest keyframes are *complet
 A damaged keyframe is logged and counts as missing, so that its reader uses an earlier one.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from contextlib import AbstractAsyncContextManager, AsyncExitStack
 from dataclasses import dataclass
 from itertools import chain
 from typing import cast
@@ -23,7 +24,15 @@ from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES, LOG, PRUNE_KEYFRAMES
 from vizd.eventlog.window import START, Position
 from vizd.eventlog.zstd import decompress
 
-__all__ = ["KeyframeName", "KeyframeUploader", "longest_interval_ms", "read_names", "read_other_parts", "read_state"]
+__all__ = [
+    "ExtraConnection",
+    "KeyframeName",
+    "KeyframeUploader",
+    "longest_interval_ms",
+    "read_names",
+    "read_other_parts",
+    "read_state",
+]
 
 _logger = Logger("vizd.keyframes")
 
@@ -40,6 +49,12 @@ takes more memory in Redis.
 MAX_BYTES = 192 << 20
 """A keyframe is not stored if its value in one of the two hashes would be larger. The limits of the folds' histories
 add up to 132 MiB, and the rest is for what they have not packed. Redis accepts values of 512 MiB."""
+MAX_SHARED_BYTES = 1 << 20
+"""A larger keyframe is sent on an extra connection, because the windows would wait behind it on a slow link."""
+UPLOAD_TIMEOUT_S = MIN_INTERVAL_MS / 1_000
+"""The time for each value on that connection. It is enough for ``MAX_BYTES`` at 30 Mbit/s."""
+
+ExtraConnection = Callable[[], AbstractAsyncContextManager[RedisConnection]]
 
 
 def longest_interval_ms(max_age_ms: int) -> int:
@@ -155,7 +170,9 @@ class KeyframeUploader:
         self._awaited_seq = head.seq
         return True
 
-    def store_when_made(self, connection: RedisConnection, keyframes: Iterable[Keyframe | None]) -> None:
+    def store_when_made(
+        self, connection: RedisConnection, extra_connection: ExtraConnection, keyframes: Iterable[Keyframe | None]
+    ) -> None:
         """Start to store the chosen keyframe, if it is among ``keyframes`` and all of its pieces are made."""
         if self._awaited_seq is None:
             return
@@ -163,15 +180,22 @@ class KeyframeUploader:
             if keyframe is not None and keyframe.position.seq == self._awaited_seq and keyframe.is_made:
                 self._awaited_seq = None
                 # ``RedisLog`` makes all its keyframes with this class.
-                storing = ensureDeferred(self._store(connection, cast(MultipartKeyframe, keyframe)))
+                storing = ensureDeferred(self._store(connection, extra_connection, cast(MultipartKeyframe, keyframe)))
                 storing.addErrback(lambda failure: _logger.failure("can't store a keyframe", failure))
                 return
 
-    async def _store(self, connection: RedisConnection, keyframe: MultipartKeyframe) -> None:
+    async def _store(
+        self, connection: RedisConnection, extra_connection: ExtraConnection, keyframe: MultipartKeyframe
+    ) -> None:
         """Try to upload ``keyframe``. Afterwards it has only the state, whatever the result."""
         newest = keyframe.position
+        size_bytes = sum(map(len, chain.from_iterable(keyframe.parts.values())))
         try:
-            newest = await self._upload(connection, keyframe)
+            async with AsyncExitStack() as stack:
+                if size_bytes > MAX_SHARED_BYTES:
+                    connection = await stack.enter_async_context(extra_connection())
+                    connection.allow_silence(UPLOAD_TIMEOUT_S)
+                newest = await self._upload(connection, keyframe)
         except RedisError as why:
             _logger.info("can't store a keyframe: {why}", why=why)
         finally:

@@ -13,7 +13,8 @@ If Redis loses windows that this daemon has read, this log ends, and the daemon 
 """
 
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import AsyncIterator, Callable, Iterable
+from contextlib import asynccontextmanager
 from typing import Any
 
 from twisted.internet.defer import Deferred
@@ -275,7 +276,21 @@ class RedisLog(BaseRedisLog):
         self.nodes.fold(window, self._monotonic())
         connection = self._writer.connection
         if self._waiters.has_caught_up and connection is not None:
-            self._offer_keyframe(connection)
+            self._offer_keyframe(connection, self._extra_connection)
+
+    @asynccontextmanager
+    async def _extra_connection(self) -> AsyncIterator[RedisConnection]:
+        """Open a further connection to a server that has this log.
+
+        :raises RedisError: that has failed.
+        """
+        async with self._connection.extra_connection() as connection:
+            try:
+                await self._check_position(connection)
+            except LogReplaced as why:
+                # Only the shared connection decides that the log ends.
+                raise RedisError(str(why)) from None
+            yield connection
 
     def _add_own_window(self, stored: StoredEntry) -> Window:
         """Move a window of this daemon from the waiting ones to the head, and return it."""

@@ -3,7 +3,8 @@
 All tasks of the log share one connection. With several, they could use different servers after a failover.
 """
 
-from collections.abc import Callable, Coroutine
+from collections.abc import AsyncIterator, Callable, Coroutine
+from contextlib import asynccontextmanager
 from typing import Any, Literal
 
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
@@ -54,6 +55,7 @@ class ReconnectingConnection:
         self._works: list[tuple[Activity, Work]] = []
         self._loop: Deferred[None] | None = None
         self._connection: RedisConnection | None = None
+        self._extra_connections: set[RedisConnection] = set()
         self._tasks: list[Deferred[None]] = []
         self._failed: Deferred[None] = Deferred()
         """Fires at the first error on the current connection."""
@@ -76,6 +78,23 @@ class ReconnectingConnection:
             self._tasks.append(ensureDeferred(self._run_task(activity, work, self._connection)))
         elif self._loop is None:
             self._loop = ensureDeferred(self._run_until_closed())
+
+    @asynccontextmanager
+    async def extra_connection(self) -> AsyncIterator[RedisConnection]:
+        """Open a further connection, which ends with the current one at the latest. It may lead to another server.
+
+        :raises RedisError: that has failed, or the current one has ended meanwhile.
+        """
+        current = self._connection
+        extra = await self._connector.connect()
+        self._extra_connections.add(extra)
+        try:
+            if current is None or current is not self._connection:
+                raise RedisError("the connection to Redis is lost")
+            yield extra
+        finally:
+            self._extra_connections.remove(extra)
+            await extra.close()
 
     def clear_error(self, activity: Activity) -> None:
         """Note that this activity succeeds again."""
@@ -126,6 +145,8 @@ class ReconnectingConnection:
         tasks = self._tasks
         self._connection = None
         self._tasks = []
+        for extra in list(self._extra_connections):
+            extra.abort()
         for task in tasks:
             task.cancel()
         for task in tasks:
