@@ -85,9 +85,9 @@ class DaemonTests(VizctlCase):
         return publisher
 
     def test_status_and_shards_follow_the_cluster(self) -> None:
-        self.assertEqual(
-            self.vizctl("status", "--url", self.url, status=3).stdout, "UNKNOWN: No node has sent data yet.\n"
-        )
+        without_nodes = self.vizctl("status", "--url", self.url, status=3)
+        self.assertEqual(without_nodes.stdout, "UNKNOWN: No node has sent data yet.\n")
+        self.assertRegex(without_nodes.stderr, r"vizctl .* watch .*\n.* Rust publisher .*\n.*vizctl .* simulate")
         publisher = self.publish()
         heading, first, second = (" ".join(line.split()) for line in self.ask("shards").splitlines())
         self.assertEqual(heading, "shard writes leader replicas elections fsync p99 stalls heat")

@@ -250,7 +250,8 @@ class RareAnswerTests(VizctlCase):
 
     def test_tail_reports_each_stall_once_and_prints_only_stored_events(self) -> None:
         early = BATCH | {"provisional": True}
-        daemon = ScriptedDaemon(self, [early, early, BATCH, early, ERROR])
+        coverage = [{"nodes": [{"node": 2, "name": "db-2"}]}]
+        daemon = ScriptedDaemon(self, [early, early, BATCH, early, ERROR], coverage=coverage)
         stalled = "the daemon cannot store events now; new events are shown when they are stored"
         self.assertEqual(
             self.run_with(daemon, "tail", status=1),

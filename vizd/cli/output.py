@@ -7,19 +7,17 @@ import codecs
 import json
 import shutil
 import sys
-import textwrap
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, TextIO
 
 import click
 import msgspec
 from rich.console import Console
-from rich.table import Table
-from rich.text import Text
 
 from vizd.cli.event_text import TYPE_LABELS, event_class_of, event_text, subject_text, with_known_nodes
 from vizd.cli.incident_text import DETAIL_INDENT, SEVERITY_WIDTH, is_shell_command
 from vizd.cli.spreadsheet import csv_line, event_row, gap_row
+from vizd.cli.table_text import list_lines, next_steps, wrapped_rows
 from vizd.cli.text import escape_unprintable, wrap
 from vizd.cli.times import TIME_OF_DAY, DaemonClock, with_span
 from vizd.client.messages import Disconnected
@@ -34,9 +32,6 @@ _GREY = "bright_black"
 """The colour of messages, and of problems that have ended."""
 _NARROW_WIDTH = 60
 """In a narrower terminal, the lines of events are shorter, and tables become lists."""
-_MIN_LIST_WIDTH = 8
-"""A list is wrapped at no fewer characters, even in a narrower terminal, so that its lines have room for the indent."""
-_LIST_INDENT = "  "
 
 
 class Output:
@@ -157,17 +152,14 @@ class Output:
 
     def print_table(self, columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
         """Print a table that fits into the terminal. In a narrow terminal, each cell gets a line of its own."""
+        # A file or a pipe has no width, so each row is one line there.
+        width = shutil.get_terminal_size(fallback=(sys.maxsize, 0)).columns
         # A table of two columns stays a table, because a list would be just as wide.
         if self._is_narrow and len(columns) > 2:
-            _print_list(columns, rows)
-            return
-        table = Table(box=None, pad_edge=False, header_style="bold")
-        for column in columns:
-            table.add_column(column, overflow="fold")
-        for row in rows:
-            cells = [Text(escape_unprintable(cell)) for cell in row]
-            table.add_row(*cells)
-        new_console().print(table)
+            click.echo("\n".join(list_lines(columns, rows, width)))
+        else:
+            heading, *row_texts = wrapped_rows([columns, *rows], width)
+            click.echo("\n".join([click.style(heading, bold=True), *row_texts]))
 
     # Standard error.
 
@@ -175,6 +167,11 @@ class Output:
         """Print a remark about the results, such as their number. With ``--json``, nothing is printed."""
         if not self.is_json:
             click.echo(_coloured(_wrapped(text, sys.stderr), _GREY), err=True)
+
+    def print_next_steps(self, url: str) -> None:
+        """Print how to connect nodes to the daemon at ``url``, which has none."""
+        for step in next_steps(url):
+            self.print_message(step)
 
     def print_warning(self, text: str) -> None:
         """Print why the results may not be what the user expects. This is printed even with ``--json``."""
@@ -223,18 +220,6 @@ def new_console() -> Console:
     if context is not None and context.color is False:
         return Console(highlight=False, no_color=True)
     return Console(highlight=False)
-
-
-def _print_list(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
-    """Print each cell after the name of its column. All but the first cell of a row are indented."""
-    width = max(_MIN_LIST_WIDTH, shutil.get_terminal_size().columns)
-    for row in rows:
-        indent = ""
-        for column, cell in zip(columns, row, strict=True):
-            text = escape_unprintable(f"{column} {cell}".strip())
-            for line in textwrap.wrap(text, width, initial_indent=indent, subsequent_indent=_LIST_INDENT):
-                click.echo(line)
-            indent = _LIST_INDENT
 
 
 def _gap_text(gap: Mapping[str, Any]) -> str:

@@ -1,11 +1,12 @@
 """Tables as lines of text, and the values in their cells, with the words and units of the built-in page.
 
-The functions are pure. They serve the table of nodes in ``top``, and the table of shards.
+The functions are pure. They serve all tables of ``vizctl``. Rich's own tables take 0.6 ms for each row.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import zip_longest
 
-from rich.cells import cell_len
+from rich.cells import cell_len, chop_cells
 
 from vizd.cli.text import escape_unprintable
 from vizd.cli.times import two_units_text
@@ -13,18 +14,24 @@ from vizd.cli.times import two_units_text
 __all__ = [
     "UNKNOWN",
     "count_text",
+    "list_lines",
     "ms_text",
     "name_order",
+    "next_steps",
     "percent_text",
     "rate_text",
     "state_word",
     "table_lines",
     "watched_note",
+    "wrapped_rows",
 ]
 
 UNKNOWN = "-"
 """The cell for a value that is ``None``."""
 _SEPARATOR = "  "
+_LIST_INDENT = "  "
+_MIN_WIDTH = 2
+"""The least width to which a text is wrapped, because some characters are this wide."""
 _HEADINGS = {"fsync": "fsync p99"}
 """The headings that differ from the names of their columns."""
 _LEFT_ALIGNED = ("node", "state", "writes", "leader", "replicas")
@@ -83,6 +90,16 @@ def watched_note(url: str) -> str:
     )
 
 
+def next_steps(url: str) -> list[str]:
+    """Return the three ways to connect nodes to the daemon at ``url``, as the empty page has them."""
+    url = url.rstrip("/")
+    return [
+        f"Watch unmodified nodes: vizctl --url {url} watch HOST,HOST,HOST",
+        f"Or add the Rust publisher to each: {url}/static/manual/connecting-a-node.html",
+        f"Without a cluster, simulate one: vizctl --url {url} simulate",
+    ]
+
+
 def name_order(label: str) -> tuple[int, str]:
     """Return a key that sorts shorter names first, so that ``db-9`` comes before ``db-10``."""
     return len(label), label
@@ -120,3 +137,56 @@ def _line(row: Mapping[str, str], widths: Mapping[str, int]) -> str:
         else:
             cells.append(padding + row[column])
     return _SEPARATOR.join(cells).rstrip()
+
+
+def wrapped_rows(rows: Iterable[Sequence[str]], width: int) -> list[str]:
+    """Return the text of each row, aligned to the left. The widest columns are wrapped until the table fits."""
+    table = [list(map(escape_unprintable, row)) for row in rows]
+    widths = [max(map(_text_width, column)) for column in zip(*table, strict=True)]
+    room = width - len(_SEPARATOR) * (len(widths) - 1)
+    while sum(widths) > room and max(widths) > _MIN_WIDTH:
+        widths[widths.index(max(widths))] -= 1
+
+    texts = []
+    for row in table:
+        wrapped_cells = map(_wrap_cell, row, widths)
+        lines = [
+            _SEPARATOR.join(map(_pad, parts, widths)).rstrip() for parts in zip_longest(*wrapped_cells, fillvalue="")
+        ]
+        texts.append("\n".join(lines))
+    return texts
+
+
+def list_lines(columns: Sequence[str], rows: Iterable[Sequence[str]], width: int) -> list[str]:
+    """Return each cell after the name of its column. All but the first line of a row are indented."""
+    text_width = max(_MIN_WIDTH, width - len(_LIST_INDENT))
+    lines = []
+    for row in rows:
+        indent = ""
+        for column, cell in zip(columns, row, strict=True):
+            text = escape_unprintable(f"{column} {cell}".strip())
+            for line in _wrap_cell(text, text_width):
+                lines.append(indent + line)
+                indent = _LIST_INDENT
+    return lines
+
+
+def _text_width(text: str) -> int:
+    # Nearly all cells are ASCII, and this is several times faster for them.
+    return len(text) if text.isascii() else cell_len(text)
+
+
+def _pad(text: str, width: int) -> str:
+    return text + " " * (width - _text_width(text))
+
+
+def _wrap_cell(text: str, width: int) -> list[str]:
+    """Return the lines of a cell. They end at spaces, or within a word that is too long. ``textwrap`` is too slow."""
+    lines = []
+    while _text_width(text) > width:
+        fitting = width if text.isascii() else len(chop_cells(text, width)[0])
+        last_space = text.rfind(" ", 0, fitting + 1)
+        end = last_space if last_space > 0 else max(1, fitting)
+        lines.append(text[:end])
+        text = text[end:].lstrip(" ")
+    return [*lines, text]

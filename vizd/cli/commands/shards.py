@@ -74,6 +74,8 @@ async def _print_shards(options: CommonOptions, column: str, at: Time | None) ->
         output.print_message(_footer(known_shards))
     else:
         output.print_message("no node has reported a shard")
+    if not nodes and at is None:
+        output.print_next_steps(api.address.url)
     if any(node.get("watched") for node in nodes):
         output.print_message(watched_note(api.address.url))
 
@@ -119,11 +121,9 @@ def _print_table(table: ShardTable, rows: Sequence[Mapping[str, Any]], sorted_co
     # A file or a pipe has no width, so it gets all columns.
     width = shutil.get_terminal_size().columns if sys.stdout.isatty() else sys.maxsize
     heading, *lines = table.lines(rows, width, kept_column=sorted_column)
-    click.secho(heading.plain, bold=True)
-    for line in lines:
-        # The style of a row is the name of a colour, or empty.
-        colour = str(line.style) or None
-        click.secho(line.plain, fg=colour)
+    # The style of a row is the name of a colour, or empty.
+    styled = [click.style(line.plain, fg=str(line.style) or None) for line in lines]
+    click.echo("\n".join([click.style(heading.plain, bold=True), *styled]))
 
 
 def _footer(known_shards: _Shards) -> str:

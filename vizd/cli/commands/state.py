@@ -72,6 +72,8 @@ async def _print_state(options: CommonOptions, at: Time | None, filter_options: 
     else:
         output.print_table(_COLUMNS, _rows(output, answer, is_filtered=not filter_options.is_empty))
         _print_notes(output, answer)
+        if not output.node_names:
+            output.print_next_steps(api.address.url)
 
 
 def _rows(output: Output, answer: Mapping[str, Any], is_filtered: bool) -> list[_Row]:

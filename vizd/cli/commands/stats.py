@@ -38,6 +38,8 @@ async def _print_stats(options: CommonOptions) -> None:
     if answer["publishers"]:
         click.echo()
         output.print_table(_PUBLISHER_COLUMNS, map(_publisher_row, answer["publishers"]))
+    elif not answer["buffer_events"]:
+        output.print_next_steps(api.address.url)
 
 
 def _daemon_rows(answer: Mapping[str, Any]) -> list[tuple[str, str]]:

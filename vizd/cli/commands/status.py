@@ -50,24 +50,29 @@ def status(options: CommonOptions) -> None:
 
 async def _report_status(options: CommonOptions) -> ExitStatus:
     """Ask the daemon, print the line, and return the exit status that belongs to it."""
-    verdict, silences = await _read_status(options)
+    verdict, model = await _read_status(options)
     exit_status = _BY_SEVERITY.get(verdict.severity, ExitStatus.UNKNOWN)
-    _print_status(Output(options.is_json), exit_status, verdict, silences)
+    output = Output(options.is_json)
+    _print_status(output, exit_status, verdict, model.silences)
+    if model.has_no_nodes:
+        output.print_next_steps(options.url)
     return exit_status
 
 
-async def _read_status(options: CommonOptions) -> tuple[Verdict, list[Silence]]:
-    """Return the verdict and the current silences. If the daemon can't be asked, the verdict says why."""
+async def _read_status(options: CommonOptions) -> tuple[Verdict, Model]:
+    """Return the verdict and the model. If the daemon can't be asked, the verdict says why."""
     try:
         async with options.api() as api:
             model = await _read_model(api)
             verdict = await _read_verdict(api, model)
-            return verdict, model.silences
+            return verdict, model
     except (DaemonError, ValueError) as error:
-        return Verdict("unknown", str(error)), []
+        return Verdict("unknown", str(error)), Model(has_stream=False)
     except (LookupError, TypeError, AttributeError):
         # The JSON has another shape. An uncaught exception would exit with 1, which means a warning about the cluster.
-        return Verdict("unknown", f"{options.url}: the answer is not understood; is this norikv-vizd?"), []
+        return Verdict("unknown", f"{options.url}: the answer is not understood; is this norikv-vizd?"), Model(
+            has_stream=False
+        )
 
 
 async def _read_model(api: Api) -> Model:

@@ -54,6 +54,8 @@ async def print_stream(
     async with options.api() as api:
         printer = _BatchPrinter(output, api)
         await printer.load_names()
+        if start is None and not output.node_names:
+            output.print_next_steps(api.address.url)
         filter_lists = await resolve_filter(output, api, filter_options)
         subscription = replace(subscription, **filter_lists)
         from_ms = await resolve_time(api, start)

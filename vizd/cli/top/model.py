@@ -112,6 +112,11 @@ class Model:
             self.findings[finding.id] = finding
 
     @property
+    def has_no_nodes(self) -> bool:
+        """Whether the daemon has said that it knows no node."""
+        return self.summary is not None and self.summary.nodes["total"] == 0 and not self.summary.severity
+
+    @property
     def waiting_count(self) -> int:
         """The number of messages that wait. Read it before a request for statuses, and pass it to ``show_waiting``."""
         return len(self._waiting_messages)

@@ -10,7 +10,7 @@ from rich.text import Text
 
 from vizd.cli.event_text import TYPE_LABELS
 from vizd.cli.incident_text import impact_texts, silence_text
-from vizd.cli.table_text import watched_note
+from vizd.cli.table_text import next_steps, watched_note
 from vizd.cli.text import escape_unprintable
 from vizd.cli.times import TIME_OF_DAY, two_units_text
 from vizd.cli.top.lines import INDENT, STYLES, list_item, more_line, paragraph, symbol, titled
@@ -24,6 +24,7 @@ __all__ = [
     "connection_line",
     "finding_lines",
     "impact_lines",
+    "next_step_lines",
     "rate_lines",
     "silence_lines",
     "step_lines",
@@ -168,6 +169,13 @@ def watched_lines(model: Model, width: int, url: str) -> list[Text]:
     if not any(node.is_watched for node in model.members):
         return []
     return paragraph(watched_note(url.rstrip("/")), width, indent=0, style="dim")
+
+
+def next_step_lines(model: Model, width: int, url: str) -> list[Text]:
+    """Return how to connect nodes, if the daemon knows none."""
+    if not model.has_no_nodes:
+        return []
+    return [line for step in next_steps(url) for line in list_item("-", step, width)]
 
 
 # Event rates.
