@@ -15,7 +15,8 @@
     ├─ http            the HTTP port: twisted.web and Autobahn
     ├─ certificate     only with --tls-cert or --redis-cert: loads a renewed certificate
     ├─ watch           only with --watch: asks nodes, and publishes to the gRPC port
-    └─ heartbeat       only with --heartbeat-url: requests it each minute while the daemon works
+    ├─ heartbeat       only with --heartbeat-url: requests it each minute while the daemon works
+    └─ activity        only with --log-level debug: logs a line each second
 
 They start in this order and stop in the opposite order. Before they stop, all received events are stored, acknowledged
 and sent to the dashboards.
@@ -49,6 +50,7 @@ from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds
 from vizd.ingest.allowance import CpuTimes
 from vizd.ingest.limits import Limits
+from vizd.monitoring.activity import ActivityLogger
 from vizd.monitoring.announcements import FindingsLogger, IncidentsLogger, ShortHistoryWarning
 from vizd.monitoring.health import DaemonStatus
 from vizd.monitoring.log_time import LogTimeCheck
@@ -153,7 +155,7 @@ class Vizd(MultiService):
         archive = _create_archive(context, parts)
         self.status.archive = archive
         opened_files = None if archive is None else create_opened_files(archive, parts, reactor)
-        self._http = create_http(context, dataclasses.replace(parts, archive=archive), opened_files)
+        self._http = create_http(context, dataclasses.replace(parts, archive=archive), opened_files, self._ingest)
         self._watch = self._create_watch()
 
         clients = self._sessions.clients
@@ -173,6 +175,7 @@ class Vizd(MultiService):
             renewal,
             self._watch,
             heartbeat,
+            ActivityLogger(log, clients, reactor) if config.log_level == "debug" else None,
         ]
         for service in services:
             if service is not None:

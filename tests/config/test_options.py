@@ -108,7 +108,7 @@ CASES: dict[str, Case] = {
     "allowed-origins": Case(
         default=None,
         valid={"https://a.example, http://b:81": frozenset({("https", "a.example", 443), ("http", "b", 81)})},
-        invalid=["a.example", "*", "https://a/b", "ftp://a", "https://a https://b"],
+        invalid=["a.example", "*", "https://a/b", "ws://a", "https://a https://b"],
     ),
     "allowed-hosts": Case(
         default=frozenset(),

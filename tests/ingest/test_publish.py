@@ -7,6 +7,7 @@ import time
 from grpc import StatusCode
 
 from tests.support.grpc.server import NOW_MS, PATIENCE_S, Node, RawNode, ServerTests, fsync, said
+from tests.support.log_lines import logged
 from vizd import __version__
 from vizd.eventlog.marks import PublisherId
 from vizd.ingest import publish
@@ -323,9 +324,16 @@ class Errors(ServerTests):
         name = "x" * 256
         heavy = PublishRequest(events=Events(first_seq=11, events=[VizEvent(cache={"name": name})] * 4_200))
         self.assertGreater(heavy.ByteSize(), 1 << 20)
-        # gRPC ends the call itself, and its handler sees the same as when the node closes the stream.
-        code, _details = self.status_after_ten_events(heavy, end="closed")
+        code, details = self.status_after_ten_events(heavy)
         self.assertEqual(code, StatusCode.RESOURCE_EXHAUSTED)
+        self.assertEqual(details, f"{heavy.ByteSize()} bytes in a message: at most 1048576")
+
+    def test_a_call_that_grpc_ends_is_not_logged_as_closed_by_the_node(self) -> None:
+        with logged() as lines:
+            code, _details = self.status_after_ten_events(bytes(5 << 20), end="closed")
+        self.assertEqual(code, StatusCode.RESOURCE_EXHAUSTED)
+        [line] = [text for _, text in lines if "disconnected" in text]
+        self.assertRegex(line, r"127\.0\.0\.1.* a message over 4 MiB")
 
     def test_10000_events_and_a_message_of_almost_1_mib_are_accepted(self) -> None:
         node = self.connected()

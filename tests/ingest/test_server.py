@@ -24,6 +24,8 @@ from vizd.wire.vizd_pb2 import Hello, PublishRequest
 SERVING = health_pb2.HealthCheckResponse.SERVING
 NOT_SERVING = health_pb2.HealthCheckResponse.NOT_SERVING
 
+IN_USE = "can't listen on 127.0.0.1:{port} for gRPC: Address already in use; set another --grpc-port or VIZD_GRPC_PORT"
+
 
 class Ports(TestCase):
     def server(self, hosts: list[str], port: int = 0) -> GrpcServer:
@@ -59,11 +61,11 @@ class Ports(TestCase):
     def test_a_port_that_is_in_use_is_an_error_that_names_it(self) -> None:
         with socket.create_server(("127.0.0.1", 0)) as stranger:
             port = stranger.getsockname()[1]
-            self.assertEqual(self.refused(port), f"can't listen on 127.0.0.1:{port} for gRPC: Address already in use")
+            self.assertEqual(self.refused(port), IN_USE.format(port=port))
 
     def test_a_second_server_cannot_open_the_same_port(self) -> None:
         port = self.started(["127.0.0.1"])
-        self.assertEqual(self.refused(port), f"can't listen on 127.0.0.1:{port} for gRPC: Address already in use")
+        self.assertEqual(self.refused(port), IN_USE.format(port=port))
 
     def test_the_port_cannot_be_shared(self) -> None:
         port = self.started(["127.0.0.1"])

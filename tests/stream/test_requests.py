@@ -264,3 +264,14 @@ MESSAGES = st.fixed_dictionaries(
         "anything": _VALUES,
     },
 )
+
+
+class MsgpackrTests(SynchronousTestCase):
+    def test_undefined_of_msgpackr_counts_as_absent(self) -> None:
+        undefined = msgpack.ExtType(0, b"\0")
+        payload = msgpack.packb({"type": "filter", "types": ["Raft"], "nodes": undefined, "state": undefined})
+        self.assertEqual(parse_message(payload, is_binary=True), FilterMessage(types=["Raft"]))
+
+    def test_the_error_for_a_record_of_msgpackr_names_its_option(self) -> None:
+        with self.assertRaisesRegex(InvalidMessage, "useRecords: false"):
+            parse_message(b"\xd4r@\x91\xa4type\xa4ping", is_binary=True)

@@ -24,9 +24,12 @@ def logged() -> Iterator[list[tuple[LogLevel, str]]]:
 
 
 EXPLAINED = {
-    "the daemon starts, drains and stops": r" info  service +(started \S+ |listening: http|draining: |stopped$)",
+    "the daemon starts, drains and stops": (
+        r" info  service +(started \S+ |listening: http|also listening |waiting for nodes: |draining: |stopped$)"
+    ),
+    "dashboards and nodes connect": r" info  (dashboard .* connected with |publish .* connected$)",
     "dashboards disconnect, stall or are closed": (
-        r" info  dashboard .* disconnected after .*, close code (1000|1001|1006|1011|4008) "
+        r" info  dashboard .* disconnected after .*, close code (1000|1001|1005|1006|1011|4008) "
     ),
     # 1011 is the close code of clients that this program cancels at the end.
     "nodes disconnect": r" info  publish .* disconnected after [\d,]+ events: ",

@@ -1,5 +1,6 @@
 """The log lines of a daemon."""
 
+import asyncio
 import http.client
 import json
 import re
@@ -21,6 +22,9 @@ from tests.support.grpc.channels import close_channel
 from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment, hear, run_to_end
 from vizd import __version__
+from vizd.client.api import Api
+from vizd.client.connected_nodes import request_connected_nodes
+from vizd.client.errors import DaemonError
 
 _LINE = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z (debug|info|warn|error|critical) +(\S+) +\S.*")
 SECRET = "s3cr3tT0kenThatNobodyMaySee"
@@ -51,17 +55,21 @@ class TextTests(JournalCase):
         daemon = self.start()
         self.live(daemon)
         self.assertEqual(daemon.end(), 0)
-        lines = daemon.lines[:-1]
+        # Only a machine with IPv6 has a second address.
+        lines = [each for each in daemon.lines[:-1] if "also listening at http://[::1]:" not in each]
         for line in lines:
             self.assertTrue(_LINE.fullmatch(line), line)
         wanted = (
             rf"info  service   started norikv-vizd {re.escape(__version__)}",
-            r"info  service   listening: http://\S+:\d+ and gRPC on \S+:\d+",
+            r"info  service   listening: http://127\.0\.0\.1:\d+ and gRPC on \S+:\d+",
+            r"info  service   waiting for nodes: .*--watch .* Rust publisher .* gRPC port \d+; .*--demo",
+            r"info  publish   node-seven \(node 7, ipv4:127\.0\.0\.1:\d+\) connected",
+            r"info  dashboard \S+:\d+ connected with json, filter none",
             r"critical findings  node-dead: .*",
             r"info  findings  node-dead: closed after .*",  # The report ends with the process of its reporter.
             r"critical incidents node-dead\.node-2\.\d+: .*ode 2 .*",
             r"info  publish   node-seven \(node 7, ipv4:127\.0\.0\.1:\d+\) disconnected after 1 events: .*",
-            r"info  dashboard \S+ disconnected after 1 batches of json, close code 1000 ",
+            r"info  dashboard \S+ disconnected after 1 batches of json, close code 1000 closed by the client",
             r"info  service   draining: 0 dashboards, 0 nodes",
             r"info  service   stopped",
         )
@@ -73,19 +81,50 @@ class TextTests(JournalCase):
         self.assertIn("use debug, info, warn or error", run_to_end("--log-level", "loud").stderr)
         daemon = self.start("--log-level", "debug")
         self.live(daemon)
+        daemon.get("/health")
+        with daemon.watch("?json=true&types[]=Raft&position=x") as ws:
+            ws.send('{"type":"filter","nodes":[3]}')
+            ws.send('{"type":"nonsense"}')
+            ws.close(code=None)
+        for pattern in (
+            r"debug activity  [1-9]\d* windows and 1 events stored, \d clients connected",
+            r"debug site      GET /health from 127\.0\.0\.1: 200 after [\d.]+ ms",
+            r"info  dashboard \S+ connected with json, filter \{'types': \['Raft'\]\}",
+            r"debug dashboard \S+ is sent Gap\(.*reason='restart'",
+            r"debug dashboard \S+ sent FilterMessage\(nodes=\[3\].*: accepted",
+            r"debug dashboard \S+ sent a message that is refused: unknown type '...': use one of",
+            r"close code 1005 closed by the client",
+        ):
+            daemon.wait_for(pattern)
         self.assertEqual(daemon.end(), 0)
         self.assertEqual([each for each in daemon.lines[:-1] if not _LINE.fullmatch(each)], [])
+
+    def test_a_client_at_the_wrong_port_or_path_is_told_the_right_one(self) -> None:
+        daemon = self.start()
+        with self.assertRaisesRegex(DaemonError, "this is an HTTP port: use the daemon's gRPC port"):
+            request_connected_nodes(f"127.0.0.1:{daemon.http_port}", token=None, credentials=None)
+        daemon.wait_for(rf"warn  site      127\.0\.0\.1 sends gRPC .* the gRPC port, {daemon.grpc_port}$")
+        self.assertEqual(list(daemon.get("/api/stats")[1]["refusals"]), ["grpc_port"])
+
+        async def ask_grpc_port() -> None:
+            async with Api(f"http://127.0.0.1:{daemon.grpc_port}") as api:
+                await api.stats()
+
+        with self.assertRaisesRegex(DaemonError, "if this is the daemon's gRPC port, use its HTTP port"):
+            asyncio.run(ask_grpc_port())
+        with self.assertRaises(InvalidStatus):
+            connect(f"ws://127.0.0.1:{daemon.http_port}/")
+        daemon.wait_for("warn  site      refused .* connect to /ws/events")
 
     def test_a_client_that_breaks_the_protocol_has_one_line(self) -> None:
         daemon = self.start()
         with daemon.watch() as ws:
             hear(ws)
             ws.socket.sendall(b"\xf1\x80\0\0\0\0")  # Its reserved bits are set.
-            daemon.wait_for(r"info  dashboard .* disconnected after 0 batches of json, close code 1002")
+            daemon.wait_for(r"info  dashboard .* disconnected after 0 batches of json, close code 1002 RSV")
         self.assertEqual(daemon.end(), 0)
-        self.assertEqual(
-            [each.split()[2] for each in daemon.lines[:-1]], ["service", "service", "dashboard", "service", "service"]
-        )
+        sources = [each.split()[2] for each in daemon.lines[:-1] if " connected " not in each]
+        self.assertEqual([each for each in sources if each != "service"], ["dashboard"])
 
     def test_only_warnings_are_written_with_level_warn(self) -> None:
         place = tempfile.TemporaryDirectory()
@@ -126,7 +165,7 @@ class JsonTests(JournalCase):
             self.assertLessEqual({"time", "level", "source", "message"}, set(each))
         finding, _ = [each for each in objects if each["source"] == "findings"]
         self.assertEqual((finding["level"], finding["fields"]["rule"]), ("critical", "node-dead"))
-        [gone] = [each for each in objects if each["source"] == "publish"]
+        _, gone = [each for each in objects if each["source"] == "publish"]
         self.assertEqual((gone["fields"]["name"], gone["fields"]["events"]), ("node-seven", 1))
 
 
@@ -159,6 +198,9 @@ class SecretTests(JournalCase):
             ("/api/stats", {"User-Agent": token, "Referer": f"http://x/?token={token}", "Cookie": f"token={token}"}),
             (f"/api/history?token={token}&from={token}", {"Authorization": f"Bearer {token}"}),
             (f"/{token}", {}),
+            (f"/api/incidents/{token}?{token}=", {"Authorization": f"Bearer {token}"}),
+            (f"/api/history?types={token}", {"Authorization": f"Bearer {token}"}),
+            (f"/api/history?nodes={token}", {"Authorization": f"Bearer {token}"}),
         ):
             connection = http.client.HTTPConnection("127.0.0.1", daemon.http_port, timeout=TIMEOUT_S)
             connection.request("GET", target, headers=headers)
@@ -175,6 +217,7 @@ class SecretTests(JournalCase):
                     f"ws://{where}/ws/events{query}", additional_headers=headers, subprotocols=protocols
                 ) as ws:
                     ws.send(token)
+                    ws.send(json.dumps({"type": token}))
                     hear(ws)
                     ws.close(1000, token)
             except InvalidStatus:

@@ -138,6 +138,12 @@ class OriginTests(SynchronousTestCase):
         self.assert_refused(admission, own, host="vizd.example:443")
         self.assert_refused(Admission(trusted_proxies=frozenset({parse_network("10.9.9.8")})), own, host="vizd.example")
 
+    def test_the_origin_of_an_app_is_allowed_only_by_its_name(self) -> None:
+        listed = Admission(origins=frozenset([parse_origin("tauri://localhost")]))
+        listed.check_origin("tauri://localhost", "localhost", "127.0.0.1")
+        self.assertRaises(Refused, listed.check_origin, "other://localhost", "localhost", "127.0.0.1")
+        self.assertRaises(Refused, Admission().check_origin, "tauri://localhost", "localhost", "127.0.0.1")
+
     def test_a_list_of_origins_replaces_the_loopback_origins(self) -> None:
         admission = Admission(origins=frozenset({parse_origin("https://dash.example"), parse_origin("http://a:81")}))
         self.assert_allowed(admission, "https://dash.example", "https://DASH.example:443", "http://a:81")

@@ -68,7 +68,7 @@ class HeaderTests(SynchronousTestCase):
 
     def assert_has_common_headers(self, answer: Answer) -> None:
         expected = self.get("/health").headers
-        for name in ("content-type", "content-length", "date"):
+        for name in ("content-type", "content-length", "date", "vary"):
             del expected[name]
         self.assertEqual({name: answer.headers.get(name) for name in expected}, expected)
         self.assertIn("date", answer.headers)

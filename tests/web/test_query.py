@@ -107,6 +107,19 @@ class QueryTests(SynchronousTestCase):
         joined = query("nodes=1&nodes=2,3&types=swim&types=raft&shards=&shards=4").filter()
         self.assertIs(joined, Filter.of(["swim", "raft"], [1, 2, 3], [4]))
 
+    def test_the_items_of_a_list_may_have_brackets(self) -> None:
+        given = query("types[]=Raft&types%5B%5D=Wal&nodes[0]=1&nodes[1]=2&nodes=3&shards[12]=4&limit[]=1")
+        self.assertEqual(given.filter(), Filter.of(["Raft", "Wal"], [1, 2, 3], [4]))
+        self.assertEqual(given.unknown_names, ["limit[]"])
+
+    def test_a_range_may_have_the_names_of_the_websocket(self) -> None:
+        self.assertEqual(query("from_ms=1&to_ms=2").range_ms(), (1, 2))
+        self.assertEqual(query("from=3&from_ms=1&to_ms=2&to=4").range_ms(), (3, 4))
+
+    def test_the_nearest_name_of_an_unknown_parameter_is_found(self) -> None:
+        nearest = [query("").nearest_name(name) for name in ("type", "SHARD", "maxKbps")]
+        self.assertEqual(nearest, ["types", "shards", "max_kbps"])
+
     def test_the_last_value_is_used_and_unknown_parameters_are_ignored(self) -> None:
         self.assertEqual(read(query("from=1&from=2&position=x&max_kbps=y"), "from"), 2)
 

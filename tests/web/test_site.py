@@ -3,9 +3,11 @@
 import tracemalloc
 
 from twisted.internet.task import Clock
+from twisted.logger import LogLevel
 from twisted.trial.unittest import SynchronousTestCase
 from twisted.web.server import Request
 
+from tests.support.log_lines import logged
 from tests.support.web.memory_http import Browser
 from tests.support.web.parts import some_parts
 from vizd.web.admission import Admission, Refused
@@ -214,6 +216,27 @@ class SiteTests(SynchronousTestCase):
         self.assertIn("GET", answer.headers["access-control-allow-methods"])
         self.assertNotIn("content-length", answer.headers, "RFC 9110, 8.6")
         self.assertEqual(self.browser.get("/api/stats").status, 200, "the connection stays open")
+
+    def test_only_an_allowed_origin_may_read_a_health_check(self) -> None:
+        for origin, allowed in (("http://localhost:5173", "http://localhost:5173"), ("http://example.org", None)):
+            answer = self.browser.get("/health", Origin=origin)
+            self.assertEqual((answer.status, answer.headers.get("access-control-allow-origin")), (503, allowed))
+
+    def test_a_preflight_allows_any_header(self) -> None:
+        requested = "X-Requested-With, content-type, no name"
+        self.browser.ask("/health", "OPTIONS", Origin="http://localhost:5173", Access_Control_Request_Headers=requested)
+        allowed = self.browser.heard().headers["access-control-allow-headers"]
+        self.assertEqual(allowed, "authorization, accept, x-requested-with, content-type")
+
+    def test_an_unknown_parameter_is_ignored_and_logged(self) -> None:
+        with logged() as lines:
+            self.assertEqual(self.browser.get("/api/stats?pretty=1").status, 200)
+        [warning] = [text for level, text in lines if level is LogLevel.warn]
+        self.assertRegex(warning, "^/api/stats ignores the parameter 'pretty' of .*: it has no parameters")
+
+    def test_http_1_0_needs_no_host(self) -> None:
+        self.browser.send(b"GET /api/stats HTTP/1.0\r\n\r\n")
+        self.assertEqual(self.browser.heard().status, 200)
 
     def test_a_preflight_of_another_origin_is_403(self) -> None:
         self.browser.ask("/api/stats", "OPTIONS", Origin="http://evil.example")

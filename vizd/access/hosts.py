@@ -3,11 +3,20 @@
 Headers and options pass through the same functions, so that the results can be compared for equality.
 """
 
+import errno
 import ipaddress
 import re
 from typing import NamedTuple
 
-__all__ = ["DEFAULT_PORTS", "Origin", "join_address", "parse_host", "parse_host_and_port", "parse_origin"]
+__all__ = [
+    "DEFAULT_PORTS",
+    "Origin",
+    "join_address",
+    "listen_remedy",
+    "parse_host",
+    "parse_host_and_port",
+    "parse_origin",
+]
 
 DEFAULT_PORTS = {"http": 80, "https": 443}
 _MAX_PORT = 65_535
@@ -15,6 +24,8 @@ _MAX_SHOWN_CHARS = 80
 """An error message repeats this much of an invalid text, which may come from a client."""
 _MAX_HOST_CHARS = 1_024
 """Four times the longest name in DNS. Without a limit, the pattern takes 25 ms to refuse 128 KiB."""
+_SCHEME = re.compile(r"(?!wss?$)[a-z][a-z0-9+.-]*")
+"""Apps and browser extensions have their own, such as ``tauri``. No page has the scheme of a WebSocket."""
 _HOST = re.compile(
     r"""
     (?: \[ (?P<ipv6> [0-9A-Fa-f:.]+ ) \]
@@ -27,7 +38,7 @@ _HOST = re.compile(
 
 
 class Origin(NamedTuple):
-    """The site from which a browser has loaded a page."""
+    """The site from which a browser has loaded a page. The port is 0 if its scheme has no default."""
 
     scheme: str
     host: str
@@ -35,16 +46,16 @@ class Origin(NamedTuple):
 
 
 def parse_origin(text: str) -> Origin:
-    """Parse ``http(s)://host[:port]``. Without a port, the origin has the default port of its scheme.
+    """Parse ``scheme://host[:port]``. Without a port, the origin has the default port of its scheme.
 
     :raises ValueError: the text has another form.
     """
     scheme, separator, authority = text.partition("://")
     scheme = scheme.lower()
-    if not separator or scheme not in DEFAULT_PORTS:
-        raise ValueError(f"{_quote(text)} is not a valid origin: use http(s)://host[:port]")
+    if not separator or not _SCHEME.fullmatch(scheme):
+        raise ValueError(f"{_quote(text)} is not a valid origin: use http(s)://host[:port], or the scheme of an app")
     host, port = parse_host_and_port(authority)
-    return Origin(scheme, host, port or DEFAULT_PORTS[scheme])
+    return Origin(scheme, host, port or DEFAULT_PORTS.get(scheme, 0))
 
 
 def parse_host(text: str) -> str:
@@ -99,3 +110,14 @@ def _quote(text: str) -> str:
 def join_address(host: str, port: int) -> str:
     """Return an address with its port, such as ``127.0.0.1:9090`` or ``[::1]:9090``."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
+
+def listen_remedy(error: OSError, prefix: str = "") -> str:
+    """Return the option and the variable to change if a port cannot be opened.
+
+    :param prefix: the start of the names of the port's options, such as ``grpc-``.
+    """
+    is_about_port = error.errno in (errno.EADDRINUSE, errno.EACCES)
+    option = prefix + ("port" if is_about_port else "interface")
+    variable = option.upper().replace("-", "_")
+    return f"set another --{option} or VIZD_{variable}"

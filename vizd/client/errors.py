@@ -7,8 +7,17 @@ import json
 import os
 import ssl
 
-__all__ = ["DaemonError", "from_refusal", "system_error_text", "find_tls_error", "tls_error"]
+__all__ = [
+    "GRPC_PORT_ADVICE",
+    "DaemonError",
+    "from_refusal",
+    "grpc_reason",
+    "system_error_text",
+    "find_tls_error",
+    "tls_error",
+]
 
+GRPC_PORT_ADVICE = "if this is the daemon's gRPC port, use its HTTP port, by default 9090"
 _DEFAULT_REASONS = {
     401: "the token is missing or invalid",
     403: "the daemon does not allow this host name or origin",
@@ -35,6 +44,8 @@ _STRICT_ADVICE = (
 )
 _NO_TLS_TEXTS = ("wrong version number", "packet length too long", "record layer failure")
 """OpenSSL's errors when the first bytes of a server are not TLS."""
+_HTTP_PORT_TEXTS = ("http1.x server", "Expected SETTINGS frame", "missing selected ALPN")
+"""gRPC's errors when a server does not speak HTTP/2."""
 
 
 class DaemonError(Exception):
@@ -98,6 +109,14 @@ def from_refusal(where: str, status: int, body: bytes, retry_after: str | None =
     )
 
 
+def grpc_reason(details: str | None) -> str:
+    """Return the details of a failed gRPC call, with the remedy if they show that an HTTP port has answered."""
+    details = details or ""
+    if any(symptom in details for symptom in _HTTP_PORT_TEXTS):
+        return f"this is an HTTP port: use the daemon's gRPC port, by default 9091 ({details})"
+    return details
+
+
 def _parse_refusal(body: bytes) -> tuple[str | None, str | None]:
     """Return the code and the message of the daemon. Both are ``None`` if another program has answered."""
     try:
@@ -142,6 +161,9 @@ def tls_error(url: str, error: ssl.SSLError) -> DaemonError:
     text = system_error_text(error)
     if any(symptom in text.lower() for symptom in _NO_TLS_TEXTS):
         return DaemonError(f"{url}: the server does not use TLS on this port: use http:// ({text})")
+    # A gRPC port with TLS accepts only HTTP/2.
+    if "no application protocol" in text:
+        text += f"; {GRPC_PORT_ADVICE}"
     return DaemonError(f"no daemon at {url}: {text}", retryable=True)
 
 

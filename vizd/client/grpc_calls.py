@@ -8,7 +8,7 @@ import grpc.aio
 from google.protobuf.message import Message
 
 from vizd.client.credentials import Token, bearer_authorization
-from vizd.client.errors import DaemonError
+from vizd.client.errors import DaemonError, grpc_reason
 
 __all__ = [
     "SERVICE",
@@ -122,4 +122,4 @@ def call_daemon(
 
 def status_text(error: grpc.RpcError) -> str:
     """Return the status of a failed call, such as ``UNAVAILABLE: failed to connect``."""
-    return f"{error.code().name}: {error.details()}"
+    return f"{error.code().name}: {grpc_reason(error.details())}"

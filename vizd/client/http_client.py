@@ -12,7 +12,7 @@ import httpx
 import msgspec
 
 from vizd.client.address import Address
-from vizd.client.errors import DaemonError, find_tls_error, from_refusal, system_error_text, tls_error
+from vizd.client.errors import GRPC_PORT_ADVICE, DaemonError, find_tls_error, from_refusal, system_error_text, tls_error
 
 __all__ = ["COSTLY_PATH", "MAX_WAIT_S", "HttpClient", "Parameters", "decode_map", "incomplete_error"]
 
@@ -186,8 +186,11 @@ class HttpClient:
                 return tls_error(self._address.url, tls_failure)
             return DaemonError(f"no daemon at {self._address.url}: {_error_text(error)}", retryable=True)
         reason = _error_text(error).rstrip(".")
+        # These are h11's words for an answer that starts with a binary byte, as HTTP/2 does.
+        if reason == "illegal request line":
+            reason = f"the answer is not HTTP/1; {GRPC_PORT_ADVICE}"
         # A port with TLS closes a plain connection without an answer.
-        if self._address.url.startswith("http:") and isinstance(error, httpx.RemoteProtocolError):
+        elif self._address.url.startswith("http:") and isinstance(error, httpx.RemoteProtocolError):
             reason += "; if the daemon uses TLS, use https://"
         return DaemonError(f"{url}: {reason}", retryable=True)
 

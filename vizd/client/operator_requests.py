@@ -12,7 +12,7 @@ import grpc
 from google.protobuf.message import Message
 
 from vizd.client.credentials import Token
-from vizd.client.errors import DaemonError
+from vizd.client.errors import DaemonError, grpc_reason
 from vizd.client.grpc_calls import SERVICE, call_daemon
 from vizd.wire.vizd_pb2 import (
     BeginSilenceRequest,
@@ -80,7 +80,7 @@ def _call(
     try:
         return call_daemon(target, method, request, response_type, token=token, credentials=credentials)
     except grpc.RpcError as error:
-        reason = error.details()
+        reason = grpc_reason(error.details())
         if error.code() is grpc.StatusCode.UNIMPLEMENTED:
             name = method.removeprefix(f"{SERVICE}/")
             reason = f"it has no {name}: update the daemon, or let its proxy pass on this method"

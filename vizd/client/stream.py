@@ -15,6 +15,7 @@ from typing import Any
 import grpc.aio
 
 from vizd.client.encode import ENVELOPE_BYTES, events_message, hello_message
+from vizd.client.errors import grpc_reason
 from vizd.client.grpc_calls import SERVICE, Metadata
 from vizd.client.outbox import DEFAULT_MAX_MESSAGE_BYTES, FULL_BATCH_EVENTS, Outbox
 from vizd.client.received_status import ReceivedStatus
@@ -140,7 +141,7 @@ class PublishStream:
             code, details = await self._status.wait(END_OF_STREAM_TIMEOUT_S)
             if code is grpc.StatusCode.OK:
                 raise _ended_by_daemon() from None
-            raise StreamEnded(code, details) from None
+            raise StreamEnded(code, grpc_reason(details)) from None
         except _ProtocolError as error:
             raise StreamEnded(grpc.StatusCode.INTERNAL, f"invalid message from the daemon: {error}") from None
         finally:

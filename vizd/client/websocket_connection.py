@@ -11,7 +11,7 @@ from websockets.exceptions import InvalidHandshake, InvalidStatus, InvalidURI
 from websockets.frames import CloseCode
 
 from vizd.client.address import Address
-from vizd.client.errors import DaemonError, from_refusal, system_error_text, tls_error
+from vizd.client.errors import GRPC_PORT_ADVICE, DaemonError, from_refusal, system_error_text, tls_error
 
 __all__ = [
     "CLOSE_WITHIN_S",
@@ -74,7 +74,9 @@ def handshake_error(address: Address, error: Exception, timeout_s: float) -> Dae
             # A daemon that dies does this, and so does a TCP proxy without its daemon.
             return DaemonError(f"{url} has closed the connection before it answered", retryable=True)
         case InvalidHandshake():
-            return DaemonError(f"{url} is not a WebSocket endpoint ({error}); is this norikv-vizd?")
+            return DaemonError(
+                f"{url} is not a WebSocket endpoint ({error}); is this norikv-vizd? ({GRPC_PORT_ADVICE})"
+            )
         case TimeoutError():
             return DaemonError(f"no answer from {url} within {timeout_s:g} s", retryable=True)
         case ssl.SSLError():

@@ -37,7 +37,9 @@ def run_server(loaded: LoadedFile, port: int, announce: Callable[[str], None]) -
     errors = FilteringLogObserver(textFileLogObserver(sys.stderr), [LogLevelFilterPredicate(LogLevel.warn)])
     globalLogBeginner.beginLoggingTo([errors], redirectStandardIO=False)
     opened = OpenedFile(loaded, Admission([_LOOPBACK]), reactor)
-    http = HttpService(make_site(opened.root, reactor), [_LOOPBACK], port, reactor)
+    http = HttpService(
+        make_site(opened.root, reactor), [_LOOPBACK], port, reactor, remedy=lambda _: "use another --port, or none"
+    )
     http.setServiceParent(opened)
     opened.startService()
     reactor.addSystemEventTrigger("before", "shutdown", opened.stopService)

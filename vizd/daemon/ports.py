@@ -85,7 +85,9 @@ def create_ingest(
     return ingest
 
 
-def create_http(context: Context, parts: DaemonParts, opened_files: OpenedFiles | None) -> HttpService:
+def create_http(
+    context: Context, parts: DaemonParts, opened_files: OpenedFiles | None, ingest: IngestService
+) -> HttpService:
     """Return the service of the HTTP port."""
     config = context.config
 
@@ -94,7 +96,8 @@ def create_http(context: Context, parts: DaemonParts, opened_files: OpenedFiles 
         total = min(SPARE_CONNECTIONS + config.max_clients, left_by_nodes(context, SELECT_CONNECTIONS))
         return max(1, int(total) - len(parts.sessions.clients))
 
-    site = make_site(create_root(parts, opened_files), context.reactor, context.refusals, max_connections)
+    root = create_root(parts, opened_files)
+    site = make_site(root, context.reactor, context.refusals, max_connections, grpc_port=lambda: ingest.port)
     tls = context.credentials.http
     factory = site if tls is None else tls_site(site, tls, context.refusals, context.reactor)
     return HttpService(factory, config.interface, config.port, context.reactor)
@@ -137,16 +140,19 @@ def own_grpc_target(config: Config, port: int) -> str:
 
 
 def log_addresses(config: Config, http_port: int, grpc_port: int) -> None:
-    """Log where the daemon listens."""
+    """Log where the daemon listens and, if it does not look for nodes itself, how to connect some."""
     scheme = "https" if config.tls_cert else "http"
     grpc_hosts = config.grpc_interface
     # gRPC opens a wildcard address for both versions of IP.
     if grpc_hosts == (_ALL_IPV4,) and has_ipv6_loopback():
         grpc_hosts += ("::",)
+    urls = [f"{scheme}://{join_address(host, http_port)}" for host in config.interface]
     # The values that the text does not use are fields for ``--log-format json``.
     _logger.info(
-        "listening: {urls} and gRPC on {grpc_addresses}",
-        urls=",".join(f"{scheme}://{join_address(host, http_port)}" for host in config.interface),
+        "listening: {url} and gRPC on {grpc_addresses}",
+        # Only one URL, between spaces, so that a terminal makes it a link.
+        url=urls[0],
+        urls=",".join(urls),
         grpc_addresses=",".join(join_address(host, grpc_port) for host in grpc_hosts),
         scheme=scheme,
         interfaces=",".join(config.interface),
@@ -154,3 +160,11 @@ def log_addresses(config: Config, http_port: int, grpc_port: int) -> None:
         grpc_interfaces=",".join(config.grpc_interface),
         grpc=grpc_port,
     )
+    for url in urls[1:]:
+        _logger.info("also listening at {url}", url=url)
+    if not (config.watch or config.demo or config.demo_file):
+        _logger.info(
+            "waiting for nodes: watch unmodified ones with --watch HOST,HOST,HOST; or add the Rust publisher to each,"
+            " with gRPC port {grpc}; or simulate a cluster with --demo",
+            grpc=grpc_port,
+        )

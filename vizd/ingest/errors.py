@@ -7,7 +7,10 @@ from typing import Literal, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-__all__ = ["CallError", "StatusName", "parse_request"]
+__all__ = ["MAX_MESSAGE_BYTES", "CallError", "StatusName", "parse_request"]
+
+MAX_MESSAGE_BYTES = 1 << 20
+"""Room for thousands of events. Each stream holds one message while it waits for its turn."""
 
 StatusName = Literal[
     "ABORTED",
@@ -43,8 +46,10 @@ class CallError(Exception):
 def parse_request(message_type: type[_Request], raw: bytes) -> _Request:
     """Parse a request. gRPC could do this itself, but it would not tell the caller what is wrong.
 
-    :raises CallError: INVALID_ARGUMENT, if ``raw`` is not a message of this type.
+    :raises CallError: RESOURCE_EXHAUSTED if ``raw`` is too long; INVALID_ARGUMENT if it is not of this type.
     """
+    if len(raw) > MAX_MESSAGE_BYTES:
+        raise CallError("RESOURCE_EXHAUSTED", f"{len(raw)} bytes in a message: at most {MAX_MESSAGE_BYTES}")
     try:
         return message_type.FromString(raw)
     except DecodeError as why:

@@ -7,14 +7,15 @@ auxiliary calls, rates and metadata.
 import resource
 from dataclasses import dataclass
 
-from vizd.ingest.publish_call import MAX_MESSAGE_BYTES
-
 __all__ = ["Limits"]
 
 _OPEN_FILES_DIVISOR = 2
 """gRPC may use half of the files that the process can open. The rest is for HTTP: dashboards and health checks."""
 _MIN_CLIENT_PING_INTERVAL_MS = 5_000
 """Nodes may send pings as well, at most this often. gRPC's default of five minutes would close their connections."""
+_MAX_RECEIVED_BYTES = 4 << 20
+"""gRPC ends a call with a longer message itself, and does not tell the daemon why. So this is above the limit that
+``parse_request`` applies. Flow control lets a peer send this much in any case."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +70,7 @@ class Limits:
             ("grpc.so_reuseport", 0),
             ("grpc.max_allowed_incoming_connections", connections_per_listener),
             ("grpc.max_concurrent_streams", self.calls_per_connection),
-            ("grpc.max_receive_message_length", MAX_MESSAGE_BYTES),
+            ("grpc.max_receive_message_length", _MAX_RECEIVED_BYTES),
             ("grpc.max_metadata_size", self.metadata_bytes),
             # If the two limits differ, gRPC refuses some of the calls between them at random.
             ("grpc.absolute_max_metadata_size", self.metadata_bytes),

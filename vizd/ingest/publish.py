@@ -67,7 +67,8 @@ class _Ending(NamedTuple):
 
 
 _CLOSED_BY_NODE = _Ending(CLOSED, "the node closed the stream")
-_CONNECTION_LOST = _Ending(CLOSED, "the node cancelled the call, or the connection was lost")
+_CONNECTION_LOST = _Ending(CLOSED, "the node cancelled the call, lost its connection, or sent a message over 4 MiB")
+"""gRPC does not say which of these has happened."""
 _NODE_ENDED = _Ending(CLOSED, "its process has ended")
 _WATCHER_GONE = _Ending(INTERRUPTED, "the watcher has stopped, or its connection was lost")
 _DAEMON_FAILED = _Ending(INTERRUPTED, "an internal error of the daemon")
@@ -173,6 +174,8 @@ class PublishCalls:
             ending = _CONNECTION_LOST
             raise
         except CallError as error:
+            if call.stream is None:
+                _logger.warn("refused a node at {peer}: {why}", peer=call.peer, why=str(error))
             ending = _Ending.by_daemon(error)
             await self._abort(call, error)
         except asyncio.CancelledError:
@@ -188,7 +191,7 @@ class PublishCalls:
             if not self._calls:
                 self._all_ended.set()
             if call.stream is not None:
-                self._remove_stream(call.stream, ending, call.context.peer())
+                self._remove_stream(call.stream, ending, call.peer)
 
     def _remove_stream(self, stream: Stream, ending: _Ending, peer: str) -> None:
         """Mark and log the end of a stream."""
@@ -225,7 +228,9 @@ class PublishCalls:
             acknowledging.cancel()
             with contextlib.suppress(asyncio.CancelledError, *_CONNECTION_ERRORS):
                 await acknowledging
-        await call.send_final_ack(stream.known)
+        await call.wait_until_stored(stream.known)
+        # A call that has broken off also reads as closed. Only a write tells the two apart: it then fails.
+        await call.send_ack(stream.known, even_if_unchanged=True)
 
     async def _add_stream(self, call: PublishCall, hello: Hello) -> Stream:
         """Make the call the stream of its node.
@@ -244,6 +249,7 @@ class PublishCalls:
         call.stream = stream
         self._streams.add(stream, call)
         self._append_marks(marks)
+        _logger.info("{name} (node {node}, {peer}) connected", name=publisher.name, node=publisher.node, peer=call.peer)
         return stream
 
     async def _read_hello(self, call: PublishCall) -> Hello:
@@ -297,7 +303,7 @@ class PublishCalls:
             elif error.code != "ABORTED":
                 # An aborted stream would wait in vain: it no longer owns its node, so it learns of no stored events.
                 with contextlib.suppress(TimeoutError):
-                    await asyncio.wait_for(call.send_final_ack(known), LAST_ACK_TIMEOUT_S)
+                    await asyncio.wait_for(call.wait_until_stored(known), LAST_ACK_TIMEOUT_S)
             await call.send_ack(known)
         await call.context.abort(grpc.StatusCode[error.code], error.details)
 

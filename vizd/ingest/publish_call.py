@@ -10,15 +10,13 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from vizd import __version__
-from vizd.ingest.errors import CallError
+from vizd.ingest.errors import MAX_MESSAGE_BYTES, CallError
 from vizd.ingest.registry import KnownPublisher, Stream
 from vizd.ingest.turns import StreamUsage, Turns
 from vizd.wire.vizd_pb2 import Ack, PublishResponse, Rejected, Welcome
 
-__all__ = ["MAX_IN_FLIGHT", "MAX_MESSAGE_BYTES", "PublishCall", "WindowTimes"]
+__all__ = ["MAX_IN_FLIGHT", "PublishCall", "WindowTimes"]
 
-MAX_MESSAGE_BYTES = 1 << 20
-"""Room for thousands of events. Each stream holds one message while it waits for its turn."""
 MAX_IN_FLIGHT = 50_000
 """Events that a node may send beyond ``Ack.received_through``: half the inbox, so that one node cannot fill it."""
 MAX_REJECTED_LISTED = 16
@@ -55,6 +53,7 @@ class PublishCall:
     """An open call, and the answers that the daemon still has to send.
 
     :ivar context: gRPC's object for the call.
+    :ivar peer: the address of the node. gRPC may have forgotten it when the call ends.
     :ivar stream: its entry in the registry; ``None`` until its Hello is accepted.
     :ivar task: handles the messages; cancelled to end the call from outside.
     :ivar end_error: why the call was ended from outside.
@@ -67,6 +66,7 @@ class PublishCall:
 
     def __init__(self, context: Any, windows: WindowTimes, turns: Turns) -> None:
         self.context = context
+        self.peer: str = context.peer()
         self.stream: Stream | None = None
         self.task: asyncio.Task[None] | None = None
         self.end_error: CallError | None = None
@@ -125,10 +125,10 @@ class PublishCall:
         )
         await self.context.write(PublishResponse(welcome=welcome))
 
-    async def send_ack(self, known: KnownPublisher) -> None:
+    async def send_ack(self, known: KnownPublisher, *, even_if_unchanged: bool = False) -> None:
         """Send an ack if more events were received, stored or rejected since the previous answer."""
         progress = _Progress(known.stored_through, known.received_through)
-        if progress == self._last_acked and not self._rejected_count:
+        if progress == self._last_acked and not self._rejected_count and not even_if_unchanged:
             return
         ack = Ack(
             stored_through=progress.stored_through,
@@ -152,9 +152,8 @@ class PublishCall:
             self.ack_needed.clear()
             await self.send_ack(known)
 
-    async def send_final_ack(self, known: KnownPublisher) -> None:
-        """Wait until all received events are stored, then send an ack."""
+    async def wait_until_stored(self, known: KnownPublisher) -> None:
+        """Wait until all received events are stored."""
         while known.stored_through < known.received_through:
             await self.ack_needed.wait()
             self.ack_needed.clear()
-        await self.send_ack(known)

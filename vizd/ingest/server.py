@@ -18,7 +18,7 @@ from typing import Any
 
 import grpc
 
-from vizd.access.hosts import join_address
+from vizd.access.hosts import join_address, listen_remedy
 from vizd.eventlog.marks import PublisherMark
 from vizd.ingest.access import AccessControl, AccessRules
 from vizd.ingest.inbox import Inbox
@@ -228,7 +228,8 @@ def _bind(server: Any, host: str, port: int, tls: ServerTls | None) -> int:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             probe.bind((host, port))
     except OSError as why:
-        raise OSError(why.errno, f"can't listen on {address} for gRPC: {why.strerror or why}") from None
+        remedy = listen_remedy(why, "grpc-")
+        raise OSError(why.errno, f"can't listen on {address} for gRPC: {why.strerror or why}; {remedy}") from None
     try:
         if tls is not None:
             return int(server.add_secure_port(address, tls.server_credentials()))

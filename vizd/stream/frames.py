@@ -57,6 +57,7 @@ class Frame:
     """One message to a client.
 
     :ivar events: how many events it has. Statistics count a message with events as a batch.
+    :ivar gap: the message, if it is a gap. The connection logs it.
     :ivar websocket_bytes: the message with its WebSocket framing, made by the connection that sends it first.
     :ivar deflated_bytes: the same for the connections with compression.
     """
@@ -64,6 +65,7 @@ class Frame:
     payload: bytes
     is_binary: bool
     events: int = 0
+    gap: messages.Gap | None = None
     websocket_bytes: bytes | None = field(default=None, repr=False)
     deflated_bytes: bytes | None = field(default=None, repr=False)
 
@@ -158,7 +160,8 @@ def make_batch(
 
 def make_message(message: msgspec.Struct, encoder: IEncoder) -> Frame:
     """Return a message of ``vizd.messages`` that is not a batch."""
-    return Frame(encoder.message(message_fields(message)), encoder.is_binary)
+    gap = message if isinstance(message, messages.Gap) else None
+    return Frame(encoder.message(message_fields(message)), encoder.is_binary, gap=gap)
 
 
 def make_gap_message(gap: Gap, position_text: str, encoder: IEncoder) -> Frame:

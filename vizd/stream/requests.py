@@ -30,6 +30,8 @@ _MAX_MS = 2**64 - 1
 """Times are u64."""
 _MAX_QUOTED_CHARACTERS = 40
 """An error repeats only this much of what the client has sent, which can be of any length."""
+_MSGPACKR_RECORD = 0x72
+"""The extension type with which msgpackr's class ``Packr`` writes objects by default."""
 
 _ErrorCode = Literal["malformed", "unknown_type", "invalid", "busy"]
 
@@ -150,7 +152,15 @@ def _unpack(payload: bytes) -> Any:
         unpacker.skip()
     except msgpack.OutOfData:
         raise ValueError("the message ends within a value") from None
-    return msgpack.unpackb(payload)
+    return msgpack.unpackb(payload, ext_hook=_unpack_extension)
+
+
+def _unpack_extension(code: int, data: bytes) -> msgpack.ExtType | None:
+    """Read JavaScript's ``undefined``, as msgpackr writes it, as null. In each key, that is the same as no value."""
+    if code == _MSGPACKR_RECORD:
+        raise ValueError("it has a record of msgpackr: use pack(), or new Packr({useRecords: false})")
+    is_undefined = code == 0 and data == b"\0"
+    return None if is_undefined else msgpack.ExtType(code, data)
 
 
 def _checked_history(message: HistoryMessage) -> HistoryMessage:

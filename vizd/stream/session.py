@@ -98,15 +98,18 @@ class Session:
         """Queue an ``error``, with a code for programs and a text for people."""
         self.send_message(Error(message=text, code=code))
 
-    def receive(self, payload: bytes, is_binary: bool, wall_ms: int) -> None:
-        """Process a message of the client.
+    def receive(self, payload: bytes, is_binary: bool, wall_ms: int) -> ClientMessage | InvalidMessage:
+        """Process a message of the client. Return it, or the error with which it is answered.
 
         :param wall_ms: milliseconds since the Unix epoch, for a ``pong``.
         """
         try:
-            self._process_message(parse_message(payload, is_binary), wall_ms)
+            message = parse_message(payload, is_binary)
+            self._process_message(message, wall_ms)
         except InvalidMessage as why:
             self.send_error(why.code, str(why))
+            return why
+        return message
 
     def _process_message(self, message: ClientMessage, wall_ms: int) -> None:
         match message:

@@ -178,8 +178,13 @@ class Admission:
             ) from None
 
         host_header = host_header or ""
-        if self._is_own_origin(page_origin, host_header, peer) or self._allows_other_origin(page_origin):
+        if self.origins is not None and page_origin in self.origins:
             return
+        # The origin of an app, such as tauri://localhost, is allowed only by its name.
+        if page_origin.scheme in DEFAULT_PORTS:
+            is_local_page = self.origins is None and page_origin.host in LOOPBACK_NAMES
+            if is_local_page or self._is_own_origin(page_origin, host_header, peer):
+                return
         raise Refused(
             403,
             "origin",
@@ -200,11 +205,6 @@ class Admission:
         # The default port follows from the scheme of the origin, not of the connection: a proxy may terminate TLS.
         own_port = own_port or DEFAULT_PORTS[origin.scheme]
         return origin.host == own_host and origin.port == own_port
-
-    def _allows_other_origin(self, origin: Origin) -> bool:
-        if self.origins is None:
-            return origin.host in LOOPBACK_NAMES
-        return origin in self.origins
 
 
 def _quote(header: str) -> str:

@@ -13,6 +13,7 @@ from functools import partial
 from typing import Any, ClassVar, NamedTuple
 
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
+from twisted.logger import Logger
 from twisted.python.failure import Failure
 from twisted.web.server import NOT_DONE_YET, Request
 
@@ -35,6 +36,12 @@ _MAX_KEPT_ANSWERS = 16
 """Enough for the lengths of time that pages show, each whole and as its newest steps. One has up to about 1 MB."""
 _PRESENT_MS = 5_000
 """A range that ends within this time before the end of the log is about the present. A client's clock can be behind."""
+_MAX_LOGGED_NAMES = 3
+"""The unknown parameters of one request that are logged. Finding the nearest name takes about 0.1 ms for each."""
+_MAX_LOGGED_NAME_CHARS = 20
+"""Longer than any known name."""
+
+_logger = Logger("vizd.site")
 
 _Answering = Coroutine[Deferred[None], Any, None]
 
@@ -59,6 +66,20 @@ class ApiEndpoint(Endpoint):
     def query(self, request: Request) -> Query:
         """Return the declared parameters of a request."""
         return Query(request.args or {}, self.operation.parameters)
+
+    def before_get(self, request: Request) -> None:
+        """Log unknown parameters, because the answer does not show that they are ignored."""
+        query = self.query(request)
+        for unknown_name in query.unknown_names[:_MAX_LOGGED_NAMES]:
+            name = unknown_name[:_MAX_LOGGED_NAME_CHARS]
+            nearest = query.nearest_name(name)
+            _logger.warn(
+                "{path} ignores the parameter {name!r} of {client}: {hint}",
+                path=self.operation.path,
+                name=name,
+                client=self.client_of(request).address,
+                hint=f"the nearest known one is {nearest}" if nearest else "it has no parameters",
+            )
 
 
 class PacedEndpoint(ApiEndpoint):

@@ -4,9 +4,10 @@ An ``Endpoint`` checks each request with the rules of ``admission`` before it an
 """
 
 import json
+import re
 from typing import Any, ClassVar
 
-from twisted.logger import Logger
+from twisted.logger import Logger, LogLevel
 from twisted.web.resource import Resource
 from twisted.web.server import NOT_DONE_YET, Request
 
@@ -14,8 +15,9 @@ from vizd.access.forwarded import Client, find_client
 from vizd.schema.openapi import Access
 from vizd.web.admission import Admission, Refused, is_loopback
 from vizd.web.http_channel import MAX_PARAMETERS, set_common_headers
+from vizd.web.log_text import host_of, without_quoted
 from vizd.web.query import InvalidParameter
-from vizd.web.request_headers import header, headers
+from vizd.web.request_headers import header, headers, is_websocket, list_header
 
 __all__ = ["Endpoint", "internal_error", "peer_address", "send_body", "send_json", "uses_tls"]
 
@@ -28,6 +30,7 @@ _HSTS = b"max-age=86400"
 """How long a browser insists on TLS. Only a day, because this applies to all ports of a host, also those without it."""
 _PREFLIGHT_MAX_AGE_S = 600
 """How long a browser reuses the answer to a preflight request. By default, it would ask again after 5 s."""
+_HEADER_NAME = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
 
 _logger = Logger("vizd.site")
 """For refusals, which are the same for all endpoints."""
@@ -55,8 +58,7 @@ def send_body(request: Request, content_type: bytes, body: bytes) -> bytes:
 
 def peer_address(request: Request) -> str:
     """Return the IP address that ``request`` comes from: that of its client, or of the nearest proxy."""
-    # The address of a Unix socket has no host.
-    return str(getattr(request.getClientAddress(), "host", ""))
+    return host_of(request.getClientAddress())
 
 
 def uses_tls(request: Request, client: Client) -> bool:
@@ -100,6 +102,9 @@ class Endpoint(Resource):
         """The logger for errors of this endpoint."""
         return Logger(f"vizd.{self.log_source}")
 
+    def before_get(self, request: Request) -> None:
+        """Do nothing. This is called once for each request that has passed the access rules."""
+
     def get(self, request: Request) -> bytes | int:
         """Answer a GET or HEAD request with a body or ``NOT_DONE_YET``.
 
@@ -140,7 +145,9 @@ class Endpoint(Resource):
             return self.send_refusal(request, internal_error())
 
     def _check_and_answer(self, request: Request) -> bytes | int:
-        if self._access is not Access.UNCHECKED:
+        if self._access is Access.UNCHECKED:
+            self._check_origin(request, header(request, "host"))
+        else:
             self._check_request(request)
         # A CORS preflight request has no token.
         if request.method == b"OPTIONS":
@@ -151,43 +158,50 @@ class Endpoint(Resource):
             request.setHeader(b"Allow", _METHODS)
             method = request.method[:20].decode("latin-1")
             raise Refused(405, "method", f"{method} is not supported: use GET")
+        self.before_get(request)
         return self.get(request)
 
     def _check_request(self, request: Request) -> None:
         hosts = headers(request, "host")
-        if len(hosts) != 1:
+        host = hosts[0] if hosts else None
+        if len(hosts) == 1:
+            self._admission.check_host(host)
+        # HTTP/1.0 needs none. That does not help DNS rebinding, because a browser always sends one.
+        elif hosts or request.clientproto != b"HTTP/1.0":
             raise Refused(400, "host", f"the request has {len(hosts)} Host headers: send one, as RFC 9112 requires")
-        host = hosts[0]
-        self._admission.check_host(host)
         # Before the remaining checks, so that a page of an allowed origin can show their refusals.
         self._check_origin(request, host)
         if request.isSecure() and not is_loopback(host):
             request.setHeader(b"Strict-Transport-Security", _HSTS)
         if self._access is Access.PROTECTED:
             self._admission.check_rate(self.client_of(request).address)
-        if getattr(request, "has_too_many_parameters", False):
-            raise Refused(400, "parameter", f"over {MAX_PARAMETERS} parameters: use fewer")
+        # A page can read this refusal only if its preflight request has passed.
+        if getattr(request, "has_too_many_parameters", False) and request.method != b"OPTIONS":
+            raise Refused(400, "parameter", f"over {MAX_PARAMETERS} parameters: use fewer, and join lists with commas")
 
-    def _check_origin(self, request: Request, host: str) -> None:
+    def _check_origin(self, request: Request, host: str | None) -> None:
         """Check the Origin header, and set the CORS headers that let a page of an allowed origin read the answer."""
         origin = header(request, "origin")
         request.setHeader(b"Vary", b"Origin")
         try:
             self._admission.check_origin(origin, host, peer_address(request))
         except Refused:
-            # A public answer is sent all the same, but without the CORS headers.
-            if self._access is Access.PUBLIC:
+            # An answer that needs no token is sent all the same, but without the CORS headers.
+            if self._access is not Access.PROTECTED:
                 return
             raise
         if origin is not None:
             request.setHeader(b"Access-Control-Allow-Origin", origin.encode("latin-1"))
-            request.setHeader(b"Access-Control-Expose-Headers", b"retry-after")
+            request.setHeader(b"Access-Control-Expose-Headers", b"retry-after, content-disposition")
 
     def _answer_preflight(self, request: Request) -> int:
         request.setResponseCode(204)
         request.setHeader(b"Allow", _METHODS)
         request.setHeader(b"Access-Control-Allow-Methods", _METHODS)
-        request.setHeader(b"Access-Control-Allow-Headers", b"authorization, accept")
+        # Any header is allowed. A browser reads this only if ``_check_origin`` has allowed the page.
+        requested = filter(_HEADER_NAME.fullmatch, list_header(request, "access-control-request-headers"))
+        allowed = dict.fromkeys(["authorization", "accept", *requested])
+        request.setHeader(b"Access-Control-Allow-Headers", ", ".join(allowed).encode())
         request.setHeader(b"Access-Control-Max-Age", b"%d" % _PREFLIGHT_MAX_AGE_S)
         # A body, even an empty one, would add a Content-Length, which a 204 must not have.
         request.finish()
@@ -201,10 +215,7 @@ class Endpoint(Resource):
     def send_refusal(self, request: Request, why: Refused) -> bytes:
         """Count a refusal, set the status and the headers of its answer, and return the body."""
         self._admission.refusals[why.code] += 1
-        # A browser hides these answers from the page, so the log is the only place where a user finds the reason.
-        if why.code in ("host", "origin"):
-            client = self.client_of(request).address
-            _logger.warn("refused a request from {client}: {text}", client=client, text=why.text)
+        self._log_refusal(request, why)
 
         status = why.status
         # After a 401, the browser would forget the password, which the proxy has accepted.
@@ -221,3 +232,19 @@ class Endpoint(Resource):
         # An error is not the requested file.
         request.responseHeaders.removeHeader(b"Content-Disposition")
         return send_json(request, status, {"error": {"code": why.code, "message": why.text}})
+
+    def _log_refusal(self, request: Request, why: Refused) -> None:
+        is_about_header = why.code in ("host", "origin")
+        if is_about_header:
+            # The operator needs the name to allow it.
+            text = why.text
+        elif why.code == "not_found":
+            text = "the WebSocket is at /ws/events" if is_websocket(request) else "there is no such path or incident"
+        else:
+            text = without_quoted(why.text)
+        # A browser hides these answers from the page, so the log is the only place where a user finds the reason.
+        is_hidden = is_about_header or is_websocket(request)
+        # At a shutdown, each dashboard tries again, and nothing is wrong.
+        level = LogLevel.warn if is_hidden and why.code != "draining" else LogLevel.debug
+        client = self.client_of(request).address
+        _logger.emit(level, "refused a request from {client}: {text}", client=client, text=text, about=why.code)

@@ -6,6 +6,7 @@ are sent without an endpoint.
 """
 
 import re
+import time
 from collections import Counter
 from collections.abc import Mapping
 from enum import Enum, auto
@@ -20,6 +21,7 @@ from twisted.web.http import HTTPChannel, datetimeToString
 from twisted.web.server import Request
 
 from vizd.web.connections import Connections
+from vizd.web.log_text import host_of
 from vizd.web.scheduling import IterationLimit
 
 __all__ = [
@@ -39,8 +41,8 @@ REQUEST_TIMEOUT_S = 60
 """The time for the body of a request, and the time that a connection may be idle between two requests."""
 MAX_HEADER_BYTES = 128 * 1024
 """The size of the request line and all headers together. A filter by 10,000 nodes fits in the request line."""
-MAX_PARAMETERS = 64
-"""The number of parameters in a query. Each one takes time to parse, and no endpoint has nearly as many."""
+MAX_PARAMETERS = 1_100
+"""The number of parameters in a query. Each one takes time to parse. axios sends a list of 1,024 shards as so many."""
 MAX_INVALID_ESCAPES = 1_024
 """An invalid escape is a ``%`` without two hexadecimal digits after it. Twisted needs 0.1 s to parse 128 KiB of them,
 so those beyond this number are replaced by ``^``. No valid path or value has either, so the answer is the same."""
@@ -48,6 +50,8 @@ REQUESTS_PER_ITERATION = 16
 """How many requests of all connections start in one reactor iteration. So many small answers take about 5 ms."""
 SPARE_CONNECTIONS = 256
 """Connections beyond ``--max-clients``: a browser opens up to six, and a health check must always get one."""
+
+_logger = Logger("vizd.site")
 
 _TLS_HANDSHAKE = b"\x16"
 """The first byte of a client that uses TLS."""
@@ -87,6 +91,9 @@ class SharedLimits(Protocol):
     request_limit: IterationLimit
     refusals: Counter[str]
 
+    def report_grpc_client(self, first_bytes: bytes, peer: Any) -> bool:
+        """Return whether a new connection is one of gRPC. If so, count it, and log the right port."""
+
 
 class _Stage(Enum):
     """The stage of an HTTP connection. One that is kept open alternates between the last two."""
@@ -121,7 +128,7 @@ class HttpConnection(HTTPChannel):
         is_accepted = self.site.connections.add_connection(self)
         if not is_accepted:
             self._stage = _Stage.REFUSED
-            self._send_error(b"503 Service Unavailable", {b"Retry-After": b"5"})
+            self._send_error(b"503 Service Unavailable", {b"Retry-After": b"5"}, why="too many connections")
 
     def close_immediately(self) -> None:
         """Close the connection without an answer, and drop what it has not sent."""
@@ -136,9 +143,13 @@ class HttpConnection(HTTPChannel):
         if previous_stage is _Stage.REFUSED:
             return
         self._stage = _Stage.BUSY
+        if previous_stage is _Stage.NEW and self.site.report_grpc_client(data, self.transport.getPeer()):
+            self._stage = _Stage.REFUSED
+            self._send_error(b"400 Bad Request", why="it is gRPC")
+            return
         # A TLS handshake on a port without TLS has no line end, so the client would wait for the timeout.
         if previous_stage is _Stage.NEW and data.startswith(_TLS_HANDSHAKE):
-            self._respondToBadRequestAndDisconnect()
+            self._respondToBadRequestAndDisconnect(why="it is TLS, but the daemon has no --tls-cert: use http://")
             return
         if previous_stage is _Stage.IDLE:
             self.setTimeout(HEADERS_TIMEOUT_S)
@@ -155,16 +166,20 @@ class HttpConnection(HTTPChannel):
     def lineLengthExceeded(self, line: bytes) -> None:
         """Answer directly, because there is no request yet."""
         self.site.refusals["headers"] += 1
-        self._send_error(b"431 Request Header Fields Too Large")
+        self._send_error(b"431 Request Header Fields Too Large", why=f"over {MAX_HEADER_BYTES} bytes of headers")
 
-    def _respondToBadRequestAndDisconnect(self) -> None:
+    def _respondToBadRequestAndDisconnect(self, why: str = "it is not valid HTTP/1") -> None:
         self.site.refusals["malformed"] += 1
-        self._send_error(b"400 Bad Request")
+        self._send_error(b"400 Bad Request", why=why)
 
-    def _send_error(self, status: bytes, own_headers: Mapping[bytes, bytes] | None = None) -> None:
-        """Send an answer without a body, and close the connection."""
+    def _log_refusal(self, why: str) -> None:
+        _logger.debug("refused a connection from {client}: {why}", client=host_of(self.transport.getPeer()), why=why)
+
+    def _send_error(self, status: bytes, own_headers: Mapping[bytes, bytes] | None = None, *, why: str) -> None:
+        """Send an answer without a body, log ``why``, and close the connection."""
         if self.transport is None:
             return
+        self._log_refusal(why)
         headers = {
             **(own_headers or {}),
             **_COMMON_HEADERS,
@@ -204,6 +219,7 @@ class HttpConnection(HTTPChannel):
             super().timeoutConnection()
         else:
             self.site.refusals["slow"] += 1
+            self._log_refusal("its request has not arrived in time")
             self.close_immediately()
 
     def connectionLost(self, reason: Failure = connectionDone) -> None:
@@ -217,9 +233,13 @@ class BoundedRequest(Request):
     Its body and cookies are discarded, because no endpoint uses them.
 
     :ivar has_too_many_parameters: its query was removed unparsed. ``Endpoint`` refuses such a request.
+    :ivar received_s: when it was complete, by ``time.monotonic``.
+    :ivar route: the path of its endpoint, with placeholders such as ``{id}``. ``Root`` sets it.
     """
 
     has_too_many_parameters = False
+    received_s = 0.0
+    route = "an unknown path"
     # Twisted replaces it by ``None`` when the request has ended.
     channel: HttpConnection
 
@@ -235,6 +255,7 @@ class BoundedRequest(Request):
 
     def requestReceived(self, command: bytes, path: bytes, version: bytes) -> None:
         """Make the target safe to parse, and start the request when it is its turn."""
+        self.received_s = time.monotonic()
         path = _limit_invalid_escapes(path)
         absolute = _ABSOLUTE_TARGET.fullmatch(path)
         if absolute:
@@ -261,6 +282,24 @@ class BoundedRequest(Request):
         """End the answer."""
         self._disable_encoder_for_head()
         super().finish()
+
+    def connectionLost(self, reason: Failure) -> None:
+        """Log a request whose answer is not complete."""
+        # Twisted sets the path when it starts to answer.
+        if self.path is not None:
+            self.log_outcome("broken off")
+        super().connectionLost(reason)
+
+    def log_outcome(self, status: int | str) -> None:
+        """Log the request with its route. Its own path and its query may contain a token."""
+        _logger.debug(
+            "{method} {path} from {client}: {status} after {ms:.1f} ms",
+            method=self.method[:20].decode("latin-1"),
+            path=self.route,
+            client=host_of(self.client),
+            status=status,
+            ms=(time.monotonic() - self.received_s) * 1_000,
+        )
 
     def _disable_encoder_for_head(self) -> None:
         """Turn gzip off for a HEAD request.

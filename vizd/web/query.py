@@ -5,8 +5,10 @@ An endpoint lists its parameters in its ``Operation``, and reads a value as ``qu
 Unknown parameters are ignored, like unknown keys of messages, so that a newer client works with an older daemon.
 """
 
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from difflib import get_close_matches
 from typing import Any, TypeVar
 
 from vizd.events.catalogue import TYPES
@@ -36,6 +38,10 @@ _MAX_DIGITS = len(str(MAX_U64))
 _TEN_DIGITS = range(10**9, 10**10)
 """As seconds, these are the years 2001 to 2286. As milliseconds they would be in 1970, which nobody asks for."""
 _MAX_QUOTED_LENGTH = 40
+_SYNONYMS = {"from_ms": "from", "to_ms": "to"}
+"""The names that these parameters have in the messages of the WebSocket."""
+_LIST_ITEM = re.compile(r"(?P<name>\w+)\[[0-9]*\]")
+"""How axios, jQuery and qs name an item of an array: ``types[]`` or ``types[0]``."""
 
 
 class InvalidParameter(ValueError):
@@ -160,15 +166,37 @@ class Query:
     """The parameters of one request. Repeated lists are joined; of other parameters, the last value is used.
 
     Reading an invalid one raises ``InvalidParameter``, and reading one that the endpoint has not declared ``KeyError``.
+
+    :ivar unknown_names: those of the parameters that are ignored.
     """
 
     def __init__(self, arguments: Mapping[bytes, list[bytes]], declared: Sequence[Parameter[Any]]) -> None:
-        self._values = {parameter.name: arguments.get(parameter.name.encode()) for parameter in declared}
+        self._values: dict[str, list[bytes]] = {parameter.name: [] for parameter in declared}
+        self.unknown_names: list[str] = []
+        list_names = {parameter.name for parameter in declared if parameter.is_list}
+        for raw_name, values in arguments.items():
+            name = raw_name.decode("utf-8", "replace")
+            item = _LIST_ITEM.fullmatch(name)
+            if item and item["name"] in list_names:
+                self._values[item["name"]] += values
+            elif name in self._values:
+                self._values[name] += values
+            elif _SYNONYMS.get(name) in self._values:
+                # The last value is used, so the plain name wins if a request has both.
+                self._values[_SYNONYMS[name]][:0] = values
+            else:
+                # A name without a value may be a token.
+                self.unknown_names.append(name if any(values) else "...")
+
+    def nearest_name(self, unknown_name: str) -> str | None:
+        """Return the name of the most similar declared parameter; ``None`` if there is none at all."""
+        matches = get_close_matches(unknown_name.lower(), self._values, n=1, cutoff=0)
+        return matches[0] if matches else None
 
     @property
     def key(self) -> tuple[tuple[bytes, ...], ...]:
         """A value that is equal for requests with equal parameters."""
-        return tuple(tuple(values or ()) for values in self._values.values())
+        return tuple(tuple(values) for values in self._values.values())
 
     def __getitem__(self, parameter: Parameter[T]) -> T:
         values = self._values[parameter.name]

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from twisted.web.server import Request
 
-__all__ = ["accepts_gzip", "header", "headers", "list_header", "parse_weights"]
+__all__ = ["accepts_gzip", "header", "headers", "is_websocket", "list_header", "parse_weights"]
 
 MAX_READ_BYTES = 2_048
 """How much of a header with weights is parsed. Browsers and Prometheus send less than 400 bytes, and the largest
@@ -29,6 +29,11 @@ def list_header(request: Request, name: str) -> list[str]:
     """Return the entries of a header that is a list separated by commas, in lower case."""
     entries = ",".join(headers(request, name)).split(",")
     return [entry.strip().lower() for entry in entries]
+
+
+def is_websocket(request: Request) -> bool:
+    """Return whether a request asks for a WebSocket."""
+    return "websocket" in list_header(request, "upgrade")
 
 
 def parse_weights(values: Sequence[bytes]) -> dict[bytes, float]:

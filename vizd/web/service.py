@@ -1,6 +1,6 @@
 """The HTTP port as a Twisted service."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from twisted.application.service import Service
@@ -8,7 +8,7 @@ from twisted.internet.defer import Deferred, gatherResults, maybeDeferred
 from twisted.internet.error import CannotListenError
 from twisted.internet.interfaces import IListeningPort, IProtocolFactory
 
-from vizd.access.hosts import join_address
+from vizd.access.hosts import join_address, listen_remedy
 
 __all__ = ["HttpService"]
 
@@ -27,8 +27,19 @@ class HttpService(Service):
 
     name = "http"
 
-    def __init__(self, factory: IProtocolFactory, hosts: Sequence[str], port: int, reactor: Any) -> None:
-        """:param reactor: provides IReactorTCP."""
+    def __init__(
+        self,
+        factory: IProtocolFactory,
+        hosts: Sequence[str],
+        port: int,
+        reactor: Any,
+        remedy: Callable[[OSError], str] = listen_remedy,
+    ) -> None:
+        """
+        :param reactor: provides IReactorTCP.
+        :param remedy: returns what to change if the port cannot be opened.
+        """
+        self._remedy = remedy
         self.factory = factory
         self.hosts = hosts
         self.port = port
@@ -38,14 +49,16 @@ class HttpService(Service):
     def startService(self) -> None:
         """Open the port on each address.
 
-        :raises OSError: the port cannot be opened; the message names it.
+        :raises OSError: the port cannot be opened; the message names it, and the option to change.
         """
         for host in self.hosts:
             try:
                 listening = self._reactor.listenTCP(self.port, self.factory, backlog=BACKLOG, interface=host)
             except CannotListenError as why:
                 address = join_address(host, self.port)
-                raise OSError(f"can't listen on {address} for HTTP: {why.socketError}") from None
+                error = why.socketError
+                text = f"can't listen on {address} for HTTP: {error.strerror or error}"
+                raise OSError(f"{text}; {self._remedy(error)}") from None
             # If the port was 0, the next address gets the one that the system has selected.
             self.port = listening.getHost().port
             self._listening.append(listening)

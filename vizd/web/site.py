@@ -3,9 +3,10 @@
 import re
 from collections import Counter
 from collections.abc import Callable, Collection
-from typing import Any
+from typing import Any, cast
 
 from twisted.internet.interfaces import IReactorTime
+from twisted.logger import Logger
 from twisted.web.http import Request as HTTPRequest
 from twisted.web.resource import EncodingResourceWrapper, IResource, Resource
 from twisted.web.server import GzipEncoderFactory, Request, Site
@@ -20,10 +21,17 @@ from vizd.web.http_channel import (
     BoundedRequest,
     HttpConnection,
 )
+from vizd.web.log_text import host_of
 from vizd.web.request_headers import accepts_gzip
 from vizd.web.scheduling import IterationLimit
 
 __all__ = ["Root", "make_site", "with_gzip"]
+
+_logger = Logger("vizd.site")
+
+_HTTP2_PREFACE = b"PRI * HTTP/2"
+_ONLY_HTTP2_ALPN = b"\x00\x10\x00\x05\x00\x03\x02h2"
+"""The extension of a TLS handshake that offers only HTTP/2. Browsers and other HTTP clients also offer HTTP/1.1."""
 
 
 class _NotFoundEndpoint(Endpoint):
@@ -71,7 +79,7 @@ class Root(Resource):
         self._paths: list[str] = []
         self._not_found = _NotFoundEndpoint(admission, self._paths)
         self._endpoints: dict[bytes, IResource] = {}
-        self._patterns: list[tuple[re.Pattern[bytes], IResource]] = []
+        self._patterns: list[tuple[re.Pattern[bytes], str, IResource]] = []
 
     def add_endpoint(self, path: str, endpoint: IResource) -> None:
         """Serve ``endpoint`` at exactly this path.
@@ -82,14 +90,14 @@ class Root(Resource):
         if "{" in path:
             fixed_parts = self._PLACEHOLDER.split(path.encode())
             pattern = b"[^/]+".join(re.escape(part) for part in fixed_parts)
-            self._patterns.append((re.compile(pattern), endpoint))
+            self._patterns.append((re.compile(pattern), path, endpoint))
         else:
             self._endpoints[path.encode()] = endpoint
 
     def add_folder(self, prefix: str, endpoint: IResource) -> None:
         """Serve ``endpoint`` at all paths that start with ``prefix``."""
         pattern = re.escape(prefix.encode()) + b".*"
-        self._patterns.append((re.compile(pattern, re.DOTALL), endpoint))
+        self._patterns.append((re.compile(pattern, re.DOTALL), prefix, endpoint))
 
     def render_at(self, path: bytes, request: Request) -> None:
         """Answer a request that another site has received, as if it were for ``path`` of this one."""
@@ -107,9 +115,11 @@ class Root(Resource):
         # Proxies that replace a prefix often double the first slash.
         path = b"/" + request.path.lstrip(b"/")
         if path in self._endpoints:
+            cast(BoundedRequest, request).route = path.decode()
             return self._endpoints[path]
-        for pattern, endpoint in self._patterns:
+        for pattern, route, endpoint in self._patterns:
             if pattern.fullmatch(path):
+                cast(BoundedRequest, request).route = route
                 return endpoint
         return self._not_found
 
@@ -123,15 +133,34 @@ class _Site(Site):
     protocol = HttpConnection  # type: ignore[assignment]
 
     def __init__(
-        self, root: Root, reactor: IReactorTime, refusals: Counter[str], max_connections: Callable[[], int]
+        self,
+        root: Root,
+        reactor: IReactorTime,
+        refusals: Counter[str],
+        max_connections: Callable[[], int],
+        grpc_port: Callable[[], int] | None,
     ) -> None:
         super().__init__(root, requestFactory=BoundedRequest, timeout=REQUEST_TIMEOUT_S, reactor=reactor)
         self.refusals = refusals
+        self._grpc_port = grpc_port
         self.connections = Connections(max_connections, refusals)
         self.request_limit = IterationLimit(REQUESTS_PER_ITERATION, reactor)
 
     def log(self, request: HTTPRequest) -> None:
-        """Do nothing: health checks and polling clients would fill the log. Refusals are counted."""
+        """Log a request that has been answered."""
+        cast(BoundedRequest, request).log_outcome(request.code)
+
+    def report_grpc_client(self, first_bytes: bytes, peer: Any) -> bool:
+        is_grpc = first_bytes.startswith(_HTTP2_PREFACE) or _ONLY_HTTP2_ALPN in first_bytes
+        if not is_grpc or self._grpc_port is None:
+            return False
+        self.refusals["grpc_port"] += 1
+        _logger.warn(
+            "{client} sends gRPC or HTTP/2 to the HTTP port: nodes must use the gRPC port, {grpc}",
+            client=host_of(peer),
+            grpc=self._grpc_port(),
+        )
+        return True
 
     def acceptableProtocols(self) -> list[bytes]:
         """Return the ALPN protocols. Twisted's default includes HTTP/2 if the package ``h2`` is installed."""
@@ -143,12 +172,14 @@ def make_site(
     reactor: IReactorTime,
     refusals: Counter[str] | None = None,
     max_connections: Callable[[], int] = lambda: SPARE_CONNECTIONS,
+    grpc_port: Callable[[], int] | None = None,
 ) -> Site:
     """Return the factory of HTTP connections.
 
     :param refusals: by reason; counts requests that are refused before they reach an endpoint.
     :param max_connections: returns the maximum number of connections that are not WebSockets.
+    :param grpc_port: returns the port for nodes; ``None``: there is none.
     """
     if refusals is None:
         refusals = Counter()
-    return _Site(root, reactor, refusals, max_connections)
+    return _Site(root, reactor, refusals, max_connections, grpc_port)

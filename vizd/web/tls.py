@@ -7,15 +7,19 @@ from typing import Any
 from OpenSSL import SSL
 from twisted.internet.interfaces import IOpenSSLServerConnectionCreator, IReactorTime
 from twisted.internet.protocol import connectionDone
+from twisted.logger import Logger
 from twisted.protocols.tls import BufferingTLSTransport, TLSMemoryBIOFactory, TLSMemoryBIOProtocol
 from twisted.python.failure import Failure
 from twisted.web.server import Site
 from zope.interface import implementer
 
 from vizd.access.certificates import read_certificates, read_key, use_chain
+from vizd.web.log_text import host_of
 from vizd.web.scheduling import IterationLimit
 
 __all__ = ["TlsConnectionCreator", "tls_site"]
+
+_logger = Logger("vizd.site")
 
 HANDSHAKES_PER_ITERATION = 4
 """How many handshakes advance in one reactor iteration. With an RSA key of 2048 bits, each takes about 1 ms."""
@@ -66,12 +70,16 @@ class _Transport(BufferingTLSTransport):
     factory: Any
     transport: Any
     _is_waiting_for_handshake = False
+    _is_new = True
     _pending_data = b""
 
     def dataReceived(self, data: bytes) -> None:
         if self._handshakeDone:
             super().dataReceived(data)
             return
+        if self._is_new:
+            self._is_new = False
+            self.factory.wrappedFactory.report_grpc_client(data, self.transport.getPeer())
         self._pending_data += data
         if not self._is_waiting_for_handshake:
             self._is_waiting_for_handshake = True
@@ -91,6 +99,9 @@ class _Transport(BufferingTLSTransport):
     def connectionLost(self, reason: Failure = connectionDone) -> None:
         if not self._handshakeDone:
             self.factory.refusals["tls"] += 1
+            client = host_of(self.transport.getPeer())
+            why = self._reason or reason
+            _logger.debug("no TLS handshake with {client}: {why}", client=client, why=why.value)
         super().connectionLost(reason)
 
 

@@ -10,9 +10,10 @@ from typing import Any
 
 import grpc
 
+from vizd.ingest.errors import MAX_MESSAGE_BYTES
 from vizd.ingest.limits import Limits
 from vizd.ingest.methods import SERVICE
-from vizd.ingest.publish_call import MAX_IN_FLIGHT, MAX_MESSAGE_BYTES
+from vizd.ingest.publish_call import MAX_IN_FLIGHT
 from vizd.wire.vizd_pb2 import Ack, PublishRequest, PublishResponse, Welcome
 
 

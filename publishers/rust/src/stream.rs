@@ -77,7 +77,8 @@ async fn stream(
     let hello_sent = Instant::now();
     let (welcome, responses) = timeout(CONNECT_TIMEOUT, send_hello(channel, request))
         .await
-        .map_err(|_| Status::deadline_exceeded("no Welcome came"))??;
+        .map_err(|_| Status::deadline_exceeded("no Welcome came"))?
+        .map_err(with_port_hint)?;
     shared.welcomed(&welcome)?;
     let windows = Windows::new(welcome.window_ms, welcome.window_left_ms, hello_sent.elapsed());
     let max_bytes = match welcome.max_message_bytes as usize {
@@ -94,6 +95,15 @@ async fn stream(
 /// The root cause, such as "Connection refused", where tonic reports only "transport error".
 fn root_cause(why: &dyn Error) -> String {
     why.source().map_or_else(|| why.to_string(), root_cause)
+}
+
+/// Only an error of the transport has a source. Before the Welcome, it is what an HTTP/1 port causes.
+fn with_port_hint(why: Status) -> Status {
+    if why.source().is_none() {
+        return why;
+    }
+    let hint = "if this is the daemon's HTTP port, use its gRPC port, by default 9091";
+    Status::new(why.code(), format!("{}; {hint}", why.message()))
 }
 
 async fn send_hello(

@@ -6,7 +6,7 @@ use std::sync::mpsc;
 
 use daemon::{Daemon, TIMEOUT, wait_until};
 use norikv_vizd_publisher::wire::{RaftEvt, VizEvent, raft_evt, viz_event::Event};
-use norikv_vizd_publisher::{Node, now_ms};
+use norikv_vizd_publisher::{Node, Publisher, now_ms};
 
 fn raft(shard: u32, kind: Option<raft_evt::Kind>) -> VizEvent {
     let event = Some(Event::Raft(RaftEvt { shard, term: 7, kind }));
@@ -42,6 +42,17 @@ async fn a_daemon_that_has_lost_its_log_knows_the_leaders_again() {
     assert!(publisher.close(TIMEOUT).await);
     let stats = publisher.stats();
     assert_eq!((stats.emitted, stats.acked, stats.restated, stats.streams), (2, 2, 2, 2));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs twistd with norikv-vizd in the PATH"]
+async fn a_node_at_the_http_port_is_told_the_grpc_port() {
+    let daemon = Daemon::start(0);
+    let endpoint = format!("http://127.0.0.1:{}", daemon.http_port).parse().unwrap();
+    let publisher = Publisher::start(endpoint, None, node(), 1_000);
+    wait_until("the error names the gRPC port", || {
+        publisher.stats().last_error.is_some_and(|error| error.contains("use its gRPC port"))
+    });
 }
 
 #[tokio::test(flavor = "multi_thread")]

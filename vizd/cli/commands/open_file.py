@@ -74,7 +74,7 @@ def serve_file(output: Output, name: str, port: int, *, opens_browser: bool) -> 
     try:
         run_server(loaded, port, announce)
     except OSError as error:
-        exit_with_error(f"{error}; use another --port, or none")
+        exit_with_error(str(error))
 
 
 def _open_browser(output: Output, url: str) -> None:

@@ -19,9 +19,9 @@ from twisted.web.server import NOT_DONE_YET, Request
 
 import vizd
 from vizd.schema.openapi import Access
-from vizd.web.admission import Admission
+from vizd.web.admission import Admission, Refused
 from vizd.web.base_endpoint import Endpoint, send_body
-from vizd.web.request_headers import accepts_gzip, header
+from vizd.web.request_headers import accepts_gzip, header, is_websocket
 
 __all__ = ["STATIC_FOLDER", "FileEndpoint", "PageFile", "built_in_page", "page_files"]
 
@@ -76,6 +76,8 @@ class FileEndpoint(Endpoint):
         self._file = file
 
     def get(self, request: Request) -> bytes | int:
+        if is_websocket(request):
+            raise Refused(400, "upgrade", "this is the page, not the WebSocket: connect to /ws/events")
         is_compressed = accepts_gzip(request.requestHeaders.getRawHeaders(b"accept-encoding", []))
         content, etag = self._file.compressed if is_compressed else self._file.plain
         # The browser revalidates each file, so after an upgrade it does not mix two versions of the page.

@@ -25,8 +25,10 @@ from vizd.messages.websocket import Connected
 from vizd.stream.frames import Frame
 from vizd.stream.groups import MAX_BYTES_PER_ITERATION
 from vizd.stream.position import is_after_head
+from vizd.stream.requests import InvalidMessage
 from vizd.stream.session import Session
 from vizd.stream.traffic import Traffic
+from vizd.web.log_text import without_quoted
 from vizd.web.scheduling import Urgency
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S
 from vizd.web.websocket.liveness import Liveness
@@ -110,6 +112,9 @@ class Dashboard:
         self._peer = peer
         self._requested_position = options.position
         self._starts_paused = options.paused
+        self._first_filter = options.filter
+        # The socket would blame the client for a connection that ``abort`` has ended.
+        self._abort_reason: str | None = None
         self._session = Session(
             log=services.log,
             frames=services.frames,
@@ -148,6 +153,12 @@ class Dashboard:
         A client that comes from another daemon can have a position that this log has not reached yet. It first waits
         for the log, for at most the log's ``peer_lag_s``.
         """
+        _logger.info(
+            "{peer} connected with {encoding}, filter {filter}",
+            peer=self._peer,
+            encoding=self.encoding,
+            filter=self._first_filter.stats_fields() or "none",
+        )
         self._services.clients.add_client(self)
         log = self._services.log
         position = self._requested_position
@@ -225,7 +236,12 @@ class Dashboard:
             self._early_messages.append(_Message(payload, is_binary))
         elif self._stage in _SENDING_STAGES:
             self.leave_group()
-            self._session.receive(payload, is_binary, self._services.wall_ms())
+            outcome = self._session.receive(payload, is_binary, self._services.wall_ms())
+            if isinstance(outcome, InvalidMessage):
+                why = without_quoted(str(outcome))
+                _logger.debug("{peer} sent a message that is refused: {why}", peer=self._peer, why=why)
+            else:
+                _logger.debug("{peer} sent {request}: accepted", peer=self._peer, request=outcome)
             self._send_frames()
 
     def record_activity(self) -> None:
@@ -263,7 +279,7 @@ class Dashboard:
             batches=self._session.sent.batches,
             encoding=self.encoding,
             code=code,
-            reason=reason,
+            reason=self._abort_reason or reason,
         )
         self._disconnected.callback(None)
 
@@ -287,6 +303,8 @@ class Dashboard:
                 return
             if frame is None:
                 break
+            if frame.gap is not None:
+                _logger.debug("{peer} is sent {gap}", peer=self._peer, gap=frame.gap)
             sent_bytes += len(frame.payload)
             self._socket.send(frame)
         if not self._is_full:
@@ -389,6 +407,9 @@ class Dashboard:
         return self._disconnected
 
     def abort(self) -> None:
+        if self._stage is not _Stage.CLOSING:
+            is_draining = not self._services.clients.is_accepting
+            self._abort_reason = "too slow for the daemon's shutdown" if is_draining else "an error in the daemon"
         self._stop_sending()
         self._socket.abort()
 

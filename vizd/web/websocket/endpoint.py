@@ -21,7 +21,7 @@ from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import uses_tls
 from vizd.web.parts import DaemonParts
 from vizd.web.query import FILTER, Query, flag, invalid_value, number
-from vizd.web.request_headers import header, headers, list_header
+from vizd.web.request_headers import header, headers, is_websocket, list_header
 from vizd.web.websocket.options import ConnectionOptions
 from vizd.web.websocket.protocol import Upgrader
 
@@ -134,16 +134,12 @@ def _read_options(query: Query) -> ConnectionOptions:
 def _websocket_url(request: Request, client: Client) -> str:
     """Return the URL under which the client reaches the WebSocket."""
     scheme = "wss" if uses_tls(request, client) else "ws"
-    return f"{scheme}://{header(request, 'host')}/ws/events"
+    return f"{scheme}://{header(request, 'host') or 'HOST:PORT'}/ws/events"
 
 
 def _check_upgrade(request: Request, client: Client) -> None:
     """Refuse an invalid upgrade with a JSON error, before Autobahn refuses it in its own format."""
-    is_upgrade = (
-        request.method == b"GET"
-        and "websocket" in list_header(request, "upgrade")
-        and "upgrade" in list_header(request, "connection")
-    )
+    is_upgrade = request.method == b"GET" and is_websocket(request) and "upgrade" in list_header(request, "connection")
     if not is_upgrade:
         url = _websocket_url(request, client)
         raise Refused(

@@ -54,7 +54,7 @@ MAX_FRAGMENTS = 512
 """The number of frames in one message. The limit in bytes alone would allow any number of empty ones."""
 
 # Close codes.
-ABNORMAL_CLOSURE = 1006
+NO_STATUS = 1005
 POLICY_VIOLATION = 1008
 MESSAGE_TOO_BIG = 1009
 
@@ -292,11 +292,12 @@ class _Protocol(WebSocketServerProtocol):
             return
         if self.closedByMe and self.localCloseCode:
             code = self.localCloseCode
-            reason = self.localCloseReason
+            reason = (self.localCloseReason or b"").decode(errors="replace")
         elif wasClean:
-            # This reason is a text of the client, which must not reach the log.
-            reason = None
-        self.dashboard.on_disconnected(code or ABNORMAL_CLOSURE, reason or "")
+            # The client's own reason must not reach the log.
+            reason = "closed by the client"
+        # A plain ``close()`` of a browser sends no code. Autobahn gives 1006 to a connection without a close frame.
+        self.dashboard.on_disconnected(code or NO_STATUS, reason or "")
 
 
 class _SingleConnectionFactory:

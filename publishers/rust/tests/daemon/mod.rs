@@ -12,7 +12,7 @@ pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub struct Daemon {
     process: Child,
-    http_port: u16,
+    pub http_port: u16,
     grpc_port: u16,
 }
 
@@ -33,7 +33,7 @@ impl Daemon {
         let mut lines = BufReader::new(daemon.process.stdout.take().unwrap()).lines().map_while(Result::ok);
         let listening = lines.find(|line| line.contains("listening: ")).expect("the daemon has ended");
         std::thread::spawn(move || lines.for_each(drop)); // Its output must not fill the pipe.
-        // "listening: http://127.0.0.1:9090,http://[::1]:9090 and gRPC on 127.0.0.1:9091,[::1]:9091"
+        // "listening: http://127.0.0.1:9090 and gRPC on 127.0.0.1:9091,[::1]:9091"
         let ports = listening.split(" and ").map(|each| each.rsplit(':').next().unwrap().parse().unwrap());
         [daemon.http_port, daemon.grpc_port] = ports.collect::<Vec<u16>>().try_into().unwrap();
         daemon
