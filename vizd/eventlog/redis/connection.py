@@ -182,7 +182,9 @@ class RedisConnection:
 
     def abort(self) -> None:
         """Close the connection immediately. Commands without an answer fail."""
-        self._protocol.transport.abortConnection()
+        # Twisted's TLS raises an error if the connection is already lost.
+        if not self._protocol.disconnected.called:
+            self._protocol.transport.abortConnection()
 
     async def close(self) -> None:
         """Abort the connection, and return when it is closed."""
