@@ -100,6 +100,7 @@ class DiskLog(BaseDiskLog):
         self._stall_detector = StallDetector(monotonic, "the disk is slow")
         self.late_through_seq = 0
         self.write_error: str | None = None
+        self._repair_advice = ""
         self.is_started = False
 
         latest_ms = max([self._latest_sealed_ms(), *(window.end_ms for window in self._plain)])
@@ -208,9 +209,18 @@ class DiskLog(BaseDiskLog):
             self._finish_flush()
 
     def _write_batch(self, batch: WriteBatch) -> None:
-        writing = self._writer_thread.run(partial(self._log_writer.write, batch))
+        writing = self._writer_thread.run(partial(self._write_in_thread, batch))
         writing.addCallbacks(partial(self._handle_result, batch), partial(self._handle_failure, batch))
         writing.addErrback(lambda failure: _logger.failure("can't process the result of a write", failure))
+
+    def _write_in_thread(self, batch: WriteBatch) -> WriteResult:
+        try:
+            return self._log_writer.write(batch)
+        except Exception as error:
+            if is_damage(error):
+                # This creates a file, so the reactor must not do it.
+                self._repair_advice = self._request_repair()
+            raise
 
     def _next_batch(self) -> WriteBatch | None:
         """Return the changes for the next transaction; ``None`` if the database is up to date."""
@@ -324,8 +334,7 @@ class DiskLog(BaseDiskLog):
         self._reactor.callLater(RETRY_S, self._repeat_batch, batch)
         why = str(failure.value)
         if is_damage(failure.value):
-            advice = self._request_repair()
-            why += f": the history is damaged; {advice}"
+            why += f": the history is damaged; {self._repair_advice}"
         if self.write_error is None:
             _logger.error("the log can't be written: {why}; no events are acked", why=why)
             if not failure.check(OSError, NoFreeSpace, *SQLITE_ERRORS):
