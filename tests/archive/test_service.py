@@ -12,6 +12,7 @@ from twisted.logger import capturedLogs, formatEvent
 from tests.support.eventlog.disk import HeldWorker
 from tests.support.events.decoded import window_event
 from tests.support.folds.logged_cluster import START_MS
+from tests.support.log_lines import logged
 from tests.support.web.archive_case import ALL, DAY_MS, HOUR_MS, MINUTE_MS, ArchiveCase
 from tests.support.web.memory_http import Browser, step
 from vizd.archive.directory import Directory
@@ -203,6 +204,16 @@ class KeepingTests(ArchiveCase):
         self.assertEqual(answer["parts"][0]["from_ms"], begin["from_ms"])
         self.assertFalse(self.file_of(path, "?part=end").json(path)["incident"]["open"])
         self.assertIn("half of --keep-incidents-mb", self.archive.disk.last_error)
+
+    def test_a_directory_that_hangs_is_reported_once_in_the_log_and_the_statistics(self) -> None:
+        self.start(worker=HeldWorker())
+        self.served.clock.pump([1] * 10)
+        self.assertEqual(self.archive.disk.error_count, 0)
+        with logged() as lines:
+            self.served.clock.pump([1] * 30)
+        [(_, text)] = lines
+        self.assertIn(f"an operation on {self.archive.disk.directory.path} has not ended for 10 s", text)
+        self.assertEqual((self.archive.disk.error_count, self.archive.disk.last_error), (1, text))
 
     def test_a_part_stays_if_the_log_loses_its_first_windows_during_a_save(self) -> None:
         worker = HeldWorker()

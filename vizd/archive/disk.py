@@ -8,12 +8,16 @@ from twisted.logger import Logger
 
 from vizd.archive.directory import Directory
 from vizd.eventlog.disk.worker_thread import IWorkerThread
+from vizd.util.hang_detector import HangDetector
 
 __all__ = ["Disk"]
 
 _logger = Logger("vizd.archive")
 
 T = TypeVar("T")
+
+_HANGS_AFTER_S = 10
+"""A job is reported after this time. The largest one reads or syncs a file, for which a slow disk needs seconds."""
 
 
 class Disk:
@@ -29,6 +33,8 @@ class Disk:
         self.last_error: str | None = None
         self._start_thread = start_thread
         self._thread: IWorkerThread | None = None
+        self._jobs = HangDetector()
+        self._is_hanging = False
 
     def start(self) -> None:
         """Start the thread."""
@@ -42,7 +48,29 @@ class Disk:
 
     def run(self, job: Callable[[], T]) -> Deferred[T]:
         """Run a blocking job in the thread, after all earlier jobs."""
-        return self._started_thread().run(job)
+        thread = self._started_thread()
+
+        def run_and_count() -> T:
+            try:
+                return job()
+            finally:
+                self._jobs.end_job()
+
+        self._jobs.begin_job()
+        return thread.run(run_and_count)
+
+    def report_hang(self) -> None:
+        """Report it if a job has begun or ceased to hang. Call this every ``hang_detector.CHECK_INTERVAL_S``."""
+        self._jobs.check()
+        is_hanging = self._jobs.hanging_s >= _HANGS_AFTER_S
+        if is_hanging and not self._is_hanging:
+            self.report_error(
+                f"an operation on {self.directory.path} has not ended for {_HANGS_AFTER_S} s: until it does, no"
+                " incident is saved or read there; check its file system"
+            )
+        elif self._is_hanging and not is_hanging:
+            _logger.info("the operation on {path} has ended", path=str(self.directory.path))
+        self._is_hanging = is_hanging
 
     def report_error(self, text: str) -> None:
         """Log and count a failure. The text is for users."""

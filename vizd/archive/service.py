@@ -11,6 +11,7 @@ from typing import Any
 
 from twisted.application.service import Service
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
+from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
 from vizd.archive.availability_saver import AvailabilitySaver
@@ -19,6 +20,7 @@ from vizd.archive.saver import IncidentSaver
 from vizd.archive.store import IncidentStore
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Window
+from vizd.util import hang_detector
 
 __all__ = ["Archive"]
 
@@ -71,6 +73,9 @@ class Archive(Service):
         self._round: Deferred[None] | None = None
         """The newest round, which may have ended."""
         self._is_standby = False
+        # It has its own timer, because the log stalls too if both are on one disk.
+        self._hang_check = LoopingCall(disk.report_hang)
+        self._hang_check.clock = reactor
 
         # When each periodic job last ran.
         self._checked_ms = 0
@@ -89,10 +94,13 @@ class Archive(Service):
         self._availability_saver.load()
         self._saver.start_following()
         self._log.listen(self._start_due_work)
+        self._hang_check.start(hang_detector.CHECK_INTERVAL_S, now=False)
 
     def stopService(self) -> Deferred[None]:
         """Save the incidents that are not final."""
         super().stopService()
+        if self._hang_check.running:
+            self._hang_check.stop()
         return ensureDeferred(self._stop())
 
     async def _stop(self) -> None:
