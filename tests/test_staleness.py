@@ -63,7 +63,9 @@ class StalenessTests(SynchronousTestCase):
         self.log._start(self.disk, [InlineWorker()])
         self.inbox = Inbox()
         builder = WindowBuilder(self.log, self.wall_ms(), int(clock.seconds() * 1_000))
-        self.coalescer = some_coalescer(self.inbox, builder, 250, clock, self.wall_ms)
+        self.coalescer = some_coalescer(
+            self.inbox, builder, 250, clock, self.wall_ms, can_append=lambda: not self.monitor.holds_log
+        )
         self.monitor = StalenessMonitor(self.log, self.coalescer, clock, clock.seconds, self.wall_ms)
         self.monitor.listen(lambda: self.changes.append(self.monitor.current))
         self.coalescer.startService()
@@ -103,6 +105,41 @@ class StalenessTests(SynchronousTestCase):
         self.clock.advance(600)
         self.pass_time(10)
         self.assertEqual(self.changes, [])
+
+    def watch_thread(self, delay_s: float) -> None:
+        """Watch a thread that makes each call after this time."""
+        self.monitor.watch_thread("gRPC thread", lambda call: self.clock.callLater(delay_s, call))
+
+    def test_a_thread_that_is_slow_changes_nothing(self) -> None:
+        self.watch_thread(delay_s=4.5)
+        self.pass_time(30)
+        self.assertEqual(self.changes, [])
+
+    def test_nor_does_a_pause_of_the_process_before_a_thread_has_answered(self) -> None:
+        self.watch_thread(delay_s=600.5)
+        self.pass_time(1)
+        self.clock.advance(600)
+        self.assertFalse(self.monitor.holds_log)
+        self.pass_time(1)
+        self.assertEqual(self.changes, [])
+
+    def test_a_stuck_thread_holds_the_log_after_2_s_and_is_reported_after_5_s(self) -> None:
+        self.watch_thread(delay_s=20.5)
+        self.pass_time(2)
+        self.assertFalse(self.monitor.holds_log)
+        self.pass_time(3)
+        self.assertEqual((self.monitor.holds_log, self.changes), (True, []))
+        self.pass_time(1)
+        self.assertEqual(self.stale().reason, "its gRPC thread is stuck; restart the daemon")
+        self.assertTrue(self.stale().needs_restart)
+        self.pass_time(16)
+        self.assertEqual((self.monitor.holds_log, self.changes[-1]), (False, None))
+
+    def test_a_stuck_thread_does_not_hold_the_log_during_the_drain(self) -> None:
+        self.watch_thread(delay_s=20)
+        self.pass_time(10)
+        self.monitor.stopService()
+        self.assertFalse(self.monitor.holds_log)
 
     def test_a_writer_that_hangs_is_reported_each_second_until_it_continues(self) -> None:
         self.pass_time(3)

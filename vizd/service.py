@@ -7,13 +7,13 @@
     ├─ sessions        the WebSocket clients
     ├─ budget waker    wakes the clients with a budget
     ├─ coalescer       a LoopingCall: from the inbox to the log
-    ├─ staleness       notices that the log stores nothing
+    ├─ staleness       notices that the log stores nothing, or that a thread is stuck
     ├─ memory release  after a burst of events
     ├─ adoption        only with a shared log: the nodes of a daemon that has died
     ├─ ingest          the gRPC port, in a thread
     ├─ opened files    the files of the archive that are being looked at
     ├─ http            the HTTP port: twisted.web and Autobahn
-    ├─ certificate     only with --tls-cert or --redis-cert: loads a renewed certificate
+    ├─ certificate     only with --tls-cert or --redis-cert: warns before it expires
     ├─ watch           only with --watch: asks nodes, and publishes to the gRPC port
     ├─ heartbeat       only with --heartbeat-url: requests it each minute while the daemon works
     └─ activity        only with --log-level debug: logs a line each second
@@ -37,12 +37,14 @@ from vizd.coalescer import Coalescer
 from vizd.config.credentials import Credentials
 from vizd.config.options import Config
 from vizd.daemon.archive import create_archive, create_opened_files
+from vizd.daemon.certificate_expiry import ExpiryWarnings
 from vizd.daemon.context import Context
 from vizd.daemon.file_limits import SELECT_CLIENTS, raise_file_limit, uses_select
 from vizd.daemon.log_service import LogService, create_folds, open_log
 from vizd.daemon.memory_release import MemoryRelease, find_malloc_trim
 from vizd.daemon.notifications import create_heartbeat, create_notifier
-from vizd.daemon.ports import create_http, create_ingest, create_renewal, left_by_nodes, log_addresses, own_grpc_target
+from vizd.daemon.ports import create_http, create_ingest, left_by_nodes, log_addresses, own_grpc_target
+from vizd.daemon.process_end import STOP_LIMIT_S
 from vizd.daemon.sessions import create_parts, create_sessions
 from vizd.daemon.systemd import SupervisorNotifier
 from vizd.eventlog.interfaces import ILog, UnusableDirectory
@@ -67,6 +69,7 @@ from vizd.web.websocket.services import DaemonServices
 if TYPE_CHECKING:
     from vizd.daemon.demo import Demo, DemoFile
     from vizd.daemon.shared_log import SharedLog
+    from vizd.daemon.watch_service import WatchService
     from vizd.notify.heartbeat import Heartbeat
     from vizd.notify.service import Notifier
     from vizd.notify.stores import Memory
@@ -75,8 +78,9 @@ __all__ = ["CannotStart", "Vizd"]
 
 _logger = Logger("vizd.service")
 
-DRAIN_TIMEOUT_S = 20.0
-"""Maximum duration of the drain. What has not been sent by then is lost, and an error is logged."""
+DRAIN_TIMEOUT_S = STOP_LIMIT_S - 1
+"""Maximum duration of the drain. What has not been sent by then is lost, and an error is logged. The last second of a
+stop is for closing the log."""
 
 
 class CannotStart(Exception):
@@ -137,17 +141,16 @@ class Vizd(MultiService):
         log = self._storage.log
         folds = self._storage.folds
         self._demo = _create_demo(context)
-        self._coalescer = _create_coalescer(context, log, self._cpu_times, self._has_recording_ended)
-        self._staleness = StalenessMonitor(
+        self._coalescer = _create_coalescer(context, log, self._cpu_times, lambda: self._staleness.holds_log)
+        self._staleness: StalenessMonitor = StalenessMonitor(
             log, self._coalescer, reactor, monotonic, context.wall_ms, self._has_recording_ended
         )
-        renewal = create_renewal(context)
+        certificates = context.credentials.certificates
+        expiry_warnings = ExpiryWarnings(certificates, reactor, context.wall_ms)
         notifier = create_notifier(context, folds, self._staleness, lambda: self.status.expiries(), memory)
         self._sessions = self._create_sessions()
         self._ingest = create_ingest(context, self._storage, self._coalescer, current_stall=lambda: self.status.stall)
-        self.status: DaemonStatus = self._create_status()
-        if renewal is not None:
-            self.status.expiries = renewal.expiries
+        self.status: DaemonStatus = self._create_status(expiry_warnings)
         heartbeat = create_heartbeat(context, folds, self._staleness, self.status, notifier)
         metrics = _create_metrics(config, folds, self.status, notifier, heartbeat)
         parts = create_parts(self._sessions, folds, self.status, metrics)
@@ -157,6 +160,9 @@ class Vizd(MultiService):
         opened_files = None if archive is None else create_opened_files(archive, parts, reactor)
         self._http = create_http(context, dataclasses.replace(parts, archive=archive), opened_files, self._ingest)
         self._watch = self._create_watch()
+        self._staleness.watch_thread("gRPC thread", self._ingest.call_in_thread)
+        if self._watch is not None:
+            self._staleness.watch_thread("thread for --watch", self._watch.call_in_thread)
 
         clients = self._sessions.clients
         services: list[Service | None] = [
@@ -172,7 +178,7 @@ class Vizd(MultiService):
             self._ingest,
             opened_files,
             self._http,
-            renewal,
+            expiry_warnings if certificates else None,
             self._watch,
             heartbeat,
             ActivityLogger(log, clients, reactor) if config.log_level == "debug" else None,
@@ -217,7 +223,7 @@ class Vizd(MultiService):
             scheduled_s=self._sessions.read_scheduler.cpu_s,
         )
 
-    def _create_status(self) -> DaemonStatus:
+    def _create_status(self, expiry_warnings: ExpiryWarnings) -> DaemonStatus:
         context = self._context
         config = context.config
         admission = Admission(
@@ -238,7 +244,8 @@ class Vizd(MultiService):
             inbox=context.inbox,
             registry=context.registry,
             admission=admission,
-            token_problems=context.credentials.token_problems,
+            file_problems=context.credentials.file_problems,
+            expiries=expiry_warnings.expiries,
             insight=self._storage.folds.insight,
             monotonic=context.monotonic,
             started_s=context.monotonic(),
@@ -247,7 +254,7 @@ class Vizd(MultiService):
             log_time=log_time,
         )
 
-    def _create_watch(self) -> Service | None:
+    def _create_watch(self) -> "WatchService | None":
         context = self._context
         if not context.config.watch:
             return None
@@ -318,7 +325,10 @@ class Vizd(MultiService):
 
     def _is_healthy(self) -> bool:
         http_status, _ = self.status.health()
-        return http_status == 200
+        # A restart does not repair a log that stalls, but it replaces a thread that is stuck.
+        staleness = self._staleness.current
+        has_stuck_thread = staleness is not None and staleness.needs_restart
+        return http_status == 200 and not has_stuck_thread
 
     def stopService(self) -> Deferred[None]:
         """Drain, and stop all services. After ``DRAIN_TIMEOUT_S``, nothing is waited for any more."""
@@ -405,7 +415,7 @@ def _create_log(context: Context) -> LogService:
 
 
 def _create_coalescer(
-    context: Context, log: ILog, cpu_times: Callable[[], CpuTimes], has_recording_ended: Callable[[], bool]
+    context: Context, log: ILog, cpu_times: Callable[[], CpuTimes], is_held: Callable[[], bool]
 ) -> Coalescer:
     builder = WindowBuilder(log, context.wall_ms(), int(context.monotonic() * 1000))
     return Coalescer(
@@ -415,7 +425,7 @@ def _create_coalescer(
         reactor=context.reactor,
         monotonic=context.monotonic,
         wall_ms=context.wall_ms,
-        can_append=lambda: log.can_append and not has_recording_ended(),
+        can_append=lambda: log.can_append and not is_held(),
         call_from_thread=context.reactor.callFromThread,
         cpu_times=cpu_times,
     )

@@ -3,10 +3,13 @@
 That knowledge is computed only from the windows that the log has stored. Without new ones its time stands still, and
 the code that computes it can't notice that. This module therefore uses a timer and the monotonic clock. A working
 daemon stores a window each second, even an empty one. A daemon that fails to do so, for any reason, is *stale*.
+
+So is one in which a thread is stuck that brings events. Its log would go on with empty windows, which would say that
+the nodes have fallen silent. So the monitor holds the log until the thread continues.
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from twisted.application.service import Service
 from twisted.internet.interfaces import IReactorTime
@@ -16,18 +19,20 @@ from twisted.logger import Logger
 from vizd.coalescer import Coalescer
 from vizd.eventlog.interfaces import ILog, as_stalling
 from vizd.messages.incidents import RECORDING_ENDED, Stale
+from vizd.util.hang_detector import CHECK_INTERVAL_S, HangDetector
 from vizd.verdicts.phrases import duration_text
 
 __all__ = ["Staleness", "StalenessMonitor"]
 
 _logger = Logger("vizd.staleness")
 
-CHECK_INTERVAL_S = 1.0
-"""The time between two checks. A working daemon stores a window this often, even if no node sends events."""
 STALE_AFTER_CHECKS = 5
 """The daemon is stale after this many checks in a row without progress. A slow commit or a new connection to Redis
 takes less time. Checks are counted instead of seconds, so that a process that was paused is not stale at once."""
 _STALE_AFTER_MS = int(STALE_AFTER_CHECKS * CHECK_INTERVAL_S * 1_000)
+HOLD_AFTER_S = 2
+"""The log is held when a thread has not answered for this time. That is before any rule blames a node for its silence,
+and long after even an overloaded thread answers."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,11 +42,13 @@ class Staleness:
     :ivar since_ms: when the log last made progress, in milliseconds since the Unix epoch. It is the same in each check.
     :ivar duration_ms: the time since then.
     :ivar reason: the cause as a clause, with the solution if one is known. It can differ from one check to the next.
+    :ivar needs_restart: the cause is a thread that is stuck.
     """
 
     since_ms: int
     duration_ms: int
     reason: str
+    needs_restart: bool = False
 
     @property
     def sentence(self) -> str:
@@ -51,6 +58,24 @@ class Staleness:
     def fields(self) -> Stale:
         """Return the fields that clients receive."""
         return Stale(since_ms=self.since_ms, duration_ms=self.duration_ms, reason=self.reason, text=self.sentence)
+
+
+@dataclass(frozen=True, slots=True)
+class _WatchedThread:
+    """A thread with an event loop. It shows its progress by calling a function at each check."""
+
+    name: str
+    call_in_thread: Callable[[Callable[[], object]], object]
+    calls: HangDetector = field(default_factory=HangDetector)
+
+    def check(self) -> None:
+        """Look whether the thread has made the last call, and if so ask for another."""
+        is_idle = not self.calls.is_busy
+        if is_idle:
+            self.calls.begin_job()
+        self.calls.check()
+        if is_idle:
+            self.call_in_thread(self.calls.end_job)
 
 
 class StalenessMonitor(Service):
@@ -89,6 +114,7 @@ class StalenessMonitor(Service):
         self._wall_ms = wall_ms
         self._has_recording_ended = has_recording_ended
         self._listeners: list[Callable[[], object]] = []
+        self._threads: list[_WatchedThread] = []
         self._loop = LoopingCall(self._check)
         self._loop.clock = reactor
         self._awaited_count = 1
@@ -104,6 +130,25 @@ class StalenessMonitor(Service):
     def listen(self, listener: Callable[[], object]) -> None:
         """Call ``listener`` when the daemon becomes stale, then after each check, and when it has recovered."""
         self._listeners.append(listener)
+
+    def watch_thread(self, name: str, call_in_thread: Callable[[Callable[[], object]], object]) -> None:
+        """Let the daemon be stale while a thread does not run its event loop.
+
+        :param name: follows "its" in a sentence for users.
+        :param call_in_thread: lets that loop call a function soon.
+        """
+        self._threads.append(_WatchedThread(name, call_in_thread))
+
+    @property
+    def holds_log(self) -> bool:
+        """Whether no window may be appended now, because it would say something untrue about the nodes."""
+        return self._has_recording_ended() or self._find_stuck_thread(HOLD_AFTER_S) is not None
+
+    def _find_stuck_thread(self, for_s: float) -> _WatchedThread | None:
+        # The drain ends the threads, and has to store their last events.
+        if not self.running:
+            return None
+        return next((thread for thread in self._threads if thread.calls.hanging_s >= for_s), None)
 
     def startService(self) -> None:
         super().startService()
@@ -121,6 +166,8 @@ class StalenessMonitor(Service):
         return self._coalescer.appended_count - self._stalling.waiting_count
 
     def _check(self) -> None:
+        for thread in self._threads:
+            thread.check()
         # A tick that fails loses its events, even if the next one stores an empty window.
         has_failed_tick = self._coalescer.failures > self._seen_tick_failures
         self._seen_tick_failures = self._coalescer.failures
@@ -132,7 +179,9 @@ class StalenessMonitor(Service):
             return
         self._failed_checks += 1
         # ``_check_stall_at_start`` can have made the daemon stale after fewer checks.
-        if self.current is not None or self._failed_checks >= STALE_AFTER_CHECKS or self._has_recording_ended():
+        has_waited = self.current is not None or self._failed_checks >= STALE_AFTER_CHECKS
+        has_stuck_thread = self._find_stuck_thread(_STALE_AFTER_MS / 1_000) is not None
+        if has_waited or has_stuck_thread or self._has_recording_ended():
             self._await_waiting_windows()
             self._report_stale()
 
@@ -153,13 +202,14 @@ class StalenessMonitor(Service):
     def _report_stale(self) -> None:
         """Update ``current`` and call the listeners. Log a warning only when the daemon becomes stale."""
         duration_ms = round((self._monotonic() - self._progress_s) * 1_000)
-        reason = self._find_reason()
+        stuck = self._find_stuck_thread(HOLD_AFTER_S)
+        reason = self._find_reason() if stuck is None else f"its {stuck.name} is stuck; restart the daemon"
         if self.current is None:
             since_ms = self._wall_ms() - duration_ms
             _logger.warn("the state of the cluster is not known: {why}", why=reason)
         else:
             since_ms = self.current.since_ms
-        self.current = Staleness(since_ms, duration_ms, reason)
+        self.current = Staleness(since_ms, duration_ms, reason, needs_restart=stuck is not None)
         self._call_listeners()
 
     def _report_recovery(self) -> None:

@@ -1,5 +1,6 @@
 """The subcommand ``vizd`` of ``twistd``: parses the command line and creates the daemon."""
 
+import atexit
 import os
 import sys
 import time
@@ -11,18 +12,21 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from twisted.application.service import IService, MultiService, Service
+from twisted.internet.defer import Deferred, maybeDeferred
 from twisted.logger import ILogObserver, Logger
 from twisted.python.usage import Options as UsageOptions
 from twisted.python.usage import UsageError
 
 from vizd import __version__
+from vizd.access.reloader import Reloader
 from vizd.config.environment import service_links, unknown_variables
 from vizd.config.options import OPTIONS, Config, ConfigError, Option
 from vizd.config.start_checks import directory_warnings, start_problem
 from vizd.daemon.garbage_collection import GarbageCollection
+from vizd.daemon.process_end import STOP_LIMIT_S, exit_after
 from vizd.daemon.signals import handle_hangup, stop_on_signals
 from vizd.daemon.systemd import SupervisorNotifier
-from vizd.monitoring.log_output import create_observer
+from vizd.monitoring.log_output import LogOutput
 from vizd.util.private_names import require_server_names
 
 # Only ``makeService`` imports the daemon, so that ``--check`` and ``--help`` do not have to wait for it.
@@ -35,6 +39,10 @@ __all__ = ["Options", "makeService"]
 _logger = Logger("vizd.twistd_command")
 
 _VARIABLES = [option.variable for option in OPTIONS]
+_LAST_LINES_S = 0.25
+"""The end of ``STOP_LIMIT_S`` is kept for writing the last log lines."""
+_NORMAL_EXIT_S = 3.0
+"""When all services have stopped, ``twistd`` and Python get this time to end the process. They need a tenth of it."""
 
 
 def _help_text(option: Option) -> str:
@@ -140,7 +148,8 @@ def makeService(options: Options, reactor: Any = None) -> IService:
         reactor = running_reactor
         # By default its timers use the wall clock. If that were set back by an hour, none would fire for an hour.
         reactor.seconds = time.monotonic
-    sys.excepthook = partial(_print_error_and_exit, with_trace=config.log_level == "debug")
+    root = _Root(options, reactor)
+    sys.excepthook = partial(_print_error_and_exit, with_trace=config.log_level == "debug", flush_log=root.flush_log)
     _log_variables()
     credentials = Credentials.read(config)
     daemon: Service
@@ -148,7 +157,9 @@ def makeService(options: Options, reactor: Any = None) -> IService:
         daemon = _CreatedAtStart(partial(_create_with_own_log, config, reactor, credentials))
     else:
         daemon = _create_with_shared_log(config, reactor, credentials)
-    root = _WithLogObserver(options, reactor)
+    reloaded_files = credentials.reloaded_files()
+    if reloaded_files:
+        Reloader(reloaded_files, reactor).setServiceParent(root)
     GarbageCollection(reactor).setServiceParent(root)
     daemon.setServiceParent(root)
     # The reactor installs its own signal handlers when it starts, so ours have to be installed after that.
@@ -253,31 +264,61 @@ def _exit_with_error(error: BaseException) -> None:
     os._exit(1)
 
 
-class _WithLogObserver(MultiService):
-    """The root of the services. It gives ``twistd`` the log observer before that forks, and later handles SIGHUP."""
+class _Root(MultiService):
+    """The root of the services. It has what belongs to the process: the log output, SIGHUP, and the limit of a stop."""
 
     def __init__(self, options: Options, reactor: Any) -> None:
         super().__init__()
         self._options = options
         self._reactor = reactor
+        self._log_output: LogOutput | None = None
 
     def setServiceParent(self, parent: Any) -> None:
+        """Give ``twistd`` the log observer, before it forks."""
         config = self._options.config
         twistd = self._options.parent
-        # With --logger, the user has selected another observer.
-        if twistd is not None and not twistd.get("logger"):
-            observer = create_observer(config.log_level, config.log_format, twistd, self._reactor)
-            parent.setComponent(ILogObserver, observer)
+        if twistd is not None:
+            self._log_output = LogOutput(config.log_level, config.log_format, twistd, self._reactor)
+            parent.setComponent(ILogObserver, self._log_output.observer)
+            atexit.register(self.flush_log)
         super().setServiceParent(parent)
+
+    def privilegedStartService(self) -> None:
+        # This is the first call after the fork.
+        if self._log_output is not None:
+            self._log_output.start()
+        super().privilegedStartService()
 
     def startService(self) -> None:
         # Only now is it known whether the process has a terminal: a background process has closed it.
         handle_hangup(partial(self._reactor.callFromThread, self._reactor.stop))
         super().startService()
 
+    def stopService(self) -> Deferred[Any]:
+        """Stop all services. Under ``twistd``, the process then ends within ``STOP_LIMIT_S``."""
+        if self._log_output is None:
+            return maybeDeferred(super().stopService)
+        exit_after(STOP_LIMIT_S - _LAST_LINES_S, status=0, before=self._report_unfinished_stop)
+        stopped = maybeDeferred(super().stopService)
+        return stopped.addBoth(lambda _: exit_after(_NORMAL_EXIT_S, status=0, before=self.flush_log))
+
+    def flush_log(self, timeout_s: float = STOP_LIMIT_S) -> None:
+        """Wait until the log output is written, for at most this time."""
+        if self._log_output is not None:
+            self._log_output.flush(timeout_s)
+
+    def _report_unfinished_stop(self) -> None:
+        _logger.error("the stop has not finished in {seconds:g} s: the process ends now", seconds=STOP_LIMIT_S)
+        self.flush_log(_LAST_LINES_S)
+
 
 def _print_error_and_exit(
-    kind: type[BaseException], error: BaseException, trace: TracebackType | None, *, with_trace: bool
+    kind: type[BaseException],
+    error: BaseException,
+    trace: TracebackType | None,
+    *,
+    with_trace: bool,
+    flush_log: Callable[[], None],
 ) -> None:
     """Print why the daemon cannot run, and exit. This is the ``sys.excepthook`` of the process.
 
@@ -293,6 +334,9 @@ def _print_error_and_exit(
         reason = "".join(traceback.format_exception(kind, error, trace)).rstrip()
     else:
         reason = f"{kind.__name__}: {error}; --log-level debug shows the traceback"
+    # The output may be blocked.
+    exit_after(STOP_LIMIT_S, status=1)
+    flush_log()
     print(f"vizd: {reason}", file=sys.__stderr__)
     for stream in (sys.__stdout__, sys.__stderr__):
         if stream is not None:

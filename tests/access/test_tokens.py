@@ -11,7 +11,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.log_lines import logged
 from tests.support.search import given
-from vizd.access.tokens import CHECK_EVERY_S, LOG_EVERY_S, MAX_FILE_BYTES, MAX_TOKENS, TokenFile
+from vizd.access.tokens import LOG_EVERY_S, MAX_FILE_BYTES, MAX_TOKENS, TokenFile
 from vizd.client.credentials import first_token
 
 
@@ -33,7 +33,8 @@ class Case(SynchronousTestCase):
         fresh.replace(self.path)
 
     def assert_valid(self, tokens: TokenFile, *names: str, but_not: tuple[str, ...] = ()) -> None:
-        self.clock.advance(CHECK_EVERY_S)
+        self.clock.advance(1)
+        tokens.reload()
         for name in names:
             self.assertTrue(tokens.accepts_header(f"Bearer {name}"), name)
         for name in but_not:
@@ -115,10 +116,10 @@ class ChangeTests(Case):
     def test_a_rejected_file_is_a_problem_until_it_is_corrected(self) -> None:
         tokens = self.file()
         self.write(b"with space")
-        self.clock.advance(CHECK_EVERY_S)
+        tokens.reload()
         self.assertIn("previous tokens stay valid: line 1", tokens.problem())
         self.write(b"right")
-        self.clock.advance(CHECK_EVERY_S)
+        tokens.reload()
         self.assertIsNone(tokens.problem())
 
     def test_a_short_token_causes_a_warning(self) -> None:
@@ -190,17 +191,17 @@ class ChangeTests(Case):
         self.assertIn("line 2 is not a valid token", lines[2][1])
         self.assertNotIn("secret", "".join(line for _, line in lines))
 
-    def test_the_file_is_checked_at_most_once_a_second(self) -> None:
+    def test_only_a_reload_reads_the_file(self) -> None:
         tokens = self.file(b"old")
         self.write(b"new")
-        self.clock.advance(CHECK_EVERY_S * 0.9)
+        self.clock.advance(60)
         self.assertTrue(tokens.accepts_header("Bearer old"))
-        self.clock.advance(CHECK_EVERY_S * 0.2)
+        tokens.reload()
         self.assertFalse(tokens.accepts_header("Bearer old"))
 
     def test_accepts_header_is_thread_safe_while_the_file_changes(self) -> None:
         self.path.write_bytes(b"always\n0")
-        tokens = TokenFile(self.path, iter(range(10**9)).__next__)
+        tokens = TokenFile(self.path)
         answers: list[bool] = []
 
         def ask() -> None:
@@ -211,6 +212,7 @@ class ChangeTests(Case):
             thread.start()
         for number in range(100):
             self.write(b"always\n%d" % number)
+            tokens.reload()
         for thread in threads:
             thread.join()
         self.assertEqual((len(answers), all(answers)), (2_000, True))

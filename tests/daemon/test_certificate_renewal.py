@@ -1,4 +1,4 @@
-"""Tests of ``vizd.daemon.certificate_renewal``."""
+"""Tests of ``vizd.daemon.certificate_expiry``, and of the certificates that can be renewed."""
 
 import contextlib
 import http.client
@@ -13,7 +13,7 @@ from typing import Any
 
 import httpx
 from cryptography.hazmat.primitives.asymmetric import rsa
-from twisted.internet.task import Clock
+from twisted.internet.task import Clock, LoopingCall
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.certificates import Authority
@@ -24,7 +24,8 @@ from tests.support.watch.server import NodeServer
 from vizd.access.certificates import certificates_pem
 from vizd.access.client_certificate import ClientCertificate
 from vizd.access.renewable import Renewable
-from vizd.daemon.certificate_renewal import CHECK_S, CertificateRenewal, ClientAuthorities, ServedCertificate
+from vizd.config.port_certificates import ClientAuthorities, ServedCertificate
+from vizd.daemon.certificate_expiry import CHECK_S, ExpiryWarnings
 from vizd.ingest.tls import ServerTls
 from vizd.web.tls import TlsConnectionCreator
 
@@ -38,14 +39,24 @@ class RenewalTests(SynchronousTestCase):
     def wall_ms(self) -> int:
         return int(self.clock.seconds() * 1_000)
 
-    def start(self, client_ca: Path | None = None, **days: float) -> CertificateRenewal:
+    def start(self, client_ca: Path | None = None, **days: float) -> ExpiryWarnings:
         self.cert, self.key = self.authority.signed("localhost", **days)
         self.grpc = ServerTls.read(self.cert, self.key, client_ca)
         http_tls = TlsConnectionCreator(self.cert, self.key)
         certificates: list[Renewable] = [ServedCertificate(self.cert, self.key, self.grpc, http_tls)]
         if client_ca is not None:
             certificates.append(ClientAuthorities(client_ca, self.grpc))
-        renewal = CertificateRenewal(certificates, self.clock, self.wall_ms)
+        return self.watch(certificates)
+
+    def watch(self, certificates: list[Renewable]) -> ExpiryWarnings:
+        """Renew the certificates and check their expiry from now on, in simulated time."""
+        for certificate in certificates:
+            renewing = LoopingCall(
+                lambda each: each.renew(datetime.fromtimestamp(self.clock.seconds(), UTC)), certificate
+            )
+            renewing.clock = self.clock
+            renewing.start(certificate.RELOAD_INTERVAL_S)
+        renewal = ExpiryWarnings(certificates, self.clock, self.wall_ms)
         renewal.startService()
         self.addCleanup(renewal.stopService)
         return renewal
@@ -80,9 +91,7 @@ class RenewalTests(SynchronousTestCase):
 
     def test_a_renewed_certificate_for_redis_ends_the_warning_without_a_new_connection(self) -> None:
         files = self.authority.signed("vizd", begins_days=-89, ends_days=1)
-        renewal = CertificateRenewal([ClientCertificate("--redis-cert", *files)], self.clock, self.wall_ms)
-        renewal.startService()
-        self.addCleanup(renewal.stopService)
+        renewal = self.watch([ClientCertificate("--redis-cert", *files)])
         self.assertIn("the certificate of --redis-cert expires at", renewal.expiries()[0].problem)
         for renewed, used in zip(self.authority.signed("vizd"), files, strict=True):
             renewed.replace(used)
@@ -95,7 +104,7 @@ class RenewalTests(SynchronousTestCase):
         for renewed, used in zip(self.authority.signed("vizd", ends_days=90), files, strict=True):
             renewed.replace(used)
         after_the_ca = datetime.now(UTC) + timedelta(days=19)
-        certificate.reload(after_the_ca)
+        certificate.renew(after_the_ca)
         self.assertIsNone(certificate.expiries(after_the_ca)[0].problem)
 
     def test_a_new_certificate_is_loaded_only_with_its_key(self) -> None:

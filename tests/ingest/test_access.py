@@ -34,8 +34,8 @@ class Tokens(ServerTests):
     def access(self) -> AccessRules:
         self.path = Path(self.mktemp())
         self.path.write_text(TOKEN)
-        self.now_s = 0.0
-        return AccessRules(TokenFile(self.path, lambda: self.now_s))
+        self.tokens = TokenFile(self.path)
+        return AccessRules(self.tokens)
 
     def refused(self, *metadata: tuple[str, str]) -> str:
         """Open a stream with this metadata, and return why it was refused."""
@@ -82,7 +82,7 @@ class Tokens(ServerTests):
     def test_changed_tokens_apply_to_new_streams_and_open_ones_stay_open(self) -> None:
         old = self.connected()
         self.path.write_text("another-one")
-        self.now_s += 5
+        self.tokens.reload()
         self.refused(bearer(TOKEN))
         new = Node(self.daemon.port, (bearer("another-one"),))
         self.addCleanup(new.close)
@@ -91,7 +91,7 @@ class Tokens(ServerTests):
 
     def test_the_tokens_stay_valid_when_their_file_disappears(self) -> None:
         self.path.unlink()
-        self.now_s += 5
+        self.tokens.reload()
         self.connected()
         self.refused(bearer("wrong"))
 

@@ -1,6 +1,8 @@
 """Tests of ``vizd.monitoring.log_output``: which events are logged."""
 
-from twisted.logger import Logger, LogLevel
+from functools import partial
+
+from twisted.logger import LogEvent, Logger, LogLevel
 from twisted.python.failure import Failure
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -10,12 +12,16 @@ from vizd.monitoring.log_output import EventFilter, Writer
 LEVELS = ("debug", "info", "warn", "error", "critical")
 
 
+def note_level(levels: list[str], event: LogEvent) -> None:
+    levels.append(event["log_level"].name)
+
+
 class EventFilterTests(SynchronousTestCase):
     def written(self, lowest: str, namespace: str) -> list[str]:
         """Log an event at each level, and return the levels that were written."""
         written: list[str] = []
-        writer = Writer(lambda level, _: written.append(level), FORMATS["text"])
-        log = Logger(namespace=namespace, observer=EventFilter(writer, lowest))
+        observer = partial(note_level, written)
+        log = Logger(namespace=namespace, observer=EventFilter(observer, lowest))
         for level in LEVELS:
             log.emit(LogLevel.levelWithName(level), "hello")
         return written
@@ -32,8 +38,8 @@ class EventFilterTests(SynchronousTestCase):
     def test_of_autobahn_only_exceptions_are_written(self) -> None:
         self.assertEqual(self.written("debug", "autobahn.websocket"), [])
         written: list[str] = []
-        writer = Writer(lambda level, _: written.append(level), FORMATS["text"])
-        log = Logger(namespace="autobahn.websocket", observer=EventFilter(writer, "info"))
+        observer = partial(note_level, written)
+        log = Logger(namespace="autobahn.websocket", observer=EventFilter(observer, "info"))
         log.error("Firing signal failed: {fail}", fail=Failure(ValueError("no")))
         self.assertEqual(written, ["error"])
 
@@ -44,9 +50,8 @@ class EventFilterTests(SynchronousTestCase):
 class WriterTests(SynchronousTestCase):
     def test_the_output_gets_the_level_and_the_lines(self) -> None:
         written: list[tuple[str, str]] = []
-        log = Logger(
-            namespace="vizd.x", observer=Writer(lambda level, lines: written.append((level, lines)), FORMATS["text"])
-        )
+        writer = Writer(written.extend, FORMATS["text"])
+        log = Logger(namespace="vizd.x", observer=lambda event: writer([event]))
         log.warn("no")
         [(level, lines)] = written
         self.assertEqual(level, "warn")

@@ -18,8 +18,9 @@ def some_coalescer(
     wall_ms: Callable[[], int],
     *,
     sleeps: bool = False,
+    can_append: Callable[[], bool] = lambda: True,
 ) -> Coalescer:
-    """Return a coalescer whose log accepts every window, and whose ticks take no CPU time."""
+    """Return a coalescer whose ticks take no CPU time."""
     return Coalescer(
         inbox,
         builder,
@@ -27,7 +28,7 @@ def some_coalescer(
         clock,
         clock.seconds,
         wall_ms,
-        can_append=lambda: True,
+        can_append=can_append,
         call_from_thread=(lambda function: function()) if sleeps else None,
         cpu_times=CpuTimes,
     )

@@ -25,6 +25,7 @@ PACKAGES = {
     "redis-server": "redis-server",
     "setsid": "util-linux",
     "sqlite3": "sqlite3",
+    "strace": "strace",
     "systemd-analyze": "systemd",
     "unshare": "util-linux",
 }

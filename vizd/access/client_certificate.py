@@ -1,6 +1,6 @@
 """The certificate that the daemon presents to a server."""
 
-from datetime import UTC, datetime
+from datetime import datetime
 from pathlib import Path
 
 from OpenSSL import SSL
@@ -13,26 +13,27 @@ __all__ = ["ClientCertificate"]
 
 
 class ClientCertificate(Renewable):
-    """A chain and its key. The files are read again for each connection, so a renewal needs no restart."""
+    """A chain and its key."""
+
+    # While the server refuses the old certificate, nothing is stored. So a new one has to be found soon.
+    RELOAD_INTERVAL_S = 1.0
 
     def __init__(self, option: str, cert: Path, key: Path) -> None:
         """
         :param option: names ``cert``, such as ``--redis-cert``.
         :raises ValueError: the files can't be used.
         """
-        super().__init__(cert)
-        self._option = option
+        super().__init__(option, cert)
         self._key_path = key
         self._load()
 
     def add_to(self, context: SSL.Context) -> None:
-        """Give ``context`` the certificate in the files, or the previous one if they can't be used."""
-        self.reload(datetime.now(UTC))
-        use_chain(context, self._chain, self._key)
+        """Give ``context`` the certificate that was read last."""
+        use_chain(context, *self._chain_and_key)
 
     def expiries(self, now: datetime) -> list[Expiry]:
         # An open connection outlasts the certificate. If a new one fails, the log stalls, and that is reported.
-        return chain_expiries(self._option, self._chain, now, nodes_need_it=False)
+        return chain_expiries(self.option, self._chain, now, nodes_need_it=False)
 
     def _load(self) -> None:
         check_key_matches(self.path, self._key_path)
@@ -41,7 +42,8 @@ class ClientCertificate(Renewable):
         # The context serves only to check them.
         use_chain(SSL.Context(SSL.TLS_CLIENT_METHOD), chain, key)
         self._chain = chain
-        self._key = key
+        # One value, so that a connection never gets the new chain with the old key.
+        self._chain_and_key = (chain, key)
 
     def _load_if_changed(self, now: datetime) -> None:
         chain = read_certificates(self.path)

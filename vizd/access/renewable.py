@@ -1,13 +1,14 @@
 """The base class of the certificates that the daemon loads again when their files change."""
 
-from abc import ABC, abstractmethod
+from abc import abstractmethod
 from collections.abc import Sequence
-from datetime import datetime
+from datetime import UTC, datetime
 from pathlib import Path
 
 from cryptography import x509
 from twisted.logger import Logger
 
+from vizd.access.reloader import Reloadable
 from vizd.util.certificate_expiry import Expiry
 
 __all__ = ["Renewable", "chain_expiries"]
@@ -15,17 +16,24 @@ __all__ = ["Renewable", "chain_expiries"]
 _logger = Logger("vizd.tls")
 
 
-class Renewable(ABC):
+class Renewable(Reloadable):
     """The certificates of one option.
 
-    :ivar path: their file.
+    :ivar option: names their file, such as ``--tls-cert``.
     """
 
-    def __init__(self, path: Path) -> None:
-        self.path = path
+    # Certificates are renewed days before they expire, and a check of a new key takes up to 0.1 s.
+    RELOAD_INTERVAL_S = 10.0
+
+    def __init__(self, option: str, path: Path) -> None:
+        super().__init__(path)
+        self.option = option
         self._logged_error: str | None = None
 
-    def reload(self, now: datetime) -> None:
+    def reload(self) -> None:
+        self.renew(datetime.now(UTC))
+
+    def renew(self, now: datetime) -> None:
         """Use the certificates in the file. If they can't be used, keep the previous ones, and log why once."""
         try:
             self._load_if_changed(now)

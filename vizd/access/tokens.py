@@ -1,7 +1,7 @@
 """Checks the tokens that clients and nodes send, and limits how many invalid ones an address may send.
 
-The valid tokens are in a file, one in each line, which is read again when it changes. They are kept as digests, and
-error messages contain the number of a line instead of its text.
+The valid tokens are in a file, one in each line, which the ``Reloader`` reads again when it changes. They are
+kept as digests, and error messages contain the number of a line instead of its text.
 
 A valid token is accepted however many invalid ones came from the same address: all clients behind a proxy have one
 address, and an attacker must not be able to lock out the others. The length of a token protects it against guessing.
@@ -22,6 +22,7 @@ from typing import NamedTuple
 from twisted.logger import Logger
 
 from vizd.access.rate_limits import RateLimits, client_network
+from vizd.access.reloader import Reloadable
 from vizd.util.text_file import describe_read_error, to_utf8, without_comments
 
 __all__ = ["FailedTokens", "TokenFile"]
@@ -35,8 +36,6 @@ MAX_TOKENS = 256
 """One for each person or team. Each received token is compared with all of them, which takes a few microseconds."""
 SHORT_BELOW = 22
 """A token with fewer characters has less than 128 bits, and causes a warning."""
-CHECK_EVERY_S = 1.0
-"""How often the file is checked for changes. It is only checked when a client sends a token, and for ``/health``."""
 LOG_EVERY_S = 60.0
 """How often the same error of the file, or the number of invalid tokens, is logged."""
 FAILURES_PER_S = 1.0
@@ -61,18 +60,19 @@ class _Tokens(NamedTuple):
     short_lines: list[int]
 
 
-class TokenFile:
+class TokenFile(Reloadable):
     """The valid tokens: the last ones that could be read from the file, and those of ``issue_token``."""
+
+    # A removed token has to stop working at once, as far as a person can tell. A check is a single system call.
+    RELOAD_INTERVAL_S = 0.1
 
     def __init__(self, path: Path, monotonic: Callable[[], float] = time.monotonic) -> None:
         """
         :param monotonic: a monotonic clock, in seconds.
         :raises ValueError: the file cannot be used; the message contains the reason and what to use instead.
         """
-        self._path = path
+        super().__init__(path)
         self._monotonic = monotonic
-        self._lock = threading.Lock()
-        self._checked_s = monotonic()
         self._logged_error: str | None = None
         self._logged_s = 0.0
         self._file_stamp, self._tokens = _read_file(path)
@@ -87,13 +87,12 @@ class TokenFile:
             return None
         others = f" (and {len(short_lines) - 1} more)" if len(short_lines) > 1 else ""
         return (
-            f"{self._path}: line {short_lines[0]}{others} is a valid token of fewer than {SHORT_BELOW} characters:"
+            f"{self.path}: line {short_lines[0]}{others} is a valid token of fewer than {SHORT_BELOW} characters:"
             " use a longer one, or put # before a label"
         )
 
     def problem(self) -> str | None:
         """Return a clause if the daemon would not start with the file as it is now. It has no path and no token."""
-        self._reload_if_changed()
         error = self._logged_error
         if error is not None:
             return f"is rejected, and the previous tokens stay valid: {error}"
@@ -110,7 +109,6 @@ class TokenFile:
 
         It is thread-safe. The time that it takes does not reveal how near a token is to a valid one.
         """
-        self._reload_if_changed()
         match = _BEARER.fullmatch(header or "")
         if not match:
             return False
@@ -121,26 +119,17 @@ class TokenFile:
             is_known |= hmac.compare_digest(digest, valid_digest)
         return is_known
 
-    def _reload_if_changed(self) -> None:
-        """Read the file again if it has changed. If another thread is reading it, keep the current tokens."""
-        now_s = self._monotonic()
-        if now_s - self._checked_s < CHECK_EVERY_S:
-            return
-        if not self._lock.acquire(blocking=False):
-            return
+    def reload(self) -> None:
         try:
-            self._checked_s = now_s
-            if _stamp(self._path.stat()) != self._file_stamp:
-                self._reload()
+            if _stamp(self.path.stat()) != self._file_stamp:
+                self._read_again()
             self._logged_error = None
         except (OSError, ValueError) as error:
-            self._log_error(describe_read_error(error), now_s)
-        finally:
-            self._lock.release()
+            self._log_error(describe_read_error(error), self._monotonic())
 
-    def _reload(self) -> None:
-        self._file_stamp, self._tokens = _read_file(self._path)
-        _logger.info("{path} has changed: {count} tokens are valid", path=self._path, count=len(self._tokens.digests))
+    def _read_again(self) -> None:
+        self._file_stamp, self._tokens = _read_file(self.path)
+        _logger.info("{path} has changed: {count} tokens are valid", path=self.path, count=len(self._tokens.digests))
         warning = self.length_warning()
         if warning:
             _logger.warn("{text}", text=warning)
@@ -149,7 +138,7 @@ class TokenFile:
         if error != self._logged_error or now_s - self._logged_s >= LOG_EVERY_S:
             self._logged_error = error
             self._logged_s = now_s
-            _logger.warn("{path}: {trouble}; the previous tokens stay valid", path=self._path, trouble=error)
+            _logger.warn("{path}: {trouble}; the previous tokens stay valid", path=self.path, trouble=error)
 
 
 def _stamp(status: os.stat_result) -> _Stamp:

@@ -11,9 +11,13 @@ from OpenSSL.crypto import X509
 
 from vizd.access.certificates import host_name_of, read_certificates
 from vizd.access.client_certificate import ClientCertificate
+from vizd.access.reloader import Reloadable
+from vizd.access.renewable import Renewable
 from vizd.access.tokens import TokenFile
 from vizd.config.options import Config
+from vizd.config.port_certificates import ClientAuthorities, ServedCertificate
 from vizd.ingest.tls import ServerTls
+from vizd.util.tls_client import read_machine_authorities
 from vizd.web.tls import TlsConnectionCreator
 
 # Only a daemon with --notify-file loads Apprise.
@@ -50,18 +54,18 @@ class Credentials:
     """The credentials of a process until it ends.
 
     A daemon that is created anew in this process (see ``daemon.shared_log``) uses them again: by then the files may be
-    partly changed, or the process may have lost the right to read them. Only token files, the daemon's certificates
-    and the client CAs are read again when they change.
+    partly changed, or the process may have lost the right to read them. Only the ``reloaded_files`` are read again.
 
     :ivar viewers: the tokens for HTTP; ``None``: no token is needed.
     :ivar publishers: the tokens for gRPC; ``None``: no token is needed.
     :ivar grpc: TLS settings of the gRPC port; ``None``: no TLS.
     :ivar http: TLS settings of the HTTP port; ``None``: no TLS.
-    :ivar redis_ca: CA certificates for Redis; ``None``: those that the machine trusts.
+    :ivar redis_ca: CA certificates for Redis; ``None``: it has no TLS, or OpenSSL has to find those of the machine.
     :ivar warnings: the result of ``Config.warnings``. It is kept here, because that method reads the files, too.
     :ivar grpc_problem: the result of ``Config.grpc_problem``, for the same reason.
     :ivar receivers: the receivers of notifications, whose URLs contain secrets.
     :ivar redis_certificate: ``None``: the daemon has no certificate for Redis.
+    :ivar certificates: all that can be renewed.
     """
 
     viewers: TokenFile | None
@@ -73,6 +77,7 @@ class Credentials:
     grpc_problem: str | None
     receivers: Sequence["Receiver"] = ()
     redis_certificate: ClientCertificate | None = None
+    certificates: Sequence[Renewable] = ()
 
     @classmethod
     def read(cls, config: Config) -> "Credentials":
@@ -87,29 +92,53 @@ class Credentials:
             publishers = _read_tokens(config.publish_token_file)
         grpc = None
         http = None
+        certificates: list[Renewable] = []
         if config.tls_cert and config.tls_key:
             with _errors_naming(config.tls_cert, config.tls_key, config.tls_client_ca):
                 grpc = ServerTls.read(config.tls_cert, config.tls_key, config.tls_client_ca)
                 http = TlsConnectionCreator(config.tls_cert, config.tls_key)
+            # The nodes of a demo trust only the certificate that the daemon had at its start.
+            if not config.demo and config.demo_file is None:
+                certificates.append(ServedCertificate(config.tls_cert, config.tls_key, grpc, http))
+                if config.tls_client_ca is not None:
+                    certificates.append(ClientAuthorities(config.tls_client_ca, grpc))
+        redis_certificate = _read_redis_certificate(config.redis_cert, config.redis_key)
+        if redis_certificate is not None:
+            certificates.append(redis_certificate)
         return cls(
             viewers=viewers,
             publishers=publishers,
             grpc=grpc,
             http=http,
-            redis_ca=_read_authorities(config.redis_ca),
-            redis_certificate=_read_redis_certificate(config.redis_cert, config.redis_key),
+            redis_ca=_read_redis_authorities(config),
+            redis_certificate=redis_certificate,
+            certificates=certificates,
             receivers=_read_receivers(config.notify_file or (), config.cluster_name or ""),
             warnings=config.warnings(),
             grpc_problem=config.grpc_problem(),
         )
 
-    def token_problems(self) -> list[str]:
-        """Return what is wrong with the token files now."""
-        by_option = {"--token-file": self.viewers}
-        if self.publishers is not self.viewers:
-            by_option["--publish-token-file"] = self.publishers
-        problems = {option: tokens.problem() for option, tokens in by_option.items() if tokens}
-        return [f"the file of {option} {problem}" for option, problem in problems.items() if problem]
+    def reloaded_files(self) -> list[Reloadable]:
+        """Return the files that have to be read again when they change."""
+        return list(self._files_by_option().values())
+
+    def file_problems(self) -> list[str]:
+        """Return what is wrong with these files now. The texts have no path."""
+        problems = []
+        for option, file in self._files_by_option().items():
+            if file.is_hanging:
+                problems.append(f"a read of the file of {option} hangs: what was read last stays in force")
+            elif isinstance(file, TokenFile) and (problem := file.problem()):
+                problems.append(f"the file of {option} {problem}")
+        return problems
+
+    def _files_by_option(self) -> dict[str, Reloadable]:
+        files: dict[str, Reloadable] = {}
+        if self.viewers is not None:
+            files["--token-file"] = self.viewers
+        if self.publishers is not None and self.publishers is not self.viewers:
+            files["--publish-token-file"] = self.publishers
+        return files | {certificate.option: certificate for certificate in self.certificates}
 
     def publisher_access(self) -> PublisherAccess:
         """Return the credentials for a publisher in this process."""
@@ -123,11 +152,14 @@ def _read_tokens(path: Path | None) -> TokenFile | None:
         return TokenFile(path)
 
 
-def _read_authorities(path: Path | None) -> list[X509] | None:
-    if path is None:
-        return None
-    with _errors_naming(path):
-        return [X509.from_cryptography(certificate) for certificate in read_certificates(path)]
+def _read_redis_authorities(config: Config) -> list[X509] | None:
+    if config.redis_ca is not None:
+        with _errors_naming(config.redis_ca):
+            return [X509.from_cryptography(certificate) for certificate in read_certificates(config.redis_ca)]
+    if config.redis_url is not None and config.redis_url.is_tls:
+        # Otherwise OpenSSL would read them for each connection, in the thread of the reactor.
+        return read_machine_authorities() or None
+    return None
 
 
 def _read_redis_certificate(cert: Path | None, key: Path | None) -> ClientCertificate | None:

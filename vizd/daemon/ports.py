@@ -6,10 +6,8 @@ from collections.abc import Callable
 from twisted.logger import Logger
 
 from vizd.access.hosts import join_address
-from vizd.access.renewable import Renewable
 from vizd.coalescer import Coalescer
 from vizd.config.options import Config, has_ipv6_loopback
-from vizd.daemon.certificate_renewal import CertificateRenewal, ClientAuthorities, ServedCertificate
 from vizd.daemon.cluster_queries import ClusterQueries
 from vizd.daemon.context import Context
 from vizd.daemon.file_limits import SELECT_CONNECTIONS, uses_select
@@ -29,7 +27,7 @@ from vizd.web.service import HttpService
 from vizd.web.site import make_site
 from vizd.web.tls import tls_site
 
-__all__ = ["create_http", "create_ingest", "create_renewal", "left_by_nodes", "log_addresses", "own_grpc_target"]
+__all__ = ["create_http", "create_ingest", "left_by_nodes", "log_addresses", "own_grpc_target"]
 
 _logger = Logger("vizd.service")
 
@@ -108,28 +106,6 @@ def left_by_nodes(context: Context, select_limit: int) -> float:
     if not uses_select(context.reactor):
         return math.inf
     return select_limit - len(context.registry.streams)
-
-
-def create_renewal(context: Context) -> CertificateRenewal | None:
-    """Return the service that loads renewed certificates; ``None`` if the daemon has none that it can renew."""
-    certificates = _certificates_of_ports(context)
-    if context.credentials.redis_certificate is not None:
-        certificates.append(context.credentials.redis_certificate)
-    return CertificateRenewal(certificates, context.reactor, context.wall_ms) if certificates else None
-
-
-def _certificates_of_ports(context: Context) -> list[Renewable]:
-    config = context.config
-    credentials = context.credentials
-    if not (config.tls_cert and config.tls_key and credentials.grpc and credentials.http):
-        return []
-    # The nodes of a demo trust only the certificate that the daemon had at its start.
-    if config.demo or config.demo_file is not None:
-        return []
-    served = ServedCertificate(config.tls_cert, config.tls_key, credentials.grpc, credentials.http)
-    if config.tls_client_ca is None:
-        return [served]
-    return [served, ClientAuthorities(config.tls_client_ca, credentials.grpc)]
 
 
 def own_grpc_target(config: Config, port: int) -> str:

@@ -6,10 +6,10 @@ from typing import Any
 
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred, succeed
-from twisted.internet.threads import deferToThreadPool
 
 from vizd.access.tokens import TokenFile
 from vizd.daemon.context import Context
+from vizd.util.thread import in_thread
 from vizd.watch.address import NodeAddress
 from vizd.watch.last_addresses import AddressFile, LastAddresses
 from vizd.watch.watcher import Watcher
@@ -65,12 +65,19 @@ class WatchService(Service):
         self._watcher = Watcher(self._addresses, self._target(), token, last_addresses=self._last_addresses)
         self._watcher.start()
 
+    def call_in_thread(self, function: Callable[[], object]) -> None:
+        """Let the watcher's thread call a function soon. After the stop, it is called at once."""
+        if self._watcher is None:
+            function()
+        else:
+            self._watcher.call_soon(function)
+
     def stopService(self) -> Deferred[None]:
-        """Stop the watcher. Waiting for its thread would block the reactor, so the thread pool does that."""
+        """Stop the watcher. Waiting for its thread would block the reactor, so a further thread does that."""
         super().stopService()
         watcher = self._watcher
         # The drain stops this service early, so it is stopped twice.
         if watcher is None:
             return succeed(None)
         self._watcher = None
-        return deferToThreadPool(self._reactor, self._reactor.getThreadPool(), watcher.stop)
+        return in_thread(self._reactor, watcher.stop, name="vizd-watch-stop").result

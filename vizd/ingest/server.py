@@ -154,14 +154,14 @@ class GrpcServer:
         await self._server.start()
 
         await self._methods.start_serving()
-        self._inbox.on_drained = lambda: self._call_soon(calls.resume_reading)
+        self._inbox.on_drained = lambda: self.call_soon(calls.resume_reading)
         self._marking_silent_nodes = asyncio.create_task(calls.mark_silent_nodes())
         return port
 
     def acknowledge_marks(self, marks: Sequence[PublisherMark]) -> None:
         """Send the acks and the answers that wait for these marks, which the log has stored."""
         if marks and self._calls is not None:
-            self._call_soon(self._acknowledge_marks, self._calls, marks)
+            self.call_soon(self._acknowledge_marks, self._calls, marks)
 
     def _acknowledge_marks(self, calls: PublishCalls, marks: Sequence[PublisherMark]) -> None:
         calls.acknowledge_marks(marks)
@@ -170,9 +170,9 @@ class GrpcServer:
     def release_node(self, node: int) -> None:
         """End the stream of a node that belongs to another daemon now."""
         if self._claims is not None:
-            self._call_soon(self._claims.release_node, node)
+            self.call_soon(self._claims.release_node, node)
 
-    def _call_soon(self, function: Callable[..., object], *arguments: object) -> None:
+    def call_soon(self, function: Callable[..., object], *arguments: object) -> None:
         """Call a function in the gRPC thread. After the stop, the loop is closed and nothing is called."""
         # A closed loop raises this error. A check before the call would not do: the other thread can close it any time.
         with contextlib.suppress(RuntimeError):

@@ -115,6 +115,13 @@ class IngestService(Service):
         if self._server is not None:
             self._server.release_node(node)
 
+    def call_in_thread(self, function: Callable[[], object]) -> None:
+        """Let the gRPC thread call a function soon. Before the start, it is called at once."""
+        if self._server is None:
+            function()
+        else:
+            self._server.call_soon(function)
+
     async def _ask_reactor(self, question: Callable[[], Deferred[_T]] | Callable[[], _T]) -> _T:
         """Call ``question`` in the reactor's thread, and return its result in the gRPC thread."""
         future: Future[Any] = Future()

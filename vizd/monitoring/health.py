@@ -74,8 +74,8 @@ class DaemonStatus:
     :ivar is_draining: whether the daemon is stopping; ``Vizd`` sets it.
     :ivar archive: the archive of incidents; ``Vizd`` sets it if there is one.
     :ivar log_time: compares the time of the log with the clock; ``None``: they are not compared.
-    :ivar expiries: returns when the daemon's certificates expire; ``Vizd`` sets it.
-    :ivar token_problems: returns what is wrong with the token files.
+    :ivar expiries: returns when the daemon's certificates expire.
+    :ivar file_problems: returns what is wrong with the files of tokens and certificates.
     """
 
     log: ILog
@@ -96,7 +96,7 @@ class DaemonStatus:
     cluster_name: str | None = None
     log_time: LogTimeCheck | None = None
     expiries: Callable[[], Sequence[Expiry]] = tuple
-    token_problems: Callable[[], Sequence[str]] = tuple
+    file_problems: Callable[[], Sequence[str]] = tuple
 
     def health(self) -> tuple[int, dict[str, Any]]:
         """Return the HTTP status and the body of ``/health``."""
@@ -131,7 +131,7 @@ class DaemonStatus:
         """Return the problems in spite of which the daemon would notice an outage."""
         problems = [self.log_time.problem if self.log_time else None]
         problems += [expiry.problem for expiry in self.expiries() if not expiry.blocks_nodes]
-        problems += self.token_problems()
+        problems += self.file_problems()
         return [problem for problem in problems if problem]
 
     @property

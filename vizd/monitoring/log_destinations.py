@@ -1,23 +1,37 @@
 """Where the daemon's log lines go: to standard output, to a rotated file, or to syslog.
 
-The options of ``twistd`` select the destination, as they do for any other Twisted application.
+The options of ``twistd`` select the destination, as they do for any other Twisted application. Once it is open, only
+the thread of the ``LogQueue`` uses it.
 """
 
 import os
-import signal
+import select
+import stat
 import sys
 import syslog
-from collections.abc import Callable, Mapping
-from io import TextIOWrapper
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from logging.handlers import RotatingFileHandler
 from pathlib import Path
-from typing import Any, TextIO
+from typing import Any, NamedTuple
 
-from twisted.python.logfile import LogFile
+from twisted.logger import Logger
 
-__all__ = ["Output", "select_output"]
+__all__ = ["Entry", "LogFile", "Output", "select_output"]
 
-Output = Callable[[str, str], None]
-"""Writes a message. The arguments are the name of its level, and one or more lines."""
+_logger = Logger("vizd.log_output")
+
+
+class Entry(NamedTuple):
+    """A formatted message: the name of its level, and one or more lines."""
+
+    level: str
+    lines: str
+
+
+Output = Callable[[Sequence[Entry]], None]
+"""Writes messages. It may block, and raise ``OSError``."""
 
 MAX_FILE_BYTES = 10 << 20
 """A log file is rotated at this size."""
@@ -25,6 +39,8 @@ MAX_OLD_FILES = 10
 """So many rotated files are kept, which is enough for days of normal operation."""
 _DEFAULT_PATH = "twistd.log"
 """The file that ``twistd`` uses without ``--logfile``."""
+_STDOUT = 1
+"""The descriptor. ``twistd`` replaces ``sys.stdout`` with an object that logs what is printed."""
 _PRIORITIES = {
     "debug": syslog.LOG_DEBUG,
     "info": syslog.LOG_INFO,
@@ -34,27 +50,73 @@ _PRIORITIES = {
 }
 
 
-class _LogFile(LogFile):
-    """A log file that other programs may move."""
+class LogFile:
+    """An ``Output`` that appends to a file, which other programs may move or truncate."""
+
+    def __init__(self, path: str) -> None:
+        """:raises OSError: the file cannot be opened."""
+        self._handler = RotatingFileHandler(path, backupCount=MAX_OLD_FILES)
+        self._path = Path(self._handler.baseFilename)
+        assert self._handler.stream is not None  # noqa: S101 -- it is opened without delay
+        self._file = self._handler.stream
+        self._max_bytes = MAX_FILE_BYTES
+
+    def __call__(self, entries: Sequence[Entry]) -> None:
+        if os.fstat(self._file.fileno()).st_size >= self._max_bytes:
+            self.rotate_or_reopen()
+        _write_entries(self._file.fileno(), "utf-8", entries)
 
     def rotate_or_reopen(self) -> None:
-        """Rotate the file. If another program has moved it, create a new one under its name."""
-        if not self.reopen_if_moved():
-            self.rotate()
+        """Rotate the file. If another program has moved it, open the one that now has its name."""
+        self._replace_file(rotates=True)
 
-    def reopen_if_moved(self) -> bool:
-        """If another program has moved the file, create a new one under its name. Return whether it had moved."""
+    def reopen_if_moved(self) -> None:
+        """If another program has moved the file, open the one that now has its name."""
+        self._replace_file(rotates=False)
+
+    def _replace_file(self, *, rotates: bool) -> None:
+        """Continue in a new file. If none can be opened, keep the present one and log what is missing."""
+        status = os.fstat(self._file.fileno())
+        # A device or a pipe, such as /dev/stdout, must keep its name.
+        if not stat.S_ISREG(status.st_mode):
+            return
         try:
-            is_in_place = os.path.samestat(Path(self.path).stat(), os.fstat(self._file.fileno()))
+            if self._is_named(status):
+                if not rotates:
+                    return
+                # The handler would close the present file first. A user without privileges may not open it again.
+                self._handler.stream = None
+                self._handler.delay = True
+                self._handler.doRollover()
+            new_file = self._path.open("a")
+        except OSError as error:
+            # Not again at the next line: each attempt may delete the oldest of the rotated files.
+            self._max_bytes = status.st_size + MAX_FILE_BYTES
+            _logger.warn(
+                "the log output stays in its present file, because {path} can't be rotated or reopened ({why});"
+                " user {user} needs the right to write to the directory, and to a file that logrotate creates",
+                path=str(self._path),
+                why=error.strerror,
+                user=os.geteuid(),
+            )
+            return
+        # A file that another user has created keeps its mode.
+        with suppress(OSError):
+            os.fchmod(new_file.fileno(), stat.S_IMODE(status.st_mode))
+        with suppress(OSError):
+            self._file.close()
+        self._file = new_file
+        self._max_bytes = MAX_FILE_BYTES
+
+    def _is_named(self, status: os.stat_result) -> bool:
+        """Return whether the path still leads to the file with this status."""
+        try:
+            return os.path.samestat(self._path.stat(), status)
         except FileNotFoundError:
-            is_in_place = False
-        if is_in_place:
             return False
-        self.reopen()
-        return True
 
 
-def select_output(twistd: Mapping[str, Any], reactor: Any) -> Output:
+def select_output(twistd: Mapping[str, Any]) -> Output:
     """Return the output that the options of ``twistd`` select.
 
     :param twistd: its options ``syslog``, ``prefix``, ``logfile`` and ``nodaemon``.
@@ -66,40 +128,32 @@ def select_output(twistd: Mapping[str, Any], reactor: Any) -> Output:
     # "-" stands for standard output.
     path = twistd.get("logfile") or ""
     if twistd.get("nodaemon") and path in ("", "-"):
-        return _stdout_output()
+        return partial(_write_entries, _STDOUT, getattr(sys.stdout, "encoding", "utf-8"))
     if path == "-":
         raise SystemExit("vizd: --logfile: '-' is wrong: a background process has no stdout; use a file, or --nodaemon")
-    return _log_file_output(path or _DEFAULT_PATH, reactor)
-
-
-def _log_file_output(path: str, reactor: Any) -> Output:
-    """Open the log file. From now on, SIGUSR1 rotates it, and SIGHUP reopens it if it has been moved."""
+    path = path or _DEFAULT_PATH
     try:
-        file = _LogFile.fromFullPath(path, rotateLength=MAX_FILE_BYTES, maxRotatedFiles=MAX_OLD_FILES)
+        return LogFile(path)
     except OSError as error:
         raise SystemExit(
             f"vizd: --logfile: {path!r} is wrong: {error.strerror}; use a file that can be written"
         ) from None
-    signal.signal(signal.SIGUSR1, lambda *_: reactor.callFromThread(file.rotate_or_reopen))
-    signal.signal(signal.SIGHUP, lambda *_: reactor.callFromThread(file.reopen_if_moved))
-    return _file_output(file)
 
 
-def _file_output(file: _LogFile | TextIO) -> Output:
-    def write(_level: str, lines: str) -> None:
-        file.write(lines)
-        file.flush()
-
-    return write
-
-
-def _stdout_output() -> Output:
-    if isinstance(sys.stdout, TextIOWrapper):
-        # Some terminals cannot show all characters.
-        sys.stdout.reconfigure(errors="backslashreplace")
-    return _file_output(sys.stdout)
+def _write_entries(descriptor: int, encoding: str, entries: Sequence[Entry]) -> None:
+    """Write without Python's buffer: a thread that blocks while it has the buffer's lock would block the exit."""
+    text = "".join(entry.lines for entry in entries)
+    # Some terminals cannot show all characters.
+    rest = memoryview(text.encode(encoding, errors="backslashreplace"))
+    while rest:
+        try:
+            rest = rest[os.write(descriptor, rest) :]
+        except BlockingIOError:
+            # Another process that shares the terminal or pipe has made it non-blocking.
+            select.select([], [descriptor], [])
 
 
-def _write_to_syslog(level: str, lines: str) -> None:
-    for line in lines.splitlines():
-        syslog.syslog(_PRIORITIES.get(level, syslog.LOG_INFO), line)
+def _write_to_syslog(entries: Sequence[Entry]) -> None:
+    for level, lines in entries:
+        for line in lines.splitlines():
+            syslog.syslog(_PRIORITIES.get(level, syslog.LOG_INFO), line)

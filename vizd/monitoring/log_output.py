@@ -1,26 +1,29 @@
-"""The log observer of the daemon, which ``twistd`` installs. Each log event passes three steps:
+"""The log observer of the daemon, which ``twistd`` installs. Each log event passes four steps:
 
 1. ``EventFilter`` selects events by their level and source.
 2. ``LogRateLimiter`` limits repeated warnings and errors.
-3. ``Writer`` formats the event with ``log_format``, and writes it to one of the ``log_destinations``.
+3. ``LogQueue`` hands them to its thread.
+4. ``Writer`` formats them with ``log_format``, and writes them to one of the ``log_destinations``.
 
 ``TwistedLogHandler`` adds the records of Python's ``logging``, which libraries and the client library use.
 """
 
 import logging
-import threading
-from collections.abc import Callable, Mapping
+import signal
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import Any
 
-from twisted.logger import ILogObserver, LogEvent, Logger, LogLevel
+from twisted.logger import ILogObserver, LegacyLogObserverWrapper, LogEvent, Logger, LogLevel, LogPublisher
 from twisted.python.failure import Failure
 from zope.interface import implementer
 
-from vizd.monitoring.log_destinations import Output, select_output
+from vizd.monitoring.log_destinations import Entry, LogFile, Output, select_output
 from vizd.monitoring.log_format import FORMATS, level_of
+from vizd.monitoring.log_queue import LogQueue
 from vizd.monitoring.log_rate_limit import LogRateLimiter
 
-__all__ = ["EventFilter", "TwistedLogHandler", "Writer", "create_observer"]
+__all__ = ["EventFilter", "LogOutput", "TwistedLogHandler", "Writer"]
 
 _OWN_SOURCES = ("vizd", "stdout", "stderr")
 """``--log-level`` applies to these sources. All others are never logged below ``warn``: there Twisted logs its sockets,
@@ -29,25 +32,62 @@ _EXCEPTION_FIELDS = frozenset(("fail", "log_failure"))
 """An event of Autobahn that reports an exception has one of these fields."""
 
 
-def create_observer(level: str, log_format: str, twistd: Mapping[str, Any], reactor: Any) -> ILogObserver:
-    """Return the log observer of the daemon, and forward the records of ``logging`` to Twisted.
+class LogOutput:
+    """The log output of a process. It also forwards the records of ``logging`` to Twisted.
 
-    :param level: ``--log-level``.
-    :param log_format: ``--log-format``.
-    :param twistd: the options of ``twistd``.
-    :raises SystemExit: the destination can't be used.
+    :ivar observer: for ``twistd``. It never waits.
     """
 
-    def call_later(seconds: float, function: Callable[[], None]) -> None:
-        # Any thread may log, but only that of the reactor may set a timer.
-        reactor.callFromThread(reactor.callLater, seconds, function)
+    def __init__(self, level: str, log_format: str, twistd: Mapping[str, Any], reactor: Any) -> None:
+        """
+        :param level: ``--log-level``.
+        :param log_format: ``--log-format``.
+        :param twistd: the options of ``twistd``.
+        :raises SystemExit: the destination can't be used.
+        """
+        self._reactor = reactor
+        self._rate_limiter: LogRateLimiter | None = None
+        self.observer: ILogObserver
+        if twistd.get("logger"):
+            # The user has selected another observer, which gets all events.
+            self._queue = LogQueue(partial(_pass_to_observer, twistd["logger"]()))
+            self.observer = self._queue
+            return
+        output = select_output(twistd)
+        self._queue = LogQueue(Writer(output, FORMATS[log_format]))
+        self._rate_limiter = LogRateLimiter(self._queue, self._call_later)
+        self.observer = EventFilter(self._rate_limiter, level)
+        logging.getLogger().addHandler(TwistedLogHandler())
+        if isinstance(output, LogFile):
+            self._call_on_signal(signal.SIGUSR1, output.rotate_or_reopen)
+            self._call_on_signal(signal.SIGHUP, output.reopen_if_moved)
 
-    writer = Writer(select_output(twistd, reactor), FORMATS[log_format])
-    rate_limiter = LogRateLimiter(writer, call_later)
-    reactor.addSystemEventTrigger("after", "shutdown", rate_limiter.flush)
-    logging.getLogger().addHandler(TwistedLogHandler())
-    observer: ILogObserver = EventFilter(rate_limiter, level)
-    return observer
+    def start(self) -> None:
+        """Start to write, after ``twistd`` has forked. Earlier events have waited."""
+        self._queue.start()
+
+    def flush(self, timeout_s: float) -> None:
+        """Wait until all that has been logged is written, for at most this time. Call it before the process ends."""
+        if self._rate_limiter is not None:
+            self._rate_limiter.flush()
+        self._queue.flush(timeout_s)
+
+    def _call_later(self, seconds: float, function: Callable[[], None]) -> None:
+        # Any thread may log, but only that of the reactor may set a timer.
+        self._reactor.callFromThread(self._reactor.callLater, seconds, function)
+
+    def _call_on_signal(self, number: int, job: Callable[[], None]) -> None:
+        signal.signal(number, lambda *_: self._queue.call_before_next_write(job))
+
+
+def _pass_to_observer(observer: Any, events: Sequence[LogEvent]) -> None:
+    """Pass events to the observer of ``--logger``, which may be one for ``twisted.python.log``."""
+    if not ILogObserver.providedBy(observer):
+        observer = LegacyLogObserverWrapper(observer)
+    # It catches the errors of its observer, so one event does not cost the others.
+    publisher = LogPublisher(observer)
+    for event in events:
+        publisher(event)
 
 
 @implementer(ILogObserver)
@@ -72,19 +112,15 @@ class EventFilter:
             self._observer(event)
 
 
-@implementer(ILogObserver)
 class Writer:
-    """Formats and writes each event. The lines of two threads do not mix."""
+    """Formats events, and writes them in one step."""
 
     def __init__(self, output: Output, format_event: Callable[[LogEvent], str]) -> None:
         self._output = output
         self._format_event = format_event
-        self._lock = threading.RLock()
 
-    def __call__(self, event: LogEvent) -> None:
-        lines = self._format_event(event)
-        with self._lock:
-            self._output(level_of(event).name, lines)
+    def __call__(self, events: Sequence[LogEvent]) -> None:
+        self._output([Entry(level_of(event).name, self._format_event(event)) for event in events])
 
 
 class TwistedLogHandler(logging.Handler):

@@ -119,7 +119,7 @@ class LogRateLimiter:
                 )
 
     def flush(self) -> None:
-        """Log all summaries now. Called when the reactor stops."""
+        """Log all summaries now. Called when the process ends."""
         with self._lock:
             for key in list(self._groups):
                 self._end_interval(key)

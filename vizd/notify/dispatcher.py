@@ -239,7 +239,9 @@ class Dispatcher(Generic[R]):
             term.end_lost_at_s = None
 
     async def _deliver(self, term: _Term, receiver: R, message: Message) -> None:
-        await self._wait_for(_start(self._save()), _SAVE_FIRST_S)
+        # More saves wait only if the store hangs. Then a further one would only delay this message, and take memory.
+        if len(self._save_lock.waiting) < len(self._receivers):
+            await self._wait_for(_start(self._save()), _SAVE_FIRST_S)
         try:
             attempt = await self._transport.send(receiver, message)
         except Exception:

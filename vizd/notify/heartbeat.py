@@ -17,7 +17,7 @@ from twisted.logger import Logger
 
 from vizd import __version__
 from vizd.notify.connection_errors import describe_connection_error
-from vizd.notify.thread import NoThread, in_thread
+from vizd.util.thread import NoThread, in_thread
 
 __all__ = ["INTERVAL_S", "Heartbeat"]
 

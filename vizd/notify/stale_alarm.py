@@ -6,6 +6,7 @@ The log can't have this incident. So only notifications know it, and the page an
 from dataclasses import replace
 
 from vizd.incidents.incident import Advice, Incident
+from vizd.messages.incidents import RECORDING_ENDED
 from vizd.notify.local_alarm import LocalAlarm
 from vizd.staleness import Staleness
 
@@ -33,15 +34,17 @@ class StaleAlarm(LocalAlarm):
 
         :param staleness: ``None`` while the log stores events.
         """
-        if staleness is None:
+        if staleness is None or staleness.reason == RECORDING_ENDED:
             return self._check_end(now_ms)
         self._storing_since_ms = None
         if self._incident is None:
-            if staleness.duration_ms < _OPENS_AFTER_MS:
+            if staleness.duration_ms < _OPENS_AFTER_MS and not staleness.needs_restart:
                 return None
             self._incident = self._new_incident(staleness.since_ms)
         rest = f"{staleness.sentence} The state of the cluster is not known, and an outage would send no message."
-        self._incident = replace(self._incident, rest=rest)
+        action = "Restart the daemon." if staleness.needs_restart else "Repair the storage of the daemon."
+        advice = Advice(f"{action} Until then, check the cluster in another way.")
+        self._incident = replace(self._incident, rest=rest, advice=(advice,))
         return self._incident
 
     def _check_end(self, now_ms: int) -> Incident | None:
@@ -68,5 +71,4 @@ class StaleAlarm(LocalAlarm):
             open=True,
             from_ms=since_ms,
             to_ms=None,
-            advice=(Advice("Repair the storage of the daemon. Until then, check the cluster in another way."),),
         )

@@ -13,10 +13,15 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol, TypeVar
 
-from vizd.notify.thread import NoThread, in_thread
+from twisted.internet.defer import TimeoutError as TimedOut
+from twisted.internet.defer import ensureDeferred
+
+from vizd.util.thread import NoThread, in_thread
 
 __all__ = ["LEASE_MS", "FileStore", "Memory", "MemoryStore", "RedisStore", "Sender", "Store", "StoreUnavailable"]
 
+_READ_TIMEOUT_S = 3
+"""If a file can't be read in this time, messages are sent without it. A repeated message is better than none."""
 LEASE_MS = 5_000
 """Another daemon takes over if the sender has not reached Redis for this time."""
 _FAILING_ELSEWHERE = -1
@@ -142,10 +147,13 @@ class FileStore(Store):
         self._reactor = reactor
 
     async def load(self) -> bytes:
+        reading = ensureDeferred(self._in_thread(self._path.read_bytes))
         try:
-            return await self._in_thread(self._path.read_bytes)
+            return await reading.addTimeout(_READ_TIMEOUT_S, self._reactor)
         except FileNotFoundError:
             return b""
+        except TimedOut:
+            raise TimeoutError(f"a read of {self._path} has not ended in {_READ_TIMEOUT_S} s") from None
 
     async def save(self, state: bytes) -> None:
         await self._in_thread(lambda: self._write(state))

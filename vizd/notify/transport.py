@@ -11,7 +11,7 @@ from twisted.logger import Logger
 from vizd.notify.attempt import Attempt
 from vizd.notify.message import Message
 from vizd.notify.receivers import Receiver
-from vizd.notify.thread import NoThread, in_thread
+from vizd.util.thread import NoThread, in_thread
 
 __all__ = ["ThreadTransport"]
 

@@ -32,7 +32,6 @@ _SERVER_NAMES = {
     ),
     "twisted.protocols.tls.TLSMemoryBIOProtocol": ("_handshakeDone",),
     "twisted.internet.tcp.Server": ("socket", "dataBuffer", "_tempDataBuffer"),
-    "twisted.python.logfile.LogFile": ("_file",),
     "autobahn.twisted.websocket.WebSocketServerProtocol": (
         "_closeConnection",
         "_fail_connection",

@@ -6,9 +6,13 @@ executable, and a hardened service may not have any.
 """
 
 import ipaddress
+import re
+import ssl
 from collections.abc import Callable, Sequence
+from contextlib import suppress
+from pathlib import Path
 
-from OpenSSL import SSL
+from OpenSSL import SSL, crypto
 from OpenSSL.crypto import X509
 from service_identity import CertificateError, VerificationError
 from service_identity.pyopenssl import verify_hostname, verify_ip_address
@@ -16,10 +20,11 @@ from twisted.internet.interfaces import IOpenSSLClientConnectionCreator
 from twisted.protocols.tls import TLSMemoryBIOProtocol
 from zope.interface import implementer
 
-__all__ = ["AddCertificate", "TlsClient"]
+__all__ = ["AddCertificate", "TlsClient", "read_machine_authorities"]
 
 AddCertificate = Callable[[SSL.Context], None]
 """Gives a context the certificate of the client."""
+_PEM_CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----", re.DOTALL)
 
 
 @implementer(IOpenSSLClientConnectionCreator)
@@ -62,6 +67,24 @@ class TlsClient:
             verify(self._connection, self.host)
         except (VerificationError, CertificateError):
             raise ValueError(f"the certificate is not valid for {self.host!r}") from None
+
+
+def read_machine_authorities() -> list[X509]:
+    """Return the certificates that the machine trusts. As in OpenSSL, what can't be read is left out."""
+    paths = ssl.get_default_verify_paths()
+    files = [Path(paths.cafile)] if paths.cafile else []
+    if paths.capath:
+        # OpenSSL uses only the files that are named after a hash, such as 4042bcee.0.
+        files += Path(paths.capath).glob("*.[0-9]")
+    blocks: set[bytes] = set()
+    for file in files:
+        with suppress(OSError):
+            blocks.update(_PEM_CERTIFICATE.findall(file.read_bytes()))
+    authorities = []
+    for block in blocks:
+        with suppress(crypto.Error):
+            authorities.append(crypto.load_certificate(crypto.FILETYPE_PEM, block))
+    return authorities
 
 
 def _verifying_context(authorities: Sequence[X509] | None) -> SSL.Context:

@@ -11,7 +11,7 @@ import asyncio
 import logging
 import secrets
 import time
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import Future
 
 import grpc
@@ -75,6 +75,10 @@ class Watcher:
         """
         self._thread.start()
         return self._thread.submit(self._run())
+
+    def call_soon(self, function: Callable[[], object]) -> None:
+        """Let the thread call a function soon, if it runs."""
+        self._thread.call_soon(function)
 
     def stop(self) -> None:
         """Stop watching. The streams are cancelled, so the daemon does not conclude that the nodes have ended."""

@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from OpenSSL import crypto
+from twisted.internet.task import deferLater
 from twisted.logger import capturedLogs, formatEvent
 
 from tests.support.certificates import Authority
@@ -66,11 +67,24 @@ class ServerTests(Logs):
             with self.assertRaisesRegex(RedisError, "set --redis-cert"):
                 await Connector(address, trusted, reactor).connect()
             files = authority.signed("vizd", begins_days=-2, ends_days=-1)
-            connector = Connector(address, trusted, reactor, ClientCertificate("--redis-cert", *files).add_to)
+            certificate = ClientCertificate("--redis-cert", *files)
+            connector = Connector(address, trusted, reactor, certificate.add_to)
             for renewed, used in zip(authority.signed("vizd"), files, strict=True):
                 renewed.replace(used)
+            certificate.reload()
             connection = await connector.connect()
             await connection.close()
+
+    async def test_a_connection_with_tls_can_be_closed_after_the_server_has_ended_it(self) -> None:
+        authority = Authority(Path.cwd() / self.mktemp())
+        server = self.redis(tls=authority.signed("127.0.0.1"))
+        trusted = [crypto.X509.from_cryptography(authority.certificate)]
+        connection = await Connector(parse_address(server.url), trusted, reactor).connect()
+        server.kill()
+        with self.assertRaisesRegex(RedisError, "is lost"):
+            await connection.call("PING")
+        await deferLater(reactor, 0)
+        await connection.close()
 
     async def test_a_policy_that_evicts_is_named_once(self) -> None:
         server = self.redis()

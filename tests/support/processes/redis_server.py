@@ -81,6 +81,8 @@ class RedisServer:
         given = [program("redis-cli"), "-p", str(self.port), "--no-auth-warning", "--raw"]
         if self._password:
             given += ["-a", self._password]
+        if self._tls:
+            given += ["--tls", "--insecure"]
         return subprocess.run([*given, *words], capture_output=True, timeout=TIMEOUT_S, check=True).stdout.decode(
             errors="replace"
         )

@@ -1,7 +1,7 @@
 """Runs a blocking call, such as a request to a receiver, in a thread of its own.
 
-The reactor's pool of threads is not used, because the process would wait for it at its end. A receiver that never
-answers must not keep the daemon from stopping.
+The reactor's pool of threads is not used, because look-ups in DNS that hang can occupy all of it. And a receiver that
+never answers must not delay the end of the process.
 """
 
 from collections.abc import Callable
@@ -30,7 +30,7 @@ class Job(NamedTuple, Generic[T]):
     result: Deferred[T]
 
 
-def in_thread(reactor: Any, call: Callable[[], T]) -> Job[T]:
+def in_thread(reactor: Any, call: Callable[[], T], name: str = "notify") -> Job[T]:
     """Start a call in a new thread. The result fails if the call raises an exception.
 
     :raises NoThread: the call was not started.
@@ -43,7 +43,7 @@ def in_thread(reactor: Any, call: Callable[[], T]) -> Job[T]:
         except Exception:
             reactor.callFromThread(result.errback, Failure())
 
-    thread = Thread(target=run, name="notify", daemon=True)
+    thread = Thread(target=run, name=name, daemon=True)
     try:
         thread.start()
     except RuntimeError:
