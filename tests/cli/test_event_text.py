@@ -28,7 +28,7 @@ class EventTextTests(SynchronousTestCase):
         for event, text in (
             (
                 event_json("Raft.VoteGranted", publisher=2, shard=7, term=19, **{"from": 5}),
-                "Raft | s7 | N5 grants N2, term 19",
+                "Raft | s7 | N5 votes for N2, term 19",
             ),
             (event_json("Raft.StepDown", publisher=2, shard=7, term=17), "Raft | s7 | N2 steps down, term 17"),
             (event_json("Swim.Confirm", node=5), "Swim | N5 | confirmed dead"),

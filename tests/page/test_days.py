@@ -41,7 +41,7 @@ class DayTests(PageTestCase):
         self.assertRegex(
             page.part("calm"), r"writes in 99\.94 % of the 1 d .*No writes40 sProbably no writes5 sNot known2\d d"
         )
-        page.wait_for("the fsync is counted", lambda: "fsyncs of all replicas" in page.text(".stored"))
+        page.wait_for("the fsync is counted", lambda: "fsyncs on all nodes" in page.text(".stored"))
         self.assertEqual(violations(page), [])
         page.shown(".days [data-day=no]").click()
         page.wait_for("the day is open", lambda: "No writes 40 s. Not known 23 h 59 min. 0 " in page.part("incidents"))
@@ -62,6 +62,10 @@ class LargeArchiveTests(PageTestCase):
         self.tell(self.connect(), alive(1), elected(0, 1))
         page = self.open()
         page.wait_for("all are counted", lambda: "Show all 120" in page.part("calm"))
+        page.wait_for("the days have arrived", lambda: page.run(_MARKS))
+        known_days = sum(mark != "unknown" for mark in page.run(_MARKS))
+        # There are two only if the test runs at midnight.
+        self.assertEqual(page.find(".days")[0].is_displayed(), known_days > 1)
         page.press("i")
         page.wait_for("the first rows", lambda: len(page.find("[data-part=incidents] .incident")) == 100)
         page.shown(".incident-filter input").send_keys("db-003")

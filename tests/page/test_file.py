@@ -45,7 +45,8 @@ class FileTests(PageTestCase):
         self.assertIn("Node 2 died.", page.part("headline"))
         shown = [page.text(each) for each in ("#live-word", "#clock", "#live-note")]
         self.assertEqual(shown, ["File of 2025-12-06", "05:47:20", "05:46:40 to 05:47:20, 40 s"])
-        self.assertEqual(page.text('#windows [aria-pressed="true"]'), "40 s of 1 min")
+        self.assertEqual(page.text('#windows [aria-pressed="true"]'), "1 min")
+        self.assertEqual(page.text("#nodes-axis .start"), "40 s of data")
         self.assertNotRegex(page.run("return document.body.innerText"), r"\b(Live|now|Pause)\b")
         page.press(" ")
         page.wait_for("the beginning is shown", lambda: page.text("#clock").startswith("05:46:4"))
@@ -54,6 +55,19 @@ class FileTests(PageTestCase):
         page.wait_for("the end is shown", lambda: page.text("#clock") == "05:47:20")
         page.press("?")
         self.assertNotRegex(page.wait_for("the keys are shown", lambda: page.text("#help")), "(?i)notif|present")
+
+    def test_a_replay_ends_as_a_file_without_an_incident_of_its_own(self) -> None:
+        cluster = LoggedCluster()
+        cluster.connect(1)
+        cluster.happen(fsyncs(3), length_ms=1_000)
+        file = Path(self.mktemp()).absolute()
+        file.write_bytes(serve_log(cluster.log, cluster.folds).get("/api/export").body)
+        self.daemon = self.start_daemon("--demo-file", str(file))
+        page = self.open()
+        page.wait_for("the end is shown", lambda: page.part("headline") == "The recording has ended.")
+        shown = [page.text(each) for each in ("#origin", "#live-word", "#play-word")]
+        self.assertEqual((shown, page.mode), (["Replayed recording", "Ended", "Play"], "live"))
+        self.assertEqual(page.find(".incident, .step"), [])
 
     def test_it_says_what_the_file_lacks_and_when_it_is_no_longer_served(self) -> None:
         page = self.open_file(without_folds(self.content)[:-10])

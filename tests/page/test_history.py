@@ -126,6 +126,11 @@ class RecordedTests(PageTestCase):
 
     def events_at(self, at_ms: int) -> Iterator[WindowEvent]:
         yield window_event("Wal.Fsync", 1, 1, at_ms, node=1, ms=400 if at_ms == self.spike_ms else 5)
+        # An earlier incident is a part that the story of node 2 may leave out.
+        if at_ms == self.spike_ms - 110_000:
+            yield window_event("Swim.Confirm", 1, None, at_ms, node=3)
+        if at_ms == self.spike_ms - 100_000:
+            yield window_event("Swim.Alive", 1, None, at_ms, node=3)
         if at_ms == self.death_ms:
             yield window_event("Swim.Confirm", 1, None, at_ms, node=2)
         if at_ms in (self.spike_ms, self.death_ms + 20_000):
@@ -138,16 +143,16 @@ class RecordedTests(PageTestCase):
             page.wait_for(f"fsync p99 is {fsync}", lambda is_=fsync: page.text("[data-node='1'] .value") == is_)
 
     def test_p_and_n_go_to_the_previous_and_the_next_incident(self) -> None:
-        page, left_out = self.open(height=400), "[data-part=calm] [data-left-out]"
+        page = self.open(height=400)
         page.wait_for("the incident is listed", lambda: page.find(".incident"))
-        page.wait_for("the story is fitted", lambda: page.find(left_out))
         page.press("p")
         page.wait_for("it is the headline", lambda: "Node 2 does not answer" in page.part("headline"))
         self.assertEqual(page.mode, "past")
         self.assertEqual(page.text("#windows [aria-pressed=true]"), "1 min")
+        page.wait_for("the story is fitted", lambda: page.find("[data-part=incident] [data-left-out]"))
         page.press("n")
         page.wait_for("the page is live", lambda: page.mode == "live")
-        page.wait_for("the story is fitted again", lambda: page.find(left_out))
+        page.wait_for("the calm story scrolls, and leaves nothing out", lambda: not page.find("[data-left-out]"))
 
 
 class LostWritesTests(PageTestCase):

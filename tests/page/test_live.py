@@ -70,6 +70,25 @@ class OpeningTests(PageTestCase):
         page.wait_for("the summary", lambda: page.part("headline") == "All 3 nodes are up, all 3 shards take writes.")
         page.wait_for("it is live", lambda: page.mode == "live")
         self.assertEqual(len(page.find("[data-part=nodes] [data-node]")), 3)
+        page.wait_for("the empty plots are explained", lambda: "No fsyncs" in page.text("#plots-note"))
+        page.wait_for("the age of the log is beside the axis", lambda: page.text(".axis .start").endswith(" of data"))
+        self.assertEqual((page.text("#windows [aria-pressed=true]"), page.text("#origin")), ("5 min", ""))
+
+    def test_the_first_screen_has_the_events_and_a_click_lists_one_type(self) -> None:
+        node = self.connect()
+        self.tell(node, alive(1), elected(1, 1))
+        page = self.open()
+        page.wait_for("the state is shown", lambda: "Shard 1: node 1 elected" in page.text(".newest"))
+        self.tell(node, event_json("Wal.Fsync", node=1, ms=7))
+        page.wait_for("the new event is first", lambda: page.text(".newest button").endswith("Node 1: fsync7 ms"))
+        row = page.shown(".types [data-type=wal]")
+        self.assertRegex(row.text, r"^Write-ahead log\s+[\d.]+/s$")
+        budgets = [client["max_kbps"] for client in self.daemon.get("/api/stats")[1]["clients"]]
+        self.assertEqual(budgets, [150], "the events need no second stream")
+        page.shown(".types [data-type=wal]").click()
+        page.wait_for("the list has the type", lambda: "Node 1: fsync" in page.text("[data-part=events] .rows"))
+        self.assertEqual(len(page.find("[data-part=events] .rows li")), 1)
+        self.assertIn("only wal", page.part("events"))
 
     def test_over_a_slow_line_it_shows_data_after_a_few_round_trips(self) -> None:
         self.tell(self.connect(), alive(1), elected(1, 1))
@@ -126,7 +145,7 @@ class VerdictTests(PageTestCase):
         # Shard 8 has one known replica, and all other members have failed.
         page.wait_for("it is at risk", lambda: page.find("[data-shard='8'][data-state=risk]"))
         page.wait_for("it is counted", lambda: page.text("#stopped") == "1 stopped, 1 probably")
-        self.assertRegex(page.text("#shards-note"), r"1 without writes\d?1 probably without writes")
+        self.assertRegex(page.text("#shards-note"), r"1 without writes(, step\d)?1 probably without writes")
         self.assertIn("1 of 2 shards takes no writes, 1 probably takes no writes", page.part("second"))
         self.assertRegex(page.text("[data-node='3'] .status"), "^dead")
         page.shown("[data-shard='7']").click()
@@ -261,10 +280,15 @@ class UnusualInputTests(PageTestCase):
         page.wait_for("the daemon's time is shown", is_right)  # Before, the hidden element has the browser's time.
         page.wait_for("it is live", lambda: page.mode == "live")
 
-    def test_at_420_pixels_nothing_is_wider_than_the_page(self) -> None:
+    def test_on_a_phone_the_nodes_are_first_and_nothing_is_wider_than_the_page(self) -> None:
         self.start_cluster("--nodes=5", "--shards=24", "--rate=300")
         page = self.open(width=420, height=900)
         page.first_data_ms()
+        page.wait_for("the cluster is marked", lambda: page.text("#origin") == "Simulated cluster")
+        last_node = page.shown("[data-node='5']").rect
+        self.assertLess(last_node["y"] + last_node["height"], page.shown("#timeline").rect["y"])
+        page.shown("#measure-menu [value=pressure]").click()
+        page.wait_for("the menu selects the measure", lambda: "measure=pressure" in page.driver.current_url)
         wider = page.run("return document.documentElement.scrollWidth - document.documentElement.clientWidth")
         self.assertEqual(wider, 0)
 

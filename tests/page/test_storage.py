@@ -74,7 +74,8 @@ class StorageTests(PageTestCase):
 
     def test_a_node_with_low_space_shows_and_plots_it(self) -> None:
         page = self.open(f"/?at={self.start_ms + 18_500}&node=1")
-        page.wait_for("the space is shown", lambda: re.search(r"free of 8 GiB\s*202 MiB", page.text("#story")))
+        page.wait_for("the space is shown", lambda: "202 MiB of 8 GiB free" in page.text("#story"))
+        self.assertFalse(page.find(".compare")[0].is_displayed(), "the log has no time an hour earlier")
         page.wait_for("it is plotted", lambda: page.text('#measures [aria-pressed="true"]') == "space")
 
     def test_the_table_has_the_counted_operations(self) -> None:

@@ -255,7 +255,7 @@ _RAFT = EventType(
             LOG,
             fields="from u32 = from_node",
             subject="from",
-            text="{from:node} grants {publisher:node}, [term {term}]",
+            text="{from:node} votes for {publisher:node}, [term {term}]",
         ),
         _kind(
             "LeaderElected",

@@ -24,6 +24,8 @@ const USUAL_PLOT_WIDTH = 800;
 const PAST_HOLDS_MS = 1_500;
 /** If a proxy blocks the stream, the daemon counts as available for this long after each HTTP answer. */
 const ANSWERED_WITHIN_MS = 4_000;
+/** By the version that the nodes of the simulator and of a replay report, what the page calls their cluster. */
+const ORIGINS = { simulated: "Simulated cluster", replayed: "Replayed recording" };
 
 export class PageState {
   time = new Time();
@@ -43,6 +45,8 @@ export class PageState {
   shardView;
   /** @type {Stats} the last answer of `/api/stats` */
   stats;
+  /** The versions of the nodes, as of the last time that any was connected. */
+  nodeVersions = [];
   /** The reasons why the daemon is not healthy. */
   degraded = [];
   /** Whether the statuses of the whole buffer have arrived. */
@@ -67,7 +71,25 @@ export class PageState {
 
   /** Since when the daemon has stored no new events; undefined while it stores them. */
   get daemonStaleSince() {
-    return this.store.incidents.summary?.stale?.since_ms;
+    return this.endedRecording ? undefined : this.store.incidents.summary?.stale?.since_ms;
+  }
+
+  /**
+   * The time of the daemon's `--demo-file` once that has ended; else undefined. The page then shows it as a file.
+   * @returns {FileInfo | undefined}
+   */
+  get endedRecording() {
+    const { reason, since_ms: endMs } = this.store.incidents.summary?.stale ?? {};
+    if (reason !== "the recording has ended") return undefined;
+    return { from_ms: this.oldestAt ?? endMs, to_ms: endMs, exact: true, damage: [] };
+  }
+
+  /** What the page says about nodes that are not real; empty if all are. */
+  get originText() {
+    if (this.endedRecording) return ORIGINS.replayed;
+    const version = this.nodeVersions.find((each) => Object.hasOwn(ORIGINS, each));
+    if (!version) return "";
+    return this.nodeVersions.every((each) => each === version) ? ORIGINS[version] : `Partly ${version}`;
   }
 
   /** Whether the newest data of the page is old, because it receives none or the daemon stores none. */
@@ -147,6 +169,11 @@ export class PageState {
     return this.time.isLive ? this.store.incidents.summary : this.#answerForShownTime?.summary;
   }
 
+  /** Whether the summary counts the shards. At the end of a recording it does not, but the page still shows them. */
+  get hasCounts() {
+    return this.summary !== undefined && !(this.summary.stale && this.endedRecording);
+  }
+
   /** The time of the verdicts that are shown. It is that of the summary, so that the two agree. */
   get judgedAt() {
     return this.summary?.at_ms ?? this.time.at;
@@ -191,6 +218,11 @@ export class PageState {
     if (summary?.severity) found ??= incidentsThen.find((incident) => incident.open);
     if (!found) return undefined;
     return incidents.get(found.id) ?? found;
+  }
+
+  /** Whether the buffer begins about an hour before `at`, or earlier. One of 60 minutes never has a whole hour more. */
+  hasHourBefore(at) {
+    return at - this.oldestAt >= HOUR_MS * (1 - PART_OF_HOUR);
   }
 
   /** The time up to which the page has data. */

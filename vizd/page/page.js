@@ -55,7 +55,7 @@ export class Page extends PageState {
    * Show a file instead of the log of a daemon, or the other way round.
    * @param {FileInfo} [file]
    */
-  setFile(file) {
+  setFile(file = this.endedRecording) {
     const isNew = file && !this.time.file;
     this.time.file = file;
     if (file) this.oldestAt = file.from_ms;

@@ -8,7 +8,7 @@ type Sizes = ReturnType<typeof import("./ui/layout.js").measure>;
 /** A part of the plots. It shows the times from `from` to `to`, and there is data up to `until`. */
 type Plot = Sizes & { y: number; from: number; to: number; until: number; scale: (at: number) => number };
 /** What the plots of the nodes show; `MEASURES` describes the fields of its scale. */
-type Measure = { field: string; shareOf: (value: number) => number; ticks: any[] };
+type Measure = { field: string; shareOf: (value: number) => number; ticks: any[]; ends: string[] };
 /** How the canvas of the nodes is divided, in pixels. */
 type RowLayout = {
   /** The nodes that have a row. */
@@ -72,6 +72,7 @@ type Stats = {
   total_events_received: number;
   oldest_event_ms: number | null;
   connected_publishers: number;
+  publishers: { version: string }[];
   buffer_events: number;
   refusals: Record<string, number>;
   grpc: { interfaces: string[]; port: number };

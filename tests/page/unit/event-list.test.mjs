@@ -69,7 +69,7 @@ test("votes for one candidate are one row with the names of the voters", () => {
   list.add(granted(2, 31, 3, 2), 1);
   assert.deepEqual(
     list.shown(Infinity, 9).map((each) => each.text),
-    ["node 1, node 3 grant node 2"],
+    ["nodes 1 and 3 vote for node 2"],
   );
 });
 

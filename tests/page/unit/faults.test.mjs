@@ -49,11 +49,11 @@ test("the cluster stores the sum of its nodes, without the step that is not over
   const store = new Store();
   const counts = new Proxy({}, { get: () => [1, 1, 1] });
   const nodes = [
-    { node: 1, fsyncs: [10, 20, 1] },
+    { node: 1, fsyncs: [10, 20, 1], engine_writes: [50, 70, 1] },
     { node: 2, fsyncs: [null, 10, 1] },
   ];
   store.series.take({ from: 1_000, step_ms: 1_000, counts, nodes });
-  assert.deepEqual(store.storedRates(3_500), { fsyncs: 20, writes: NaN });
+  assert.deepEqual(store.storedRates(3_500), { fsyncs: 20, engineWrites: 60, writes: NaN });
 });
 
 test("in a partition, a shard has lost the replicas that are not on the side of its leader", () => {

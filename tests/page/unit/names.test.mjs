@@ -7,6 +7,7 @@ import {
   compareNatural,
   cutDistinct,
   cutMiddle,
+  listText,
   nodeColour,
   visible,
 } from "../../../vizd/page/text/names.js";
@@ -30,6 +31,11 @@ test("names that differ only in leading zeros have a fixed order", () => {
 
 test("only the word node gets a capital letter", () => {
   assert.deepEqual(["node 2", "frankfurt-b", "nodes"].map(atBeginning), ["Node 2", "frankfurt-b", "nodes"]);
+});
+
+test("a list has the word node once, unless a node has a name of its own", () => {
+  const lists = [["node 4"], ["node 10", "node 5", "node 4"], ["node 4", "east"]];
+  assert.deepEqual(lists.map(listText), ["node 4", "nodes 4, 5 and 10", "east and node 4"]);
 });
 
 test("labels that would be equal when they are cut lose their common beginning", () => {

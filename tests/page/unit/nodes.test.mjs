@@ -4,8 +4,9 @@ import { test } from "node:test";
 import { lookOf } from "../../../vizd/page/data/model.js";
 import { Series } from "../../../vizd/page/data/series.js";
 import { WritePressure } from "../../../vizd/page/data/write-pressure.js";
-import { bandColours } from "../../../vizd/page/nodes/heat-image.js";
+import { USED_SPACE, bandColours } from "../../../vizd/page/nodes/heat-image.js";
 import { rowState } from "../../../vizd/page/nodes/rows.js";
+import { timeUntilFull } from "../../../vizd/page/story/node.js";
 import { theme } from "../../../vizd/page/ui/theme.js";
 import { stallSpan, timeline } from "./daemon-data.mjs";
 
@@ -32,6 +33,20 @@ test("the raster shows pressure over the limit in amber only around a stall of t
   writePressure.take({ spans: [stallSpan(2, BASE)], merged: [stallSpan(1, BASE + 2.5 * STEP_MS)] });
   const colours = coloursOf("pressure", [0.9, 0.9, 0.5, 0.9, 0.9], writePressure);
   assert.deepEqual(colours, ["hot", "amber", "hot", "amber", "hot"]);
+});
+
+test("the raster shows the used share of a disk, also in a step without a probe", () => {
+  const series = new Series();
+  const nodes = [{ node: 1, disk_free_bytes: [90, 10, null], disk_size_bytes: [100, 100, null] }];
+  series.take({ ...timeline(BASE, 1_000, [1, 1, 1]), nodes });
+  assert.deepEqual(bandColours([{ id: 1 }], { store: { series } }, USED_SPACE), [undefined, "hot", "hot"]);
+});
+
+test("the time until a disk is full is that of the daemon's sentence, if there is one", () => {
+  const sentences = ["The disk of node 4 may soon be full.", "3.2 GiB are free, enough for about 5 min."];
+  assert.equal(timeUntilFull({ lasts: 240 }, sentences), "about 5 min");
+  assert.equal(timeUntilFull({ lasts: 240 }, []), "about 4 min");
+  assert.equal(timeUntilFull({ lasts: NaN }, []), "no estimate");
 });
 
 test("under the pointer, a row has the status of that time and its age at that time", () => {

@@ -2,6 +2,7 @@
  * The rows of a list of events, from answers of `/api/history` and from the stream. Repeated events are one row. Pure.
  */
 import { describe } from "../text/describe.js";
+import { listText } from "../text/names.js";
 import { formatCount } from "../text/numbers.js";
 import { sortedBy } from "./lists.js";
 import { placedEvents } from "./store.js";
@@ -159,7 +160,7 @@ function voteFields(event, earlierVoters, nameOf) {
 
 function grantedBy(voters, event, nameOf) {
   let names = `${voters.length} nodes`;
-  if (voters.length <= MAX_NAMED_VOTERS) names = voters.map((node) => nameOf(node)).join(", ");
-  const verb = voters.length > 1 ? "grant" : "grants";
+  if (voters.length <= MAX_NAMED_VOTERS) names = listText(voters.map((node) => nameOf(node)));
+  const verb = voters.length > 1 ? "vote for" : "votes for";
   return `${names} ${verb} ${nameOf(event.node)}`;
 }

@@ -5,6 +5,7 @@ import { formatMs, formatPercent, formatRate, formatSpace } from "../text/number
 const logarithmic = (decades, middle) => ({
   shareOf: (ms) => Math.log10(Math.max(1, ms)) / decades,
   ticks: [1, middle].map((ms) => [ms, tickText(ms)]),
+  ends: [1, 10 ** decades].map(tickText),
 });
 
 const tickText = (ms) => (ms < 1_000 ? `${ms} ms` : `${ms / 1_000} s`);
@@ -22,6 +23,7 @@ const linear = (most, text) => ({
     [0, "0"],
     [most, text],
   ],
+  ends: ["0", text],
 });
 
 /** A measure that is a number per second. */
@@ -50,7 +52,8 @@ const spaceScale = (highest) => linear(highest || 1, formatSpace(highest));
  *
  * - `title`, and perhaps a `meaning` that explains it.
  * - `format(value)`: returns a value as text.
- * - `scale(highest, limit)`: returns `shareOf(value)`, the share of the plot's height, and `ticks` as `[value, text]`.
+ * - `scale(highest, limit)`: returns `shareOf(value)`, the share of the plot's height, `ticks` as `[value, text]`,
+ *   and the texts of its two `ends`.
  * - `joinMs`: its curve continues over this time without a value.
  * - `isOfStorage`: watched nodes do not report it.
  * - `others`: the fields of unsuccessful requests that are shown with it.

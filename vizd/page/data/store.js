@@ -27,6 +27,8 @@ export class Store {
   incidents = new Incidents();
   clusterHistory = new ClusterHistory();
   writePressure = new WritePressure();
+  /** By type and kind, the newest `{type, event, at}` of the stream. The daemon accepts only the kinds that it knows. */
+  newestEvents = new Map();
   /** By node that is open in the story, its `Storage`. */
   storages = new Map();
   /** Above it, the fsync p99 of a node is slow. `Infinity`: the daemon has not sent it, or the rule is disabled. */
@@ -72,6 +74,7 @@ export class Store {
   /** Discard the data from the daemon's log, after the daemon has started a new log. */
   forget() {
     this.#streamedMoves = [];
+    this.newestEvents.clear();
     this.clusterHistory = new ClusterHistory();
     this.change = undefined;
     this.writePressure = new WritePressure();
@@ -89,7 +92,7 @@ export class Store {
   }
 
   /**
-   * `{fsyncs, writes}`: what the cluster stores per second, at `at`. A rate is NaN if no node has reported it.
+   * `{fsyncs, engineWrites, writes}`: what the cluster stores per second, at `at`. A rate is NaN if no node has reported it.
    * A watched node reports its requests every few seconds, so its newest report counts.
    */
   storedRates(at) {
@@ -97,15 +100,27 @@ export class Store {
     // The newest step is not complete yet.
     const to = Math.min(at, series.range[1] - series.stepMs);
     const from = to - Math.max(FSYNC_MEAN_MS, 2 * series.stepMs);
-    const isKnown = series.reported.has("fsyncs") && !this.coverage.isLate(from, to);
-    const fsyncs = isKnown ? series.totalRate("fsyncs", from, to) : NaN;
+    const isLate = this.coverage.isLate(from, to);
+    const rateOf = (field) => (series.reported.has(field) && !isLate ? series.totalRate(field, from, to) : NaN);
     const reports = [...series.nodes.keys()].map((node) => series.lastValue(node, "writes", at));
     const writes = reports.filter((report) => !Number.isNaN(report));
-    if (!writes.length) return { fsyncs, writes: NaN };
-    return { fsyncs, writes: sum(writes) };
+    return {
+      fsyncs: rateOf("fsyncs"),
+      engineWrites: rateOf("engineWrites"),
+      writes: writes.length ? sum(writes) : NaN,
+    };
+  }
+
+  #noteIfNewest(event, at) {
+    const { type, data } = event.event;
+    // A kind with fields is an object, and one without is only its name.
+    const key = `${type}/${data.kind?.kind ?? data.kind}`;
+    const isOlder = at < this.newestEvents.get(key)?.at;
+    if (!isOlder) this.newestEvents.set(key, { type: type.toLowerCase(), event, at });
   }
 
   #fold(event, at, isSnapshot) {
+    this.#noteIfNewest(event, at);
     this.writePressure.fold(event);
     for (const storage of this.storages.values()) {
       const isLive = storage.at === undefined;

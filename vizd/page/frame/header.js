@@ -37,6 +37,7 @@ export class Header {
     this.#drawClock();
     this.#drawButton();
     setText(byId("live-note"), noteText(this.page));
+    setText(byId("origin"), this.page.originText);
     setText(byId("cluster-name"), this.page.stats?.cluster_name ?? "");
   }
 
@@ -99,7 +100,8 @@ function drawSecondLine(parts) {
 }
 
 /** The words before the clock. */
-function clockWord({ time, isStale }, at) {
+function clockWord({ time, isStale, endedRecording }, at) {
+  if (endedRecording) return time.isLive ? "Ended" : "";
   if (time.file) return `File of ${formatDate(at)}`;
   if (!time.isLive) return "";
   return isStale ? "No data since" : "Live";

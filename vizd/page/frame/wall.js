@@ -142,8 +142,9 @@ function shardList(shards) {
   return items.join(", ");
 }
 
-function clusterAndTime(/** @type {Page} */ { stats, time }) {
+function clusterAndTime(/** @type {Page} */ { stats, time, originText }) {
   if (!time.isKnown) return "";
   const file = time.file ? `File of ${formatDate(time.at)} ` : "";
-  return `${stats?.cluster_name ?? ""}${WIDE_SPACE}${file}${formatClock(time.at)} ${zoneName(time.at)}`;
+  const clock = `${file}${formatClock(time.at)} ${zoneName(time.at)}`;
+  return [originText, stats?.cluster_name, clock].filter(Boolean).join(WIDE_SPACE);
 }

@@ -194,6 +194,7 @@ export class Fetches {
     // The start moves, because the daemon deletes the oldest events all the time.
     if (page.stats.oldest_event_ms !== null) this.setBufferStart(page.stats.oldest_event_ms);
     page.setFile(page.stats.file);
+    if (page.stats.publishers.length) page.nodeVersions = page.stats.publishers.map(({ version }) => version);
     // Usually, the first message of the stream starts the request for the history.
     if (page.isBlocked && !page.hasHistory) this.history.start();
     page.degraded = await healthProblems();

@@ -84,7 +84,9 @@ export class LiveStream {
     const { fetches, store, scene } = this.page;
     const hasNewStatuses = summary.at_ms !== store.incidents.summary?.at_ms;
     if (summary.severity !== null || summary.stale || hasNewStatuses) fetches.endCalm();
+    const wasEnded = this.page.endedRecording !== undefined;
     store.incidents.receive(summary);
+    if (wasEnded || this.page.endedRecording) this.page.setFile();
     // A hidden tab gets no frames, but its title must change.
     scene.tab.draw();
   }

@@ -3,6 +3,7 @@
  * have one where there is room. Lengths are CSS pixels.
  */
 import { formatClock } from "../text/clocks.js";
+import { formatDuration } from "../text/numbers.js";
 import { setLabels } from "../ui/dom.js";
 import { ticks } from "../ui/draw.js";
 
@@ -15,9 +16,10 @@ const MARGIN = 24;
 export function drawAxis(/** @type {Page} */ page, /** @type {Plot} */ plot, axis) {
   const { from, to, scale } = plot;
   const main = mainLabels(page, plot);
+  const distanceFrom = ({ text }) => Math.max(LABEL_WIDTH, (LABEL_WIDTH + CHARACTER_WIDTH * text.length) / 2);
   const hasRoom = ({ x }) => {
     const isInside = x > plot.x + MARGIN && x < plot.x + plot.width - MARGIN;
-    return isInside && main.every((label) => Math.abs(middleOf(label) - x) > LABEL_WIDTH);
+    return isInside && main.every((label) => Math.abs(middleOf(label) - x) > distanceFrom(label));
   };
   const tickCount = plot.isPhone ? 3 : 6;
   const round = ticks(from, to, tickCount).map(({ at, text }) => ({ x: scale(at), text }));
@@ -32,10 +34,19 @@ function mainLabels(/** @type {Page} */ { time, endLabel }, /** @type {Plot} */ 
   const right = plot.x + plot.width;
   const isEndCovered = labels.some(({ x }) => x > right - LABEL_WIDTH);
   if (time.isLive && !isEndCovered) labels.push({ x: right, text: endLabel, className: "end" });
+  // A young log has less than the window.
+  const storedMs = Math.min(plot.to, time.now) - time.oldest;
+  if (storedMs < time.widthMs - 1_000 && storedMs >= 0) {
+    const text = `${formatDuration(storedMs)} of data`;
+    const isCovered = labels.some(({ x }) => x < CHARACTER_WIDTH * text.length + LABEL_WIDTH / 2);
+    if (!isCovered) labels.push({ x: 0, text, className: "start" });
+  }
   return labels;
 }
 
-/** Labels are centred on their position, but the one at the end of the axis ends there. */
+/** Labels are centred on their position, except those at the start and the end of the axis. */
 function middleOf({ x, text, className }) {
-  return className === "end" ? x - (CHARACTER_WIDTH * text.length) / 2 : x;
+  const halfWidth = (CHARACTER_WIDTH * text.length) / 2;
+  if (className === "start") return x + halfWidth;
+  return className === "end" ? x - halfWidth : x;
 }

@@ -3,6 +3,7 @@
  * second, but their data changes about once. So the image is kept, and each frame only scales it.
  */
 import { Memo } from "../data/lists.js";
+import { MEASURES } from "../data/measures.js";
 import { fill } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
 import { limitSpans } from "./limit-spans.js";
@@ -43,7 +44,7 @@ export function bandColours(nodes, /** @type {Page} */ page, { field, shareOf })
   const isOver = new Uint8Array(steps);
   for (const node of nodes) {
     for (let index = 0; index < steps; index++) {
-      const value = series.value(node.id, field, series.first + index);
+      const value = colouredValue(series, node.id, field, series.first + index);
       if (value > highest[index]) highest[index] = value;
     }
     for (const { start, end, limit } of limitSpans(page, node, field, from, to)) {
@@ -58,6 +59,16 @@ export function bandColours(nodes, /** @type {Page} */ page, { field, shareOf })
     else colours.push(heatOf(shareOf(highest[index])));
   }
   return colours;
+}
+
+/** The scale of the colours of the measure `free`. They show the used share, so that a full disk stands out. */
+export const USED_SPACE = { field: "free", shareOf: (share) => share, ticks: [], ends: ["0", "100 % used"] };
+
+function colouredValue(series, node, field, step) {
+  if (field !== USED_SPACE.field) return series.value(node, field, step);
+  // A step without a probe must not look like an empty disk.
+  const last = (name) => series.lastValue(node, name, step * series.stepMs, MEASURES.free.joinMs);
+  return 1 - last("free") / last("size");
 }
 
 /** Paint a row of pixels. Neighbours of one colour are one rectangle. */

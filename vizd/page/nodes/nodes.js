@@ -7,7 +7,18 @@ import { MEASURES, rateFields, shownMeasure } from "../data/measures.js";
 import { partitionLine, sidesOf } from "../data/partition.js";
 import { formatClock } from "../text/clocks.js";
 import { shortWritesPieces } from "../text/counts.js";
-import { add, byId, element, onClick, setAttribute, setHidden, setPieces, setStyles, setText } from "../ui/dom.js";
+import {
+  add,
+  byId,
+  element,
+  onClick,
+  rebuild,
+  setAttribute,
+  setHidden,
+  setPieces,
+  setStyles,
+  setText,
+} from "../ui/dom.js";
 import {
   NO_DATA_HATCH,
   faintly,
@@ -22,6 +33,7 @@ import { MAX_ROWS } from "../ui/layout.js";
 import { notAvailable } from "../ui/manual.js";
 import { theme } from "../ui/theme.js";
 import { drawAxis } from "./axis.js";
+import { USED_SPACE } from "./heat-image.js";
 import { LANE_HEIGHT, paintLane } from "./lane.js";
 import { PlotPointer } from "./plot-pointer.js";
 import { ProblemRows } from "./problem-rows.js";
@@ -35,7 +47,7 @@ const PROBLEM_ROW = 44;
 /** The space between these rows and the raster. */
 const RASTER_GAP = 7;
 /** A phone scrolls, so it has room for more rows before it needs the raster. */
-const MAX_PHONE_ROWS = 3 * MAX_ROWS;
+const MAX_PHONE_ROWS = 2 * MAX_ROWS;
 /** The least width of the background of an incident. */
 const LEAST_BACKGROUND = 2;
 /** The opacity of the veil over what came after the shown time. */
@@ -62,6 +74,10 @@ export class Nodes {
       const button = add(this.measures, "button", title, { "data-measure": field, title: meaning });
       onClick(button, () => page.setMeasure(field));
     }
+    this.menu = element("select", undefined, { id: "measure-menu", "aria-label": "Measure" });
+    this.measures.after(this.menu);
+    this.menu.addEventListener("change", () => page.setMeasure(this.menu.value));
+    this.legend = add(byId("nodes"), "p.heat-legend");
     this.watchedNote = add(byId("nodes"), "p.not-available", notAvailable("Fsyncs, write pressure and compactions"));
   }
 
@@ -74,11 +90,15 @@ export class Nodes {
     const hasWatched = model.nodes.some((node) => node.isWatched);
     const field = shownMeasure(offered, page.measure, page.incident, hasWatched);
     this.#plot = plot;
-    this.#paint(model, plot, layout, scaledMeasure(field, page.store, plot));
+    const measure = scaledMeasure(field, page.store, plot);
+    const rasterMeasure = field === USED_SPACE.field ? USED_SPACE : measure;
+    this.#paint(model, plot, layout, measure, rasterMeasure);
 
     const { rowsHeight, bottom } = layout;
     setStyles(byId("rows"), { height: rowsHeight, marginBottom: bottom - LANE_HEIGHT - rowsHeight });
     setHidden(this.raster.root, !layout.bands);
+    setHidden(this.legend, !layout.bands);
+    this.#drawLegend(rasterMeasure);
     // A picture below has this sentence itself.
     setHidden(this.watchedNote, !hasWatched || page.sizes.hasPicture);
     this.#drawMeasureButtons(offered, field);
@@ -94,7 +114,7 @@ export class Nodes {
     const mostRows = sizes.isPhone ? MAX_PHONE_ROWS : MAX_ROWS;
     const bands = model.nodes.length > mostRows ? bandsOf(model.nodes, sizes) : undefined;
     const rows = bands ? this.#problemRows.update(model, selection.node) : model.nodes;
-    const rowHeight = bands ? PROBLEM_ROW : sizes.row;
+    const rowHeight = bands ? PROBLEM_ROW + sizes.nameLine : sizes.row;
     const rowsHeight = rows.length * rowHeight;
     const gap = bands && rows.length ? RASTER_GAP : 0;
     const bottom = LANE_HEIGHT + rowsHeight + gap + (bands?.height ?? 0);
@@ -104,9 +124,9 @@ export class Nodes {
   }
 
   /** Paint the canvas, from the back to the front. */
-  #paint(model, /** @type {Plot} */ plot, /** @type {RowLayout} */ layout, measure) {
+  #paint(model, /** @type {Plot} */ plot, /** @type {RowLayout} */ layout, measure, rasterMeasure) {
     const { page } = this;
-    const { x, total, scale } = plot;
+    const { x, total, scale, nameLine } = plot;
     const { rows, rowHeight, bands, partitionY, bottom } = layout;
     const context = prepareOutset(this.canvas, total, bottom + 1);
     this.#paintSpans(context, scale, bottom);
@@ -114,11 +134,12 @@ export class Nodes {
     rows.forEach((node, index) => {
       const y = LANE_HEIGHT + index * rowHeight;
       paintRowGround(context, page, node.id, y, rowHeight);
-      paintRow(context, { ...plot, y, height: rowHeight }, node, page, measure);
+      const area = { ...plot, y: y + nameLine, height: rowHeight - nameLine };
+      paintRow(context, area, node, page, measure.field === "free" ? ownSpaceMeasure(node, page.store, plot) : measure);
     });
     if (bands) {
       const { height } = bands;
-      this.raster.draw(context, { ...plot, y: bottom - height, height }, model, bands, measure);
+      this.raster.draw(context, { ...plot, y: bottom - height, height }, model, bands, rasterMeasure);
     }
     this.#paintNoData(context, scale, bottom);
     if (partitionY !== undefined) {
@@ -178,24 +199,35 @@ export class Nodes {
     if (time.hover !== undefined) line(time.hover, POINTED_LINE);
   }
 
-  /** Only the measures that have data are `offered`. */
+  /** Only the measures that have data are `offered`. A phone shows them as a menu. */
   #drawMeasureButtons(offered, shown) {
     for (const button of this.measures.children) {
       setHidden(button, !offered.includes(button.dataset.measure));
       setAttribute(button, "aria-pressed", button.dataset.measure === shown);
     }
+    const createOption = (field) => element("option", MEASURES[field].title, { value: field });
+    rebuild(this.menu, offered, () => offered.map(createOption));
+    setHidden(this.menu, !offered.length);
+    // Setting the value would disturb a menu that is open.
+    if (this.menu.value !== shown) this.menu.value = shown;
+  }
+
+  /** What the colours of the raster mean. */
+  #drawLegend(/** @type {Measure} */ { ends: [least, most] }) {
+    const createColours = () => theme.heat.map((_, level) => element(`i.heat${level}`));
+    rebuild(this.legend, [least, most], () => [least, element("span.ramp", createColours()), most]);
   }
 
   /** The counts beside the lane, and the note above the plots. */
   #drawText() {
-    const { summary, time, isStale, store } = this.page;
+    const { summary, hasCounts, time, isStale, store } = this.page;
     const counts = byId("stopped");
     if (isStale && time.isLive) setPieces(counts, "not known");
-    else if (summary) setPieces(counts, ...shortWritesPieces(summary));
+    else if (hasCounts) setPieces(counts, ...shortWritesPieces(summary));
     else setPieces(counts);
     setText(byId("plots-note"), this.#noteText());
     // The values of the nodes are those of one step. Other parts of the page measure longer times.
-    setText(byId("values-note"), `latest ${store.series.stepMs / 1_000} s`);
+    setText(byId("values-note"), `Latest ${store.series.stepMs / 1_000} s`);
   }
 
   #noteText() {
@@ -204,7 +236,8 @@ export class Nodes {
     if (this.pointer.span) return "Release to compare.";
     if (page.fetches.plots.isLoading) return "Loading.";
     if (time.hover !== undefined) return `at ${formatClock(time.hover)}`;
-    return page.isStale && time.isLive ? `as of ${formatClock(page.knownUntil())}` : "";
+    if (page.isStale && time.isLive) return `as of ${formatClock(page.knownUntil())}`;
+    return page.store.series.reported.size ? "" : "No fsyncs or requests to plot.";
   }
 
   /** The time at a horizontal position, or undefined outside the plot. */
@@ -222,6 +255,12 @@ function plotOf(/** @type {Page} */ page) {
   const [from, to] = time.range(sizes.width);
   const until = Math.min(to, page.knownUntil());
   return { ...sizes, y: 0, from, to, until, scale: scaleOf(from, to, sizes.width, sizes.x) };
+}
+
+/** @returns {Measure} the free space of one node. Disks differ in size, so a common scale would hide that one fills. */
+function ownSpaceMeasure(node, /** @type {Store} */ { series }, { from, to }) {
+  const highest = Math.max(0, ...series.values(node.id, "free", from, to));
+  return { field: "free", ...MEASURES.free.scale(highest) };
 }
 
 /** @returns {Measure} with a scale for the highest value of any node in the plot, so that rows can be compared */

@@ -43,7 +43,7 @@ export function paintRow(context, plot, node, page, { field, shareOf, ticks }) {
   const spans = [];
   verdicts?.between(plot.from, plot.until, (from, to, verdict) => spans.push({ from, to, verdict }));
   const silent = spans.filter(({ verdict }) => SILENT_VERDICTS.includes(verdict));
-  const [top, bottom] = isThin(plot.height) ? [THIN_MARGIN, THIN_MARGIN] : [TOP, BOTTOM];
+  const [top, bottom] = marginsOf(plot);
   const toY = (value) => plot.y + top + (plot.height - top - bottom) * (1 - clamp(shareOf(value), 0, 1));
   const isAvailable = !node.isWatched || !MEASURES[field].isOfStorage;
   if (isAvailable && !isThin(plot.height)) paintAxis(context, plot, ticks, toY);
@@ -53,6 +53,12 @@ export function paintRow(context, plot, node, page, { field, shareOf, ticks }) {
     for (const { verdict, from, to } of spans) paintVerdict(context, plot, verdict, plot.scale(from), plot.scale(to));
     paintLosses(context, plot, coverage.losses(node.id));
   });
+}
+
+/** The space above and below the curve. On a phone, the line with the name is above it. */
+function marginsOf({ height, isPhone }) {
+  if (isThin(height)) return [THIN_MARGIN, THIN_MARGIN];
+  return [isPhone ? BOTTOM : TOP, BOTTOM];
 }
 
 /** The curve of the measure, over the areas of the requests that have not succeeded. */

@@ -66,7 +66,8 @@ export class Rows {
     return onClick(row, (event) => {
       // The row covers its plot, where a click goes to a time. A click by keyboard has `detail` 0, and no position.
       const isPlainClick = event.detail > 0 && !event.shiftKey;
-      if (isPlainClick && this.pointer.goTo(event)) return;
+      const isOnName = event.clientY < row.getBoundingClientRect().top + page.sizes.nameLine;
+      if (isPlainClick && !isOnName && this.pointer.goTo(event)) return;
       page.toggleNode(currentNode().id, event.shiftKey);
     });
   }

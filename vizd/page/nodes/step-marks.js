@@ -24,7 +24,7 @@ export class StepMarks {
     const { sizes, incident, pointedStep } = page;
     const byY = new Map();
     incident?.steps.forEach((step, index) => {
-      const y = topOf(step.subject, layout);
+      const y = topOf(step.subject, layout, sizes);
       if (y === undefined || step.at_ms < from || step.at_ms > to) return;
       if (!byY.has(y)) byY.set(y, []);
       byY.get(y).push({ step, y, number: index + 1, x: scale(step.at_ms) - SIZE / 2 });
@@ -41,12 +41,12 @@ export class StepMarks {
 }
 
 /** The upper edge of the number of a step about `subject`; undefined: its row is not shown. */
-function topOf(subject, /** @type {RowLayout} */ { rows, rowHeight, partitionY }) {
+function topOf(subject, /** @type {RowLayout} */ { rows, rowHeight, partitionY }, { nameLine }) {
   if (subject.shard !== undefined || subject.shards) return (LANE_HEIGHT - SIZE) / 2;
   // A step about the nodes of a partition is on the line between its sides.
   if (subject.nodes && partitionY !== undefined) return partitionY - SIZE / 2;
   const index = rows.findIndex((node) => node.id === (subject.node ?? subject.nodes?.[0]));
-  return index < 0 ? undefined : LANE_HEIGHT + index * rowHeight + ROW_INSET;
+  return index < 0 ? undefined : LANE_HEIGHT + index * rowHeight + nameLine + ROW_INSET;
 }
 
 /**

@@ -133,10 +133,13 @@ export class Shards {
 
   /** The counts of the summary, each with the number of the step that reports it. */
   #drawNote({ shards }, { withNewLeader }) {
-    const { summary } = this.page;
+    const { summary, hasCounts } = this.page;
     const pieces = [];
-    const addCount = (ids, style, text) => pieces.push(this.#stepPiece(ids), [style, text]);
-    if (summary) {
+    const addCount = (ids, style, text) => {
+      const step = this.#stepPiece(ids);
+      pieces.push([style, step ? `${text}, step` : text], step);
+    };
+    if (hasCounts) {
       const { total } = summary.shards;
       const { yes, no, risk, unknown } = countStakes(summary);
       const idsOf = (stake) => shards.filter((shard) => stakeOf(shard) === stake).map((shard) => shard.id);

@@ -5,6 +5,7 @@
 import { lacksSpare } from "../data/faults.js";
 import { Memo, clamp } from "../data/lists.js";
 import { COLUMNS, barName, barStyles, barsOf, tableRows } from "../data/shard-table.js";
+import { shortLabel } from "../text/names.js";
 import { UNKNOWN, formatCount, formatMs, formatPercent } from "../text/numbers.js";
 import {
   add,
@@ -153,7 +154,7 @@ export class ShardTable {
   }
 
   #fillRow(tableRow, row, model, { withNewLeader }) {
-    const { selection, store } = this.page;
+    const { selection, sizes, store } = this.page;
     const [number, writes, leader, replicas, elections, fsync, stalls, heat, load] = tableRow.children;
     const label = shardLabel(row, model);
     const hasNewLeader = withNewLeader.has(row.id);
@@ -170,7 +171,7 @@ export class ShardTable {
     const heatText = typeof row.heat === "number" ? formatPercent(row.heat * 100) : UNKNOWN;
     setPieces(writes, ...writesPieces(row, model));
     setPieces(leader, [leaderStyle, leaderName(row, model)]);
-    setPieces(replicas, ...replicaPieces(row, model));
+    setPieces(replicas, ...replicaPieces(row, model, sizes));
     setText(elections, formatCount(row.elections));
     setPieces(fsync, [fsyncStyle, formatMs(row.fsync)]);
     setPieces(stalls, ...stallPieces(row, model));
@@ -207,12 +208,12 @@ function leaderName({ leader }, { name }) {
   return leader === undefined ? "?" : name(leader);
 }
 
-function replicaPieces({ replicas }, { nodes }) {
+function replicaPieces({ replicas }, { nodes }, { isPhone }) {
   const pieces = [];
   for (const node of nodes.filter(({ id }) => replicas.includes(id))) {
     if (pieces.length) pieces.push(", ");
     const style = node.look.sendsData ? "" : "away";
-    pieces.push([style, node.label]);
+    pieces.push([style, isPhone ? shortLabel(node.label) : node.label]);
   }
   return pieces;
 }

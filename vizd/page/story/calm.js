@@ -1,6 +1,6 @@
 /**
- * The story while no incident is shown: what the cluster stores, the last days, the newest incidents, other changes,
- * and the measurements nearest to a limit.
+ * The story while no incident is shown: what the cluster stores, its events, the newest incidents, the last days, other
+ * changes, and the measurements nearest to a limit.
  */
 import { endOf } from "../data/incidents.js";
 import { formatClock } from "../text/clocks.js";
@@ -10,14 +10,16 @@ import { Days } from "./days.js";
 import { drawIncidentRows } from "./incident-list.js";
 import { Limits } from "./limits.js";
 import { OtherChanges } from "./other-changes.js";
+import { Stream } from "./stream.js";
 
 /** The button "Show all" opens the older ones. */
 const MAX_INCIDENTS = 5;
 
-/** By rate, what it counts. Events do not show how many writes an fsync stores. */
+/** By rate, what it counts. */
 const STORED = {
   writes: "successful writes on the watched nodes",
-  fsyncs: "fsyncs of all replicas. One can store many writes.",
+  engineWrites: "writes on all replicas",
+  fsyncs: "fsyncs on all nodes",
 };
 
 export class CalmStory {
@@ -25,15 +27,14 @@ export class CalmStory {
     this.page = page;
     this.root = element("div");
     this.stored = part(this.root, "What the cluster stores");
-    this.days = new Days(page, this.root);
+    this.stream = new Stream(page, this.root);
     this.incidents = part(this.root, "Incidents");
     this.all = onClick(add(this.incidents.note, "button.more"), () => page.openIncidents());
     this.incidentRows = add(this.incidents.body, "ul.incidents");
     this.none = add(this.incidents.body, "p");
+    this.days = new Days(page, this.root);
     this.changes = new OtherChanges(page, this.root);
     this.limits = new Limits(page, this.root);
-    /** The parts that `Story` may leave out if they do not fit. */
-    this.optional = [this.incidents.root, this.changes.root, this.limits.root];
   }
 
   draw(/** @type {Model} */ model) {
@@ -48,6 +49,7 @@ export class CalmStory {
     drawIncidentRows(this.incidentRows, ended.slice(0, MAX_INCIDENTS), page, { isFull: true });
     setText(this.none, this.#noneText(model.at, ended.length > 0));
     this.#drawStored(model.at);
+    this.stream.draw(model);
     this.days.draw();
     this.changes.draw(model);
     this.limits.draw(model);
@@ -56,6 +58,8 @@ export class CalmStory {
   #drawStored(at) {
     const { store, isStale, summary } = this.page;
     const rates = store.storedRates(at);
+    // Fsyncs only stand in for writes that the nodes do not count.
+    if (rates.engineWrites >= 0) rates.fsyncs = NaN;
     const known = isStale || !summary ? [] : Object.keys(STORED).filter((field) => !Number.isNaN(rates[field]));
     setHidden(this.stored.root, !known.length);
     const createRow = () => element("p.stored", [element("b"), element("span")]);

@@ -52,6 +52,7 @@ export class Comparison {
     setText(this.heading.second, spansText(this.#spans, isHourly));
     setAttribute(this.justBefore, "aria-pressed", !isHourly);
     setAttribute(this.hourEarlier, "aria-pressed", isHourly);
+    setHidden(this.hourEarlier, !isHourly && !page.hasHourBefore(to));
     this.#drawDifferences(name);
     const overlaps = (incident) => incident.from_ms < to && (endOf(incident) ?? Infinity) > from;
     const incidents = page.store.incidents.newestFirst().filter(overlaps);

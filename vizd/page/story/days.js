@@ -49,7 +49,8 @@ export class Days {
       const subject = `${zone.isUtc}/${page.summary.severity}/${page.summary.short}`;
       this.#refresh.runIfDue(() => this.#request(), subject, time);
     }
-    setHidden(this.root, !isWanted || !this.#answer);
+    const knownDays = this.#answer?.days.filter((day) => markOf(day) !== "unknown") ?? [];
+    setHidden(this.root, !isWanted || knownDays.length <= 1);
     setHidden(this.kept, !stats || Boolean(stats.archive));
     if (this.#drawn === this.#answer) return;
     this.#drawn = this.#answer;

@@ -83,6 +83,13 @@ export class Events {
     this.input.focus();
   }
 
+  /** Open the list with all events of one type. */
+  openType(type) {
+    this.restore({ types: [type], text: "" });
+    this.#applyFilter();
+    this.page.openEvents();
+  }
+
   /** Set the filter that the URL has. */
   restore({ types, text }) {
     this.types = new Set(types?.filter(isKnownType) ?? DEFAULT_TYPES);
@@ -120,7 +127,9 @@ export class Events {
     showEach(this.rows, rows, createEventRow, showRow);
     for (const { button, types } of this.groups) setAttribute(button, "aria-pressed", this.#pressedState(types));
     const note = time.isLive ? "newest first" : `up to ${formatClock(time.at)}`;
-    setText(this.note, note);
+    // The buttons show only groups of types.
+    const [onlyType] = this.types.size === 1 ? this.types : [];
+    setText(this.note, onlyType ? `only ${onlyType}, ${note}` : note);
     const none = rows.length ? "" : this.#whyNone();
     setText(this.none, none);
   }

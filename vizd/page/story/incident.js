@@ -53,7 +53,7 @@ export class IncidentStory {
     // `incident` is the newest version. This is the one of the shown time; undefined if it had not been opened yet.
     const then = page.incidentsThen.find((other) => other.id === incident.id);
     const end = endOf(incident);
-    this.#drawOutcome(incident, end);
+    this.#drawOutcome(incident, then, end);
     this.#drawSpan(incident, end);
     this.steps.draw(incident, { isNarrow: this.#isNarrow });
     const others = page.incidentsThen.filter((other) => lasts(other) && other.id !== incident.id);
@@ -72,11 +72,15 @@ export class IncidentStory {
   }
 
   /** Say how the incident has ended, if it has. The headline does not: it describes the shown time. */
-  #drawOutcome(incident, end) {
+  #drawOutcome(incident, then, end) {
+    const { summary, selection } = this.page;
     const restStyle = hasAffected(incident) ? "red" : "";
-    setHidden(this.outcome, end === undefined);
-    if (end === undefined) setPieces(this.outcome);
-    else setPieces(this.outcome, ["b", incident.title], [restStyle, ` ${incident.rest}`]);
+    // If the headline is about this incident, the title would repeat it. Only what users have suffered is new.
+    const isHeadline = summary?.severity && (selection.incident === undefined || then?.title === summary.title);
+    const isShown = end !== undefined && (!isHeadline || hasAffected(incident));
+    setHidden(this.outcome, !isShown);
+    if (!isShown) setPieces(this.outcome);
+    else setPieces(this.outcome, ["b", isHeadline ? "Outcome:" : incident.title], [restStyle, ` ${incident.rest}`]);
   }
 
   #drawSpan({ from_ms: from }, end) {

@@ -1,4 +1,5 @@
 /** One node in the story, or two side by side: its requests, its disk, its storage and its incidents. */
+import { lasts } from "../data/incidents.js";
 import { mean, median } from "../data/lists.js";
 import { formatDuration, formatMs, formatPercent, formatRate, formatShards, formatSpace } from "../text/numbers.js";
 import {
@@ -44,8 +45,8 @@ class OneNode {
     this.page = page;
     this.root = add(parent, "div");
     this.heading = panelHeading(this.root, page);
-    const compare = add(this.heading.second.parentNode, "button.button.compare", "Compare with an hour earlier");
-    onClick(compare, () => {
+    this.compare = add(this.heading.second.parentNode, "button.button.compare", "Compare with an hour earlier");
+    onClick(this.compare, () => {
       const [from] = page.time.range(page.plotWidth);
       page.compare(from, page.time.at, true);
     });
@@ -60,6 +61,7 @@ class OneNode {
     const { page } = this;
     const node = model.byNode.get(id);
     setText(this.heading.title, node?.title ?? `Node ${id}`);
+    setHidden(this.compare, !page.hasHourBefore(model.at));
     this.storage.draw(model, id);
     if (!node) {
       for (const section of [this.requests, this.disk, this.incidents]) setHidden(section.root, true);
@@ -75,10 +77,12 @@ class OneNode {
 
   /** The measures of the part of the window that is before `at`. */
   #drawMeasures(node, at) {
-    const { store, time, plotWidth } = this.page;
+    const { store, time, plotWidth, incidentsThen } = this.page;
     const [from] = time.range(plotWidth);
     const valuesOf = (field) => store.series.values(node.id, field, from, at);
-    drawRows(this.disk.body, [...probeRows(node, valuesOf), ...engineRows(node, valuesOf)]);
+    const own = incidentsThen.filter((incident) => lasts(incident) && incident.nodes.join() === String(node.id));
+    const sentences = [...own.flatMap(({ title, rest }) => [title, rest]), node.fault?.text];
+    drawRows(this.disk.body, [...probeRows(node, valuesOf, sentences), ...engineRows(node, valuesOf)]);
     drawRows(this.requests.body, requestRows(valuesOf));
     // The half second rounds the duration, which would otherwise be truncated.
     const span = `last ${formatDuration(at - from + 500)}`;
@@ -99,12 +103,29 @@ function roleText(node, /** @type {Model} */ { shards, at }) {
   return text;
 }
 
-function probeRows(node, valuesOf) {
+/** `50 of 100 GiB free`, or `390 MiB of 100 GiB free`. */
+function freeSpaceText(freeBytes, sizeBytes) {
+  const [free, size] = [freeBytes, sizeBytes].map(formatSpace);
+  const [number, unit] = free.split(" ");
+  return `${size.endsWith(` ${unit}`) ? number : free} of ${size} free`;
+}
+
+/**
+ * The daemon renews the estimate in its sentences less often than that of the plots. So that the page has only one
+ * figure, it is taken from the first of `sentences` that has one.
+ */
+export function timeUntilFull({ lasts: seconds }, sentences) {
+  const [, told] = /enough for (less than a minute|about \d+ \w+(?: \d+ min)?)/.exec(sentences.join(" ")) ?? [];
+  if (told) return told;
+  if (Number.isNaN(seconds)) return "no estimate";
+  return seconds < 60 ? "less than a minute" : `about ${formatDuration(Math.round(seconds / 60) * 60_000)}`;
+}
+
+function probeRows(node, valuesOf, sentences) {
   if (!valuesOf("probe").length) return [];
-  const lasts = node.lasts < 60 ? "under 1 min" : `about ${formatDuration(Math.round(node.lasts / 60) * 60_000)}`;
   return [
-    { name: `free of ${formatSpace(valuesOf("size").at(-1))}`, value: formatSpace(node.free), curve: valuesOf("free") },
-    { name: "time until full", value: node.lasts >= 0 ? lasts : "no estimate" },
+    { name: "space", value: freeSpaceText(node.free, valuesOf("size").at(-1)), curve: valuesOf("free") },
+    { name: "time until full", value: timeUntilFull(node, sentences) },
     { name: "slowest probe", value: formatMs(Math.max(...valuesOf("probe"))), curve: valuesOf("probe") },
   ];
 }

@@ -38,7 +38,7 @@ export const EVENT_TYPES = {
   } },
   Raft: { label: "Raft", subjectShard: "shard", texts: {
     "VoteReq": [[["node", "from"], " asks for votes"], ["term ", ["plain", "term"]]],
-    "VoteGranted": [[["node", "from"], " grants ", ["node", "publisher"]], ["term ", ["plain", "term"]]],
+    "VoteGranted": [[["node", "from"], " votes for ", ["node", "publisher"]], ["term ", ["plain", "term"]]],
     "LeaderElected": [[["node", "node", "publisher"], " elected"], ["term ", ["plain", "term"]]],
     "StepDown": [[["node", "publisher"], " steps down"], ["term ", ["plain", "term"]]],
   } },

@@ -25,6 +25,18 @@ export const visible = (name) => name.replace(/[\p{Cc}\p{Bidi_Control}]/gu, "").
 /** A label at the beginning of a row or sentence. `node 2` becomes `Node 2`; a node's own name keeps its case. */
 export const atBeginning = (label) => (/^node \d/.test(label) ? `N${label.slice(1)}` : label);
 
+/** `2` for the label `node 2`. A node's own name stays. */
+export const shortLabel = (label) => label.replace(/^node (?=\d+$)/, "");
+
+/** `node 4`, `nodes 4 and 5`, or `east, north and west`. */
+export function listText(labels) {
+  if (labels.length === 1) return labels[0];
+  const areNumbered = labels.every((label) => shortLabel(label) !== label);
+  const names = (areNumbered ? labels.map(shortLabel) : labels).toSorted(compareNatural);
+  const text = `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
+  return areNumbered ? `nodes ${text}` : text;
+}
+
 /**
  * Shorten a text in the middle, `norikv…-3`, to at most `width`. The end keeps the larger half, because names differ
  * there.

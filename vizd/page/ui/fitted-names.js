@@ -22,10 +22,12 @@ let fitted = { nodes: undefined, key: "", names: new Map() };
 
 /** By node, its name as it fits beside the plots. Similar names keep the place where they begin to differ. */
 export function fittedNames(/** @type {Page} */ { nodeLabels: { nodes }, sizes }) {
-  const key = `${sizes.x}/${theme.version}`;
+  // On a phone, a name shares its line only with the value.
+  const width = sizes.isPhone ? sizes.total / 2 : sizes.x - SYMBOL_WIDTH - AXIS_WIDTH;
+  const key = `${width}/${theme.version}`;
   if (fitted.nodes === nodes && fitted.key === key) return fitted.names;
   const titles = nodes.map((node) => node.title);
-  const cut = cutDistinct(titles, sizes.x - SYMBOL_WIDTH - AXIS_WIDTH, nameWidth);
+  const cut = cutDistinct(titles, width, nameWidth);
   fitted = { nodes, key, names: new Map(nodes.map(({ id }, index) => [id, cut[index]])) };
   return fitted.names;
 }

@@ -24,7 +24,9 @@ const LEAST_PLOT_WIDTH = 60;
 const LARGE = { gutter: 180, readouts: 176, row: 88, cell: 27 };
 const USUAL = { gutter: 156, readouts: 128, row: 74, cell: 33 };
 const SMALL = { gutter: 152, readouts: 0, row: 54, cell: 30 };
-const PHONE = { gutter: 124, readouts: 92, row: 40, cell: 44 };
+const PHONE = { gutter: 48, readouts: 0, row: 68, cell: 44 };
+/** On a phone, the name and the value of a node are in a line of this height above its plot. */
+const PHONE_NAME_LINE = 28;
 /** The smallest size of the browser's window for `USUAL`, and for `LARGE`. */
 const USUAL_WIDTH = 1_180;
 const LARGE_WIDTH = 1_800;
@@ -36,7 +38,7 @@ const MIN_ROW_HEIGHT = 44;
 const ROWS_ABOVE_PICTURE = 132;
 const THIN_ROW_HEIGHT = 26;
 /** A row of one line has no axis, and no status below its name. */
-export const isThin = (rowHeight) => rowHeight < PHONE.row;
+export const isThin = (rowHeight) => rowHeight < 40;
 const MIN_CELL_HEIGHT = 24;
 /** The bar of a node above the table of shards. */
 const BAR = 24;
@@ -59,7 +61,8 @@ export function measure(isPhone, nodes, shardCount, picture) {
   const isLarge = innerWidth >= LARGE_WIDTH && innerHeight >= LARGE_HEIGHT;
   const screen = screenOf(isPhone, isLarge);
   const padding = screen === PHONE || screen === SMALL ? NARROW_PADDING : WIDE_PADDING;
-  const cluster = byId("cluster");
+  // On a phone, the story is between the parts of the cluster, which then has no box.
+  const cluster = isPhone ? document.documentElement : byId("cluster");
   const total = cluster.clientWidth - padding;
   const width = Math.max(LEAST_PLOT_WIDTH, total - screen.gutter - screen.readouts);
   const sizes = {
@@ -69,10 +72,11 @@ export function measure(isPhone, nodes, shardCount, picture) {
     height: cluster.clientHeight,
     row: screen.row,
     cell: screen.cell,
+    nameLine: isPhone ? PHONE_NAME_LINE : 0,
     isPhone,
     isLarge,
-    /** Whether there is room for values at the right of the plots. */
-    hasReadouts: total > screen.gutter + width,
+    /** Whether there is room for values at the right of the plots, or above them on a phone. */
+    hasReadouts: isPhone || total > screen.gutter + width,
     hasGrid: !isPhone && nodes.length <= MAX_ROWS && shardCount * SHARD_COLUMN <= width,
     hasPicture: picture !== undefined,
     storyWidth: byId("story-body").clientWidth,
