@@ -1,6 +1,7 @@
 """The page while it shows the current state."""
 
 import signal
+import socket
 import time
 from datetime import datetime
 from pathlib import Path
@@ -105,6 +106,10 @@ class OpeningTests(PageTestCase):
         page.wait_for("the page is empty", lambda: page.mode == "empty")
         page.wait_for("the summary is shown", lambda: "No node has sent data yet" in page.part("headline"))
         self.assertIn(f"127.0.0.1:{self.daemon.grpc_port}", page.text("main"))
+        with socket.create_connection(("127.0.0.1", self.daemon.http_port)) as node_at_http_port:
+            node_at_http_port.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+            remedy = f"HTTP port. Give it 127.0.0.1:{self.daemon.grpc_port}"
+            page.wait_for("the right port is named", lambda: remedy in page.text("main"))
         self.tell(self.connect(1, "node-1"), alive(1), elected(1, 1))
         page.wait_for("the node is shown", lambda: page.mode == "live" and page.leads("1", shard=1))
         page.wait_for(

@@ -34,6 +34,7 @@ export class Empty {
       ["Refused so far", formatCount(countGrpcRefusals(stats.refusals))],
       ["Buffer", `${formatCount(stats.buffer_events)} events`],
     ];
+    if (stats.refusals.grpc_port) rows.push(["Wrong port", `A node has tried the HTTP port. Give it ${address}.`]);
     rebuild(this.stats, rows, () => definitions(rows));
   }
 }
