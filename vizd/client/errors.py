@@ -161,9 +161,6 @@ def tls_error(url: str, error: ssl.SSLError) -> DaemonError:
     text = system_error_text(error)
     if any(symptom in text.lower() for symptom in _NO_TLS_TEXTS):
         return DaemonError(f"{url}: the server does not use TLS on this port: use http:// ({text})")
-    # A gRPC port with TLS accepts only HTTP/2.
-    if "no application protocol" in text:
-        text += f"; {GRPC_PORT_ADVICE}"
     return DaemonError(f"no daemon at {url}: {text}", retryable=True)
 
 

@@ -186,12 +186,17 @@ class HttpClient:
                 return tls_error(self._address.url, tls_failure)
             return DaemonError(f"no daemon at {self._address.url}: {_error_text(error)}", retryable=True)
         reason = _error_text(error).rstrip(".")
-        # These are h11's words for an answer that starts with a binary byte, as HTTP/2 does.
-        if reason == "illegal request line":
-            reason = f"the answer is not HTTP/1; {GRPC_PORT_ADVICE}"
-        # A port with TLS closes a plain connection without an answer.
-        elif self._address.url.startswith("http:") and isinstance(error, httpx.RemoteProtocolError):
-            reason += "; if the daemon uses TLS, use https://"
+        if isinstance(error, httpx.RemoteProtocolError):
+            is_plain = self._address.url.startswith("http:")
+            # These are h11's words for an answer that starts with a binary byte, as HTTP/2 does.
+            if reason == "illegal request line":
+                reason = f"the answer is not HTTP/1; {GRPC_PORT_ADVICE}"
+            # A port with TLS closes a plain connection without an answer.
+            elif is_plain:
+                reason += "; if the daemon uses TLS, use https://"
+            # After the TLS handshake, a gRPC port does the same.
+            elif "without sending a response" in reason:
+                reason += f"; {GRPC_PORT_ADVICE}"
         return DaemonError(f"{url}: {reason}", retryable=True)
 
 
