@@ -41,6 +41,7 @@ class Counts:
     :ivar closed: number of connections that the server closed.
     :ivar late_ms: see ``Stream``.
     :ivar windows: start and end of each batch of the first client, in ms.
+    :ivar live_at_ms: by client, see ``Stream``.
     """
 
     seconds: float
@@ -50,6 +51,7 @@ class Counts:
     closed: int
     late_ms: "array[float]"
     windows: list[tuple[int, int]] = field(default_factory=list)
+    live_at_ms: list[float | None] = field(default_factory=list)
 
     @property
     def frames_per_s(self) -> float:
@@ -131,7 +133,8 @@ class _Clients:
         buffer = self._buffer
         try:
             if stream.late_ms is None:
-                size, came_ms = sock.recv_into(buffer), 0.0
+                size = sock.recv_into(buffer)
+                came_ms = time.time() * 1000
             else:
                 size, ancillary, _, _ = sock.recvmsg_into([buffer], _STAMP_BYTES)
                 came_ms = _stamp_ms(ancillary)
@@ -212,6 +215,7 @@ class _Clients:
             self._closed,
             self._late_ms,
             (self._all[0].windows or []) if self._all else [],
+            [stream.live_at_ms for stream in self._all],
         )
         self._counted_s, self._closed, self._late_ms = now_s, 0, array("d")
         for stream in self._all:

@@ -11,7 +11,7 @@ __all__ = ["BEGIN", "END", "results_text", "with_figures", "with_generated"]
 BEGIN = "<!-- generated: written by python -m bench -->"
 END = "<!-- end of the generated part -->"
 _SECTIONS = {
-    "Sending": ("fanout", "compression", "dashboards"),
+    "Sending": ("fanout", "compression", "dashboards", "joining"),
     "Receiving": ("ingest", "quiet", "failures"),
     "In a flood": ("flood",),
     "Memory": ("memory",),

@@ -16,6 +16,8 @@ HEAD_BYTES = 128
 """The first bytes of a frame. They contain its header, its type and the end of its window, in both encodings."""
 PONG = b"\x8a\x80\0\0\0\0"
 """An empty pong, masked with zeros."""
+LIVE_WITHIN_MS = 1_000
+"""A client is live once a batch of windows has arrived with no more lateness than this."""
 _DEFLATED_HEAD_BYTES = 512
 """So much of a compressed frame contains its code tables and ``HEAD_BYTES`` of its message."""
 _RSV1 = 0x40
@@ -34,6 +36,7 @@ class Stream:
     :ivar late_ms: receives the lateness of each batch: the time when it was complete minus its ``window_end``; ``None``
         to ignore it. Batches of the state have no lateness, because they are sent when the budget allows.
     :ivar windows: start and end of each batch in ms, or ``None`` if they are not requested.
+    :ivar live_at_ms: when the client became live, in ms since the Unix epoch; ``None``: it is not live yet.
     """
 
     __slots__ = (
@@ -44,6 +47,7 @@ class Stream:
         "batches",
         "gaps",
         "late_ms",
+        "live_at_ms",
         "size_bytes",
         "wants_pong",
         "windows",
@@ -54,6 +58,7 @@ class Stream:
         self.windows: list[tuple[int, int]] | None = [] if is_watched else None
         self.batches = self.size_bytes = self.gaps = 0
         self.wants_pong = False
+        self.live_at_ms: float | None = None
         self._tail = b""
         self._left = 0
         self._end_ms: int | None = None
@@ -83,8 +88,12 @@ class Stream:
             self._left -= step
             if not self._left and self._end_ms is not None:
                 self.batches += 1
-                if self.late_ms is not None and not self._is_state:
+                if self._is_state:
+                    continue
+                if self.late_ms is not None:
                     self.late_ms.append(now_ms - self._end_ms)
+                if self.live_at_ms is None and now_ms - self._end_ms <= LIVE_WITHIN_MS:
+                    self.live_at_ms = now_ms
 
     def _begin(self, buffer: bytearray, at: int, end: int) -> int | None:
         """Read the frame header at ``at``. Return the start of the payload, or ``None`` if more bytes are needed."""

@@ -5,7 +5,20 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from bench import quiet
-from bench.speed import dashboards, day, failures, fanout, history, ingest, memory, overload, past, playback, storage
+from bench.speed import (
+    dashboards,
+    day,
+    failures,
+    fanout,
+    history,
+    ingest,
+    joining,
+    memory,
+    overload,
+    past,
+    playback,
+    storage,
+)
 from bench.speed.checked import check
 from bench.speed.table import Row
 
@@ -81,6 +94,10 @@ def _dashboards(_: Extent, tell: Tell) -> Iterator[Row]:
     yield dashboards.row(tell)
 
 
+def _joining(_: Extent, tell: Tell) -> Iterator[Row]:
+    yield from joining.rows(tell)
+
+
 def _flood(crowd: str) -> Callable[[Extent, Tell], Iterator[Row]]:
     def measured(_extent: Extent, _tell: Tell) -> Iterator[Row]:
         yield overload.flood_row(crowd)
@@ -108,6 +125,7 @@ MEASUREMENTS: dict[str, Callable[[Extent, Tell], Iterator[Row]]] = {
     "storage": _storage,
     "failures": _failures,
     "dashboards": _dashboards,
+    "joining": _joining,
     **{f"flood-{crowd}": _flood(crowd) for crowd in overload.CROWDS},
     "flood-curve": _flood_curve,
     "day": _day,

@@ -146,6 +146,10 @@ TARGETS = {
         Target("dashboards", "dashboards",
                "1,000 dashboards at 150 kbit/s, 20 filters, 100,000 events/s, one core: p99 beyond the window",
                "raw loop", 1.0, exactly="50 ms"),
+        Target("joining-budget", "joining",
+               "900 dashboards at 150 kbit/s connect at once, 20 filters of 50 of 1,024 shards: the last is live",
+               "no state, filter or budget", 4.0),
+        Target("joining-plain", "joining", "the same: 200 dashboards without a budget", "no state or filter", 4.0),
         *(
             Target(f"flood-{key}", f"flood-{key}", f"in a flood, {crowd}: an election reaches a dashboard, p95",
                    "before the flood", 1.0, exactly="200 ms")

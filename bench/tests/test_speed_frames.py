@@ -6,7 +6,7 @@ from array import array
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.speed.frames import HEAD_BYTES, Stream
+from bench.speed.frames import HEAD_BYTES, LIVE_WITHIN_MS, Stream
 from tests.support.search import given
 from vizd.stream.encoding import JSON, MESSAGEPACK
 
@@ -73,6 +73,14 @@ class FramesTests(SynchronousTestCase):
             frame = framed(JSON.batch(JSON.data(start_ms, END_MS, [b"{}"], [1] + [0] * 9), {}))
             stream.take(bytearray(frame), len(frame), NOW_MS)
         self.assertEqual((stream.batches, list(late_ms)), (2, [7.5]))
+
+    def test_a_client_is_live_with_its_first_batch_of_windows_that_is_in_time(self) -> None:
+        stream = Stream(None)
+        late_ms = NOW_MS + LIVE_WITHIN_MS
+        for start_ms, now_ms in ((END_MS, NOW_MS), (START_MS, late_ms), (START_MS, NOW_MS + 1), (START_MS, NOW_MS + 2)):
+            frame = framed(JSON.batch(JSON.data(start_ms, END_MS, [b"{}"], [1] + [0] * 9), {}))
+            stream.take(bytearray(frame), len(frame), now_ms)
+        self.assertEqual(stream.live_at_ms, NOW_MS + 1)
 
     def test_payloads_are_measured_without_their_headers(self) -> None:
         stream = Stream(None)

@@ -216,7 +216,7 @@ class FilterWithStateTests(SynchronousTestCase):
         self.assertEqual(["snapshot" in each for each in heard], [True, False])
 
     def test_live_events_are_sent_however_often_the_filter_changes(self) -> None:
-        self.patch(state_scan, "ENTRIES_PER_STEP", 512)
+        self.patch(state_scan, "ENTRIES_PER_STEP", 1)
         self.log.append(draft(1_050, [heat(slot, node=1) for slot in range(3_000)]))
         conversation = Conversation(self.log, state=StateRequest.NEWEST, projection=self.projection)
         heard: list[dict[str, Any]] = []

@@ -62,6 +62,23 @@ class StateScanTests(SynchronousTestCase):
         self.assertEqual((len(walk), walk.is_complete), (0, False), "it ends although it has found nothing")
         self.assertEqual((self.through(walk), walk.is_truncated), ([], False))
 
+    def test_scans_with_one_filter_test_each_entry_once_although_their_views_differ(self) -> None:
+        self.patch(state_scan, "ENTRIES_PER_STEP", 600)
+        self.append(*self.heats(4_000, node=1), *self.heats(2, node=2))
+        # It is shared only while somebody holds it.
+        event_filter = Filter.of(nodes=[2])
+        earlier = self.scan(nodes=[2])
+        self.through(self.scan(nodes=[2]))
+        self.append(*self.heats(2, first=1, node=2))
+
+        later = self.scan(nodes=[2])
+        for walk in (later, earlier):
+            walk.scan_entries(EVERYTHING)
+            self.assertTrue(walk.is_complete, "one step is enough")
+        self.assertEqual(later.fragments, [text for _, text in reversed(self.heats(3, node=2))])
+        self.assertEqual(earlier.fragments, [text for _, text in reversed(self.heats(2, node=2))])
+        self.assertEqual(event_filter.state_rows.tested_count, 4_004)
+
     def test_events_that_were_taken_are_not_returned_again(self) -> None:
         self.append(*self.heats(5))
         walk = self.scan()

@@ -1,11 +1,13 @@
 """Tests of ``vizd.web.scheduling``."""
 
+import math
+
 from twisted.internet.defer import CancelledError
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.web.memory_http import step
-from vizd.web.scheduling import MAX_OVERTAKES, OVERLOADED_SHARE, ReadScheduler, Urgency
+from vizd.web.scheduling import MAX_OVERTAKES, OVERLOADED_SHARE, SLICE_S, ReadScheduler, Urgency
 
 
 class ReadSchedulerTests(SynchronousTestCase):
@@ -69,11 +71,20 @@ class OrderOfServiceTests(SynchronousTestCase):
         for _ in range(count):
             self.turns.schedule_read(urgency).addCallback(lambda _: self.came.append(urgency))
 
-    def test_an_answer_is_first_and_the_past_is_last(self) -> None:
+    def test_an_answer_is_first_and_the_rest_of_a_state_is_last(self) -> None:
         for urgency in reversed(Urgency):
             self.take(urgency)
         self.clock.advance(0)
-        self.assertEqual(self.came, [Urgency.ANSWER, Urgency.STATE, Urgency.START, Urgency.PAST])
+        names = [urgency.name for urgency in self.came]
+        self.assertEqual(names, ["ANSWER", "STATE", "START", "PAST", "REMAINING"])
+
+    def test_dashboards_that_wait_for_a_state_share_an_iteration_for_a_limited_time(self) -> None:
+        for urgency in (Urgency.STATE, Urgency.START):
+            self.came.clear()
+            self.take(urgency, 100)
+            step(self.clock)
+            self.assertEqual(len(self.came), math.ceil(SLICE_S / self.TURN_S), urgency)
+            self.clock.advance(0)
 
     def test_a_flood_of_requests_does_not_stop_other_readers(self) -> None:
         self.take(Urgency.ANSWER, 100)

@@ -13,6 +13,7 @@ from weakref import WeakValueDictionary
 from vizd.eventlog.window import WindowContents
 from vizd.events.catalogue import TYPES, TYPES_BY_NAME, EventClass
 from vizd.events.facet import Facet, FacetMatches
+from vizd.state.newest.entries import MatchingRows
 
 __all__ = ["MAX_ID", "Filter", "ids_from_text"]
 
@@ -81,11 +82,13 @@ class Filter:
     shards: frozenset[int] = frozenset()
     matches: _FacetMatches = field(init=False, compare=False, repr=False)
     transition_matches: _TransitionMatches = field(init=False, compare=False, repr=False)
+    state_rows: MatchingRows = field(init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
         # A frozen dataclass refuses a plain assignment.
         object.__setattr__(self, "matches", _FacetMatches(self))
         object.__setattr__(self, "transition_matches", _TransitionMatches(self.matches))
+        object.__setattr__(self, "state_rows", MatchingRows(self.matches))
 
     @classmethod
     def of(cls, types: Iterable[str] = (), nodes: Iterable[int] = (), shards: Iterable[int] = ()) -> "Filter":

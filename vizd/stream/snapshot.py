@@ -130,7 +130,7 @@ class Snapshot:
     def scan_entries(self) -> None:
         """Do one step of the scan. It ends early once a batch is due."""
         if self._scan is not None:
-            self._scan.scan_entries(enough=BATCH_EVENTS + 1)
+            self._scan.scan_in_order(enough=BATCH_EVENTS + 1)
 
     def is_due(self) -> bool:
         """Return whether ``pull`` has a message or ends the snapshot."""

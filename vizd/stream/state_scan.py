@@ -1,13 +1,16 @@
 """Finds the events of a state that pass a filter, in steps that are short enough for the reactor.
 
 A state can have hundreds of thousands of events. So they are kept as parallel lists and selected with ``map`` and
-``compress``, which run no Python code for each event. One list has the facets: the properties that filters test.
+``compress``, which run no Python code for each event. The scans of one filter share which entries pass it, so only
+the first one reads the others.
 """
 
+import sys
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
 from itertools import accumulate, compress, pairwise
 
+from vizd.events.catalogue import EventClass
 from vizd.events.facet import Facet
 from vizd.state.newest.keys import KEYED_CLASSES
 from vizd.state.newest.view import Slice, View, slices_oldest_first
@@ -17,7 +20,9 @@ from vizd.stream.frames import MAX_BYTES
 __all__ = ["OrderedStateScan", "StateScan"]
 
 ENTRIES_PER_STEP = 4_096
-"""A step ends once it has read this many events of a view, in about 0.4 ms."""
+"""A step ends once it has found or tested this many events of a view, in about 0.4 ms."""
+_SLICE_COST = 16
+"""Even an empty slice takes as long as this many events, so it counts as that."""
 
 
 class StateScan:
@@ -41,8 +46,9 @@ class StateScan:
         self.ends_ms: list[int] = []
         self.is_complete = False
         self.is_truncated = view.truncated
-        self._slices = view.slices()
         self._filter = event_filter
+        self._matching = None if event_filter.matches_all else event_filter.state_rows
+        self._slices = view.slices(matching=self._matching)
         self._newer_than_ms = newer_than_ms
         self._remaining_count = max_events
 
@@ -55,26 +61,33 @@ class StateScan:
         """Whether all events were found and taken."""
         return self.is_complete and not self.facets
 
-    def scan_entries(self, enough: int) -> None:
-        """Do one step: scan until ``enough`` events can be taken, but not much more than ``ENTRIES_PER_STEP``."""
+    def scan_entries(self, enough: int, max_values: int = sys.maxsize) -> None:
+        """Do one step: scan until ``enough`` events can be taken, but not much more than ``ENTRIES_PER_STEP``.
+
+        :param max_values: also stop when more phases and gauges than this can be taken.
+        """
         scanned_count = 0
         while scanned_count < ENTRIES_PER_STEP and len(self) < enough and not self.is_complete:
+            tested_before = self._filter.state_rows.tested_count
             entries = next(self._slices, None)
             if entries is None:
                 self.is_complete = True
                 return
-            # An empty slice takes time, too.
-            scanned_count += max(1, len(entries.facets))
+            tested_count = self._filter.state_rows.tested_count - tested_before
+            scanned_count += max(_SLICE_COST, tested_count, len(entries.facets))
             self._add_slice(entries)
+            if self.has_more_values_than(max_values):
+                return
+
+    def has_more_values_than(self, count: int) -> bool:
+        """Return whether more than ``count`` phases and gauges can be taken. They come after all transitions."""
+        return len(self) > count and self.facets[-count - 1].kind.event_class is not EventClass.TRANSITION
 
     def _add_slice(self, entries: Slice) -> None:
         if self._newer_than_ms is not None:
             # ``limit.__lt__(end_ms)`` is ``limit < end_ms``.
             are_newer = list(map(self._newer_than_ms.__lt__, entries.ends_ms))
             entries = _select(entries, are_newer)
-        if not self._filter.matches_all:
-            are_matching = list(map(self._filter.matches.__getitem__, entries.facets))
-            entries = _select(entries, are_matching)
 
         count = len(entries.facets)
         if count > self._remaining_count:
@@ -101,11 +114,12 @@ class StateScan:
         self.ends_ms = self.ends_ms[count:]
         return facets, fragments
 
-    def keep_events(self, are_kept: Sequence[bool]) -> None:
-        """Drop each event that was found and whose item in ``are_kept`` is false."""
-        self.facets = list(compress(self.facets, are_kept))
-        self.fragments = list(compress(self.fragments, are_kept))
-        self.ends_ms = list(compress(self.ends_ms, are_kept))
+    def keep_events(self, are_kept: Sequence[bool], start: int = 0) -> None:
+        """Drop each event whose item in ``are_kept`` is false. The first item is for the event at index ``start``."""
+        part = slice(start, start + len(are_kept))
+        self.facets[part] = compress(self.facets[part], are_kept)
+        self.fragments[part] = compress(self.fragments[part], are_kept)
+        self.ends_ms[part] = compress(self.ends_ms[part], are_kept)
 
 
 class OrderedStateScan(StateScan):
@@ -120,18 +134,19 @@ class OrderedStateScan(StateScan):
         self._max_events = max_events
         self._is_in_order = view.max_events <= max_events
         if self._is_in_order:
-            self._slices = slices_oldest_first(view)
+            self._slices = slices_oldest_first(view, matching=self._matching)
 
     def can_take(self, count: int) -> bool:
         """Return whether the next ``count`` events were found, or all that there are."""
         return self.is_complete or (self._is_in_order and len(self) >= count)
 
-    def scan_entries(self, enough: int) -> None:
+    def scan_in_order(self, enough: int) -> None:
+        """Do one step of the scan, as ``scan_entries`` does."""
         if self._is_in_order:
-            super().scan_entries(enough)
+            self.scan_entries(enough)
             return
         # No number of events is enough, because the oldest one may be found last.
-        super().scan_entries(self._max_events + 1)
+        self.scan_entries(self._max_events + 1)
         if self.is_complete:
             self._put_in_order()
 

@@ -8,7 +8,7 @@ from tests.support.events.decoded import memory_log, window_event
 from tests.support.stream.budget_case import StreamCase, batches, events_of, heats, slots_of, swims
 from tests.support.stream.conversation import Conversation
 from vizd.eventlog.segment import Segment
-from vizd.stream.budget import catch_up_reader, stream_budget
+from vizd.stream.budget import catch_up_reader, source, stream_budget
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.position import parse_position, position_to_text
@@ -154,6 +154,17 @@ class BehindTests(BudgetCursorCase):
             heard += second.hear_all()
             self.assertEqual(times(heard), list(range(1, 251, 3)))
             self.assertEqual(counted(heard), counted(expected))
+
+    def test_while_a_client_is_behind_the_steps_of_its_stream_are_kept_for_it(self) -> None:
+        self.patch(source, "_MAX_LIVE_STEPS", 30)
+        self.sealing_log()
+        live = self.client()
+        behind = self.reconnect_at(self.text())
+        for turn in range(150):
+            self.window(*swims(1, turn))
+            live.hear_all()
+            self.assertIsNone(behind.wants(), "it never needs a page")
+        self.assertEqual(times(behind.hear_all()), list(range(1, 151)))
 
     def test_a_message_ends_at_the_window_that_fills_it(self) -> None:
         self.patch(catch_up_reader, "MAX_EVENTS", 25)

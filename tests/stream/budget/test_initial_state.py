@@ -73,6 +73,12 @@ class InitialStateTests(StreamCase):
         self.assertTrue(self.unsent.needs_remaining_state and batch["truncated"])
         self.assertGreaterEqual(self.budget.state_bytes(0), -len(swims(1)[0][1]), "only the transition is a debt")
 
+    def test_the_scan_ends_with_the_values_that_can_fit(self) -> None:
+        self.window(*heats(range(5_000)), *suspects(1))
+        event_filter = Filter.of(nodes=range(100))
+        self.all_of(self.first(nodes=list(event_filter.nodes)))
+        self.assertTrue(0 < event_filter.state_rows.tested_count < 1_000, event_filter.state_rows.tested_count)
+
     def test_an_empty_state_is_a_position(self) -> None:
         for limits in ({}, {"nodes": [99]}):
             first = self.first(**limits)

@@ -1,11 +1,13 @@
 """Tests of ``vizd.stream.budget.remaining_state``."""
 
 import json
+from collections.abc import Sequence
 from typing import Any
 
 from tests.support.events.decoded import window_event
 from tests.support.stream.budget_case import StreamCase, heats, message, suspects, swims
 from vizd.eventlog.window import Position
+from vizd.events.facet import Facet
 from vizd.stream.budget.client_budget import ClientBudget
 from vizd.stream.budget.remaining_state import RemainingState
 from vizd.stream.budget.stream_budget import STATE_BUDGET_SHARE
@@ -71,6 +73,19 @@ class RemainingStateTests(StreamCase):
         heard = self.through(self.rest(20))
         sizes = [len(json.dumps(each, separators=(",", ":"))) for each in heard]
         self.assertGreater(min(sizes[:-1]), 1_300)
+
+    def test_a_value_is_examined_only_a_few_times_while_it_waits(self) -> None:
+        self.window(*heats(range(500)))
+        examined: list[bytes] = []
+        are_newest = self.source.are_newest
+
+        def record(facets: Sequence[Facet], fragments: Sequence[bytes]) -> list[bool]:
+            examined.extend(fragments)
+            return are_newest(facets, fragments)
+
+        self.source.are_newest = record
+        self.assertEqual(len(self.slots(self.through(self.rest(20)))), 500)
+        self.assertLess(len(examined), 4 * 500)
 
     def test_events_that_were_sent_before_are_not_sent_again(self) -> None:
         self.window(*heats(range(20)))

@@ -11,15 +11,17 @@ Entries are rows of columns, not objects: Python's garbage collector visits each
 and columns are filtered without executing Python code for each row.
 """
 
+from array import array
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from itertools import compress, count
 from operator import attrgetter
+from weakref import WeakKeyDictionary
 
-from vizd.events.facet import Facet
+from vizd.events.facet import Facet, FacetMatches
 
-__all__ = ["ENTRY_OVERHEAD_BYTES", "EntryChain", "EntryChunk", "entry_bytes"]
+__all__ = ["ENTRY_OVERHEAD_BYTES", "EntryChain", "EntryChunk", "MatchingRows", "entry_bytes"]
 
 ENTRY_OVERHEAD_BYTES = 300
 """The memory of an entry beside its key and event: measured as about 200, or 400 if no other entry shares its facet."""
@@ -43,8 +45,6 @@ class EntryChunk:
     :ivar live_count: the number of live entries.
     :ivar first_live_row: no row before this one is live. It saves searching these rows again.
     """
-
-    __slots__ = ("ends_ms", "facets", "first_live_row", "fragments", "keys", "live_count", "number", "replaced_by_seq")
 
     def __init__(self, number: int) -> None:
         self.number = number
@@ -90,6 +90,46 @@ class EntryChunk:
             compress(other.fragments, is_live),
             compress(other.ends_ms, is_live),
         )
+
+
+class MatchingRows:
+    """The rows that pass one filter, for all its readers.
+
+    The facet of a row never changes, so each row is tested once, whichever versions are read. The result takes four
+    bytes for each row that passes, and is released with its chunk.
+
+    :ivar tested_count: how many rows were tested so far.
+    """
+
+    def __init__(self, matches: FacetMatches) -> None:
+        self.tested_count = 0
+        self._matches = matches
+        # For each chunk: how many of its rows were tested, and those that pass.
+        self._by_chunk: WeakKeyDictionary[EntryChunk, tuple[int, array[int]]] = WeakKeyDictionary()
+
+    def rows_as_of(self, chunk: EntryChunk, seq: int, rows: slice) -> tuple[list[Facet], list[bytes], list[int]]:
+        """Return the entries of ``chunk.rows_as_of`` that pass the filter."""
+        matching = self._test_new_rows(chunk)
+        in_range = matching[bisect_left(matching, rows.start) : bisect_left(matching, rows.stop)]
+        live = [row for row in in_range if seq < chunk.replaced_by_seq[row]]
+        facets = [chunk.facets[row] for row in live]
+        fragments = [chunk.fragments[row] for row in live]
+        ends_ms = [chunk.ends_ms[row] for row in live]
+        return facets, fragments, ends_ms
+
+    def _test_new_rows(self, chunk: EntryChunk) -> Sequence[int]:
+        """Test the rows that no reader has tested yet, and return all rows of the chunk that pass."""
+        tested_rows, matching = self._by_chunk.get(chunk) or (0, array("I"))
+        facets = chunk.facets
+        if tested_rows < len(facets):
+            rows: Sequence[int] = range(tested_rows, len(facets))
+            self.tested_count += len(rows)
+            # This is many times faster than the first test of a facet by the filter.
+            if shards := self._matches.shards:
+                rows = [row for row in rows if (shard := facets[row].shard) in shards or shard is None]
+            matching.extend([row for row in rows if self._matches[facets[row]]])
+            self._by_chunk[chunk] = len(facets), matching
+        return matching
 
 
 class EntryChain:

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 
 from vizd.eventlog.window import Position
 from vizd.events.facet import Facet
-from vizd.state.newest.entries import EntryChain, EntryChunk
+from vizd.state.newest.entries import EntryChain, EntryChunk, MatchingRows
 from vizd.state.newest.leadership import ShardTerm
 from vizd.state.nodes import Node
 
@@ -98,15 +98,17 @@ class View:
         """An upper bound for the number of events. It also counts entries that are replaced or have expired."""
         return sum(chain_view.entry_count for chain_view in self.chains)
 
-    def slices(self, count: int = SLICE_ENTRIES) -> Iterator[Slice]:
+    def slices(self, count: int = SLICE_ENTRIES, matching: MatchingRows | None = None) -> Iterator[Slice]:
         """Return the newest event of each key: transitions, then phases, then gauges, the newest first in each class.
 
         Each step reads at most ``count`` entries of one chunk, in about 0.1 us each. Its slice has those that are not
         replaced, so it can be empty.
 
         If the caller releases the view, the iterator releases each chunk after reading it.
+
+        :param matching: return only these rows; ``None``: all.
         """
-        readers = [_ChainReader(chain_view, self.position.seq, count) for chain_view in self.chains]
+        readers = [_ChainReader(chain_view, self.position.seq, count, matching) for chain_view in self.chains]
         return itertools.chain.from_iterable([reader.newest_first() for reader in readers])
 
 
@@ -117,7 +119,7 @@ class _ChainReader:
     in memory longer than it needs them.
     """
 
-    def __init__(self, chain_view: ChainView, seq: int, count: int) -> None:
+    def __init__(self, chain_view: ChainView, seq: int, count: int, matching: MatchingRows | None) -> None:
         """
         :param seq: the seq of the view's last window.
         :param count: the most entries that are read for one slice.
@@ -128,6 +130,7 @@ class _ChainReader:
         self._expired_before_ms = chain_view.expired_before_ms
         self._seq = seq
         self._count = count
+        self._rows_as_of = matching.rows_as_of if matching else EntryChunk.rows_as_of
 
     def newest_first(self) -> Iterator[Slice]:
         """Yield the slices, and the events in each, from the newest to the oldest."""
@@ -136,7 +139,7 @@ class _ChainReader:
             rows = self._unexpired_rows(chunk)
             for end in range(rows.stop, rows.start, -self._count):
                 start = max(rows.start, end - self._count)
-                facets, fragments, ends_ms = chunk.rows_as_of(self._seq, slice(start, end))
+                facets, fragments, ends_ms = self._rows_as_of(chunk, self._seq, slice(start, end))
                 facets.reverse()
                 fragments.reverse()
                 ends_ms.reverse()
@@ -152,7 +155,7 @@ class _ChainReader:
             rows = self._unexpired_rows(chunk)
             for start in range(rows.start, rows.stop, self._count):
                 end = min(rows.stop, start + self._count)
-                yield Slice(*chunk.rows_as_of(self._seq, slice(start, end)))
+                yield Slice(*self._rows_as_of(chunk, self._seq, slice(start, end)))
 
     def _unexpired_rows(self, chunk: EntryChunk) -> range:
         """Return the rows of a chunk that belong to the view and have not expired."""
@@ -193,13 +196,15 @@ class _MergeSource:
         return Slice(events.facets[:end], events.fragments[:end], events.ends_ms[:end])
 
 
-def slices_oldest_first(view: View, count: int = SLICE_ENTRIES) -> Iterator[Slice]:
+def slices_oldest_first(
+    view: View, count: int = SLICE_ENTRIES, matching: MatchingRows | None = None
+) -> Iterator[Slice]:
     """Yield the newest event of each key, the oldest of these events first. Slices can be empty.
 
     Each step reads at most ``count`` entries of each class. Only the entries that the step reads are copied, so a view
-    of any size needs little memory.
+    of any size needs little memory. ``matching`` is as for ``View.slices``.
     """
-    sources = [_MergeSource(_ChainReader(chain_view, view.position.seq, count)) for chain_view in view.chains]
+    sources = [_MergeSource(_ChainReader(chain, view.position.seq, count, matching)) for chain in view.chains]
     while True:
         sources = [source for source in sources if source.refill()]
         if not sources:

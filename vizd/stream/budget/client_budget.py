@@ -7,13 +7,15 @@ has to fit beside those that were sent recently: within ``REMEMBERED_MS``, a lit
 
 import math
 
-from vizd.stream.budget.byte_budget import REMEMBERED_MS, ByteBudget
-from vizd.stream.budget.stream_budget import STATE_BUDGET_SHARE, StreamBudget, min_batch_bytes
+from vizd.stream.budget.byte_budget import REMEMBERED_MS, ByteBudget, max_credit_bytes
+from vizd.stream.budget.stream_budget import MAX_MEASURED_EVENTS, STATE_BUDGET_SHARE, StreamBudget, min_batch_bytes
 
 __all__ = ["ClientBudget"]
 
 MIN_STATE_KBPS = 4
 """If the share of the budget for the state is less than this, the rest of a state is not sent: it would never end."""
+SMALL_EVENT_BYTES = 64
+"""Hardly any event is smaller than this, in either encoding."""
 
 
 class ClientBudget:
@@ -21,6 +23,7 @@ class ClientBudget:
 
     :ivar allows_remaining_state: the budget is large enough to send phases and gauges beside the stream.
     :ivar min_state_batch_bytes: the smallest useful size of a batch beside the stream.
+    :ivar max_state_values: how many phases and gauges one batch of the state can have. Examining more is wasted work.
     :ivar previous_stream_budget: the budget of the stream that the client has left last. A stream that is made for the
         client continues with it. ``None``: it has left none.
     :ivar is_enforced_by_stream: the client receives only its stream, so its frames need not be recorded.
@@ -30,6 +33,7 @@ class ClientBudget:
         state_kbps = kbps * STATE_BUDGET_SHARE
         self.allows_remaining_state = state_kbps >= MIN_STATE_KBPS
         self.min_state_batch_bytes = min_batch_bytes(state_kbps)
+        self.max_state_values = max(MAX_MEASURED_EVENTS, int(max_credit_bytes(state_kbps) / SMALL_EVENT_BYTES))
         self.previous_stream_budget: ByteBudget | None = None
         self.is_enforced_by_stream = False
         # Frames beside the stream are charged to both budgets, those of the stream only to the total.

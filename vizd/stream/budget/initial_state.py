@@ -58,16 +58,16 @@ class InitialState:
 
     def scan_entries(self) -> None:
         """Scan the next entries of the state."""
-        self._scan.scan_entries(enough=BATCH_EVENTS + 1)
+        self._scan.scan_entries(enough=BATCH_EVENTS + 1, max_values=self._budget.max_state_values)
 
     def is_due(self) -> bool:
         """Return whether ``pull`` has a message."""
-        return not self.ended and (self._scan.is_complete or self._has_more_than_a_batch)
+        return not self.ended and (self._scan.is_complete or self._has_more_than_fits)
 
     @property
-    def _has_more_than_a_batch(self) -> bool:
-        """Whether events would be left after a full batch. Otherwise the next message may be the last."""
-        return len(self._scan) > BATCH_EVENTS
+    def _has_more_than_fits(self) -> bool:
+        """Whether events would be left after the next message: it is full, or has all values that can fit."""
+        return len(self._scan) > BATCH_EVENTS or self._scan.has_more_values_than(self._budget.max_state_values)
 
     def pull(self, now_ms: float) -> Frame | None:
         """Return the next message; ``None``: it needs its ``next_request``, or has ended."""

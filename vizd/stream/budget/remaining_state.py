@@ -28,7 +28,8 @@ from vizd.stream.state_scan import StateScan
 __all__ = ["RemainingState"]
 
 PREPARED_EVENTS = 200
-"""How many values are found in advance: more than most budgets allow at once."""
+"""How many values are found in advance: more than most budgets allow at once. A scan finds twice as many, so that few
+batches need one."""
 MAX_SCANS_PER_STEP = 8
 """The scans of one ``ScanStep``. Each finds about 500 events in a busy cluster, and all together take about 2 ms."""
 
@@ -81,9 +82,9 @@ class RemainingState:
         """
         for _ in range(MAX_SCANS_PER_STEP):
             count_before = len(self._scan)
-            self._scan.scan_entries(enough=PREPARED_EVENTS)
+            self._scan.scan_entries(enough=2 * PREPARED_EVENTS)
             has_found_events = len(self._scan) > count_before
-            self._drop_unneeded()
+            self._drop_unneeded(count_before, len(self._scan))
             if not has_found_events or not self._needs_scan:
                 return
 
@@ -103,13 +104,17 @@ class RemainingState:
         if is_room_small and len(scan) > MAX_MEASURED_EVENTS:
             return None
 
-        self._drop_unneeded()
-        if not len(scan):
+        # Each client of a crowd does this several times a second, so only the values that may fit are examined.
+        max_count = self._budget.max_state_values
+        needed_count = 0
+        while needed_count < min(max_count, len(scan)):
+            needed_count += self._drop_unneeded(needed_count, max_count)
+        if not needed_count:
             self._end_if_exhausted()
             return None
 
-        is_snapshot, events = self._next_run()
-        empty_batch = self._make_batch(scan.facets, [], position, waiting_since, is_snapshot=is_snapshot)
+        is_snapshot, events = self._next_run(needed_count)
+        empty_batch = self._make_batch(scan.facets[:needed_count], [], position, waiting_since, is_snapshot=is_snapshot)
         count = count_fitting(events, room_bytes - len(empty_batch.payload))
         if is_room_small and count < len(events):
             return None
@@ -127,12 +132,12 @@ class RemainingState:
         self._budget.spend_on_state(len(frame.payload), now_ms)
         return frame
 
-    def _next_run(self) -> tuple[bool, Sequence[bytes]]:
+    def _next_run(self, max_count: int) -> tuple[bool, Sequence[bytes]]:
         """Return whether the next run needs a snapshot batch, and its values, encoded.
 
         A run is a sequence of values that all need a snapshot batch, or all an ordinary one, and fit in it.
         """
-        is_snapshot, run = next(groupby(self._scan.ends_ms, self._needs_snapshot))
+        is_snapshot, run = next(groupby(self._scan.ends_ms[:max_count], self._needs_snapshot))
         run_length = self._scan.count_for_batch(max_events=len(list(run)))
         return is_snapshot, self._encoder.events(self._scan.fragments[:run_length])
 
@@ -166,13 +171,17 @@ class RemainingState:
             self.ended = True
             self._unsent.clear()
 
-    def _drop_unneeded(self) -> None:
-        """Drop outdated events, transitions, and values that were sent."""
+    def _drop_unneeded(self, start: int, end: int) -> int:
+        """Drop transitions, and sent or outdated values, between these indexes of the scan. Return how many remain."""
         scan = self._scan
-        scan.keep_events(self._source.are_newest(scan.facets, scan.fragments))
         sent = self._unsent.sent
         are_unsent_values = [
             facet.kind.event_class is not EventClass.TRANSITION and event not in sent
-            for facet, event in zip(scan.facets, scan.fragments, strict=True)
+            for facet, event in zip(scan.facets[start:end], scan.fragments[start:end], strict=True)
         ]
-        scan.keep_events(are_unsent_values)
+        scan.keep_events(are_unsent_values, start)
+        # This test is the slow one, so it comes last.
+        values = slice(start, start + sum(are_unsent_values))
+        are_newest = self._source.are_newest(scan.facets[values], scan.fragments[values])
+        scan.keep_events(are_newest, start)
+        return sum(are_newest)

@@ -32,6 +32,8 @@ _MAX_STEPS = 24_000
 """The steps that readers have made behind the head: a minute for 20 filters, in 15 MB without the transitions."""
 _MAX_LIVE_STEPS = 4_000
 """The steps that streams have left behind: 10 s for 20 filters, in 2.5 MB without the transitions."""
+_BEHIND_WINDOWS = 200
+"""For this many windows after a reader was far behind, the steps of streams are kept as long as those of readers."""
 _MAX_STEP_BYTES = 4 << 20
 """The transitions in each of these two caches."""
 
@@ -93,6 +95,7 @@ class ConflationSource:
         # By the seq of the position before the step.
         self._steps = BoundedCache[tuple[Filter, int], CatchUpStep](_MAX_STEPS, _MAX_STEP_BYTES)
         self._live_steps = BoundedCache[tuple[Filter, int], CatchUpStep](_MAX_LIVE_STEPS, _MAX_STEP_BYTES)
+        self._keep_longer_until_seq = 0
 
     def get_digest(self, window: Window, event_filter: Filter) -> WindowDigest | None:
         """Return the events of ``window`` that pass ``event_filter``, from a cache; ``None``: there are none."""
@@ -124,7 +127,11 @@ class ConflationSource:
 
     def has_steps_at_hand(self, start: Position, event_filter: Filter) -> bool:
         """Return whether a reader at ``start`` can continue with ``steps_at_hand``, and needs no page."""
-        return self._is_near_head(start) or self.cached_step(start, event_filter) is not None
+        if self._is_near_head(start):
+            return True
+        # If the live steps were dropped meanwhile, a crowd could need new pages faster than it is given them.
+        self._keep_longer_until_seq = self.log.head.seq + _BEHIND_WINDOWS
+        return self.cached_step(start, event_filter) is not None
 
     def steps_at_hand(self, start: Position, event_filter: Filter, max_cached: int) -> list[CatchUpStep]:
         """Return the steps that need no read: all up to a near head, or else up to ``max_cached`` cached ones."""
@@ -162,7 +169,8 @@ class ConflationSource:
             step = CatchUpStep(window.position, window.start_ms, digest.counts, digest.transitions)
         size_bytes = sum(map(len, step.transitions))
         start_seq = window.seq - 1
-        self._live_steps.store((event_filter, start_seq), step, size_bytes)
+        cache = self._steps if window.seq <= self._keep_longer_until_seq else self._live_steps
+        cache.store((event_filter, start_seq), step, size_bytes)
 
     def make_steps(self, start: Position, page: Page, event_filter: Filter) -> list[CatchUpStep]:
         """Return the steps from ``start`` to the end of a page, and cache them."""

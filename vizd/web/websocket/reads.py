@@ -15,6 +15,7 @@ from twisted.python.failure import Failure
 from vizd.eventlog.interfaces import ILog, Trimmed
 from vizd.eventlog.window import Page
 from vizd.state.newest.view import View
+from vizd.stream.budget.remaining_state import RemainingState
 from vizd.stream.history import HistoryCursor, PageRequest, ReadRequest
 from vizd.stream.session import Cursor, Session
 from vizd.stream.snapshot import ScanStep, ViewRequest
@@ -118,8 +119,10 @@ class ClientReads:
 
 
 def _urgency_of(cursor: Cursor) -> Urgency:
-    """Return ``STATE`` for a live stream that is sending the state, because it cannot go on before that is done."""
-    is_live_stream = not isinstance(cursor, HistoryCursor)
-    if is_live_stream and isinstance(cursor.next_request(), ScanStep):
-        return Urgency.STATE
-    return Urgency.PAST
+    """Return ``STATE`` for a live stream that waits for the state, because it cannot go on before that is done."""
+    request = cursor.next_request()
+    if isinstance(cursor, HistoryCursor) or not isinstance(request, ScanStep):
+        return Urgency.PAST
+    if isinstance(request.scanner, RemainingState):
+        return Urgency.REMAINING
+    return Urgency.STATE
