@@ -8,7 +8,7 @@ from tests.support.sim.recordings import played
 TROUBLESHOOTING = 'See "Writes stop although a majority is up" in docs/howto/troubleshooting.md.'
 
 
-class ProgressTests(SynchronousTestCase):
+class Case(SynchronousTestCase):
     """Node 1 leads the only shard."""
 
     def setUp(self) -> None:
@@ -36,6 +36,45 @@ class ProgressTests(SynchronousTestCase):
     def verdict(self) -> tuple[str, bool]:
         status = self.cluster.statuses.shards[0]
         return status.writes_reason, status.at_risk
+
+
+class ProgressTests(Case):
+    def test_writes_that_end_when_a_follower_is_cut_off_are_at_risk(self) -> None:
+        self.apply(15, 1, 2, 3)
+        self.cluster.wait(2)
+        self.cluster.partition([3], [1, 2])
+        self.cluster.wait(15)
+        self.assertEqual(self.cluster.statuses.shards[0].writes_detail, "Its writes ended when node 3 was cut off.")
+        self.assertEqual(self.cluster.kinds(), ["failure"])
+
+    def test_writes_that_end_long_after_a_follower_was_cut_off_are_no_risk(self) -> None:
+        self.apply(15, 1, 2, 3)
+        self.cluster.partition([3], [1, 2])
+        self.apply(20, 1, 2)
+        self.cluster.wait(30)
+        self.assertEqual((self.verdict(), self.cluster.received), (("majority", False), []))
+
+    def test_writes_that_end_when_a_disk_becomes_slow_are_at_risk_while_it_is(self) -> None:
+        cluster = self.cluster
+        self.apply(15, 1, 2, 3)
+        for probe_ms, verdict in ((2_000, ("stalled", True)), (3, ("majority", False))):
+            for _ in range(3):
+                cluster.wait(2)
+                cluster.send(cluster.event("Lsm.DiskProbe", 3, node=3, ms=probe_ms, free_bytes=0, total_bytes=0))
+            self.assertEqual(self.verdict(), verdict)
+
+    def test_one_write_between_two_elections_is_no_recovery(self) -> None:
+        self.apply(15, 1, 2, 3)
+        verdicts = []
+        for term in range(2, 10):
+            self.cluster.wait(3)
+            self.cluster.send(self.cluster.election(1, 0, term))
+            self.apply(1, 1, 2, 3)
+            verdicts.append(self.verdict())
+        self.assertEqual(verdicts[2:], [("stalled", True)] * 6)
+        self.assertEqual(self.cluster.kinds(), ["failure"])
+        self.apply(5, 1, 2, 3)
+        self.assertEqual(self.verdict(), ("majority", False))
 
     def test_writes_that_end_when_a_follower_freezes_are_at_risk_until_one_is_applied(self) -> None:
         self.apply(15, 1, 2, 3)
@@ -159,6 +198,55 @@ class ProgressTests(SynchronousTestCase):
         self.assertEqual(self.verdict(), ("majority", False))
 
 
+class OverruledReportTests(Case):
+    """Swim reports a fault, and never that it has ended."""
+
+    def cut_off_node_3(self) -> None:
+        self.apply(5, 1, 2, 3)
+        for kind in ("Suspect", "Confirm"):
+            self.cluster.report(kind, [3], [1, 2])
+            self.cluster.report(kind, [1, 2], [3])
+            self.apply(5, 1, 2)
+
+    def test_a_partition_ends_when_the_node_applies_new_writes(self) -> None:
+        self.cut_off_node_3()
+        self.assertEqual(self.cluster.verdicts()[3], "partitioned")
+        self.apply(1, 1, 2, 3)
+        self.assertEqual(self.cluster.verdicts()[3], "up")
+        self.assertEqual(self.cluster.folds.cluster.members.reachability().reports, ())
+
+    def test_a_node_that_applies_writes_without_its_leader_stays_partitioned(self) -> None:
+        self.cut_off_node_3()
+        self.cluster.wait(3)
+        self.apply(5, 3)
+        self.assertEqual(self.cluster.verdicts()[3], "partitioned")
+
+    def test_a_suspicion_between_followers_ends_too_but_not_by_writes_from_before_it(self) -> None:
+        self.apply(5, 1, 2, 3)
+        self.cluster.report("Suspect", [3], [2])
+        self.apply(2, 1, 2, 3)
+        self.assertEqual(self.cluster.verdicts()[3], "partitioned")
+        self.apply(3, 1, 2, 3)
+        self.assertEqual(self.cluster.verdicts()[3], "up")
+
+    def test_the_node_is_dead_when_it_ends_although_swim_does_not_probe_it_again(self) -> None:
+        self.cut_off_node_3()
+        self.apply(60, 1, 2, 3)
+        self.cluster.close(3)
+        self.apply(7, 1, 2)
+        self.assertEqual((self.cluster.verdicts()[3], self.cluster.kinds()), ("dead", ["failure"]))
+
+    def test_a_partition_without_traffic_stays_and_hides_no_death(self) -> None:
+        self.cut_off_node_3()
+        self.apply(20, 1, 2)
+        self.cluster.wait(120)
+        self.assertEqual(self.cluster.verdicts()[3], "partitioned")
+        self.cluster.close(2)
+        self.cluster.wait(6)
+        self.cluster.report("Confirm", [2], [1])
+        self.assertEqual(self.cluster.verdicts()[2], "dead")
+
+
 class RecordedTests(SynchronousTestCase):
     """NoriKV with a majority that commits nothing."""
 
@@ -179,6 +267,25 @@ class RecordedTests(SynchronousTestCase):
         _, alarm = recording.messages.received[0]
         self.assertEqual(alarm.title, "CRITICAL: Node 0 has left.")
         self.assertIn(TROUBLESHOOTING, alarm.body)
+
+    def test_a_follower_that_is_cut_off_stops_all_shards(self) -> None:
+        recording = played("after/cut-follower-stops-writes")
+        self.assertEqual(recording.score.errors, [])
+        self.assertEqual([message.kind for _, message in recording.messages.received], ["failure", "success"])
+        self.assertIsNone(recording.samples[-1].summary.severity)
+
+    def test_elections_with_few_writes_between_them_are_an_outage(self) -> None:
+        recording = played("after/slow-disk-election-churn")
+        self.assertEqual(len(recording.messages.alarms_ms), 1)
+        [outage] = (each for each in recording.incidents.between(None, None) if each.severity == "critical")
+        self.assertEqual((outage.shards, outage.impact.unknown_shards), ((0, 1), 2))
+
+    def test_a_healed_partition_hides_no_death(self) -> None:
+        recording = played("after/old-partition-hides-death")
+        severities = {sample.summary.severity for sample in recording.samples if 45_000 < sample.at_ms < 150_000}
+        self.assertEqual(severities, {None})
+        [(_, alarm)] = recording.messages.received
+        self.assertEqual(alarm.title, "CRITICAL: Node 0 died.")
 
     def test_a_replica_that_does_not_catch_up_is_an_outage(self) -> None:
         self.assertEqual(played("blocked/rolling-restart").score.errors, [])

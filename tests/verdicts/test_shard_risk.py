@@ -23,17 +23,29 @@ def at_risk(cluster: ScriptedCluster) -> int:
 class WholeClusterTests(ScriptedTests):
     """No node sends data, so none is left to report the others."""
 
-    def test_the_end_of_all_nodes_is_a_warning_at_once_and_critical_after_10_s(self) -> None:
+    def test_the_end_of_all_nodes_is_a_warning_after_2_s_and_critical_after_10_s(self) -> None:
         for nodes in (1, 3):
             cluster = with_swim(ScriptedCluster(nodes))
             cluster.close(*cluster.nodes)
-            self.assertEqual(cluster.said(), "[warning] No node sends data. 12 of 12 shards probably take no writes.")
-            cluster.wait(9)
+            cluster.wait(2)
+            self.assertRegex(cluster.said(), r"^\[warning\] .* 12 shards probably take no writes\.$")
+            cluster.wait(7)
             self.assertEqual(cluster.one().severity, "warning")
             cluster.wait(2)
             self.assertEqual(cluster.one().severity, "critical")
             self.assertEqual((cluster.one().impact.shards, cluster.one().impact.unknown_shards), (0, 12))
             self.assertEqual(cluster.incidents.summary().shards["at_risk"], 12)
+
+    def test_streams_that_are_back_within_a_second_are_no_risk(self) -> None:
+        cluster = with_swim(self.cluster)
+        for _ in range(20):
+            cluster.write(5, 1, 2, 3)
+            cluster.close(1, 2, 3)
+            cluster.wait(0.8)
+            self.assertEqual(at_risk(cluster), 0)
+            cluster.reconnect(1, 2, 3)
+        self.assertEqual(cluster.all_incidents(), [])
+        self.assertNotIn("risk", {period.state for period in cluster.folds.availability.record.periods})
 
     def test_a_node_that_ends_after_each_start_is_critical_although_it_is_never_away_for_long(self) -> None:
         cluster = ScriptedCluster(1)

@@ -21,6 +21,8 @@ _NO_LEADER_TEXTS = {
 _OUT_OF_USE_REASONS = ("left", "not-open", "unreported")
 """The values of ``writes_reason`` with which nothing shows that a shard is still in use. ``partly-open`` is not among
 them: such a shard is in use on some node, and still has no leader."""
+_RECONNECT_WAIT_MS = 2_000
+"""A closed stream puts shards at risk only after a second, which is noticed within another."""
 _CLOSES_WHEN = "The shard takes writes again; or its nodes have left or are forgotten, or have not opened it again."
 
 
@@ -185,8 +187,12 @@ class ShardAtRisk(Rule):
             detail = f"Shard {status.shard} {risk}. {status.writes_detail}"
             shard = self.cluster.shards.evidence[status.shard]
             # Trouble in which the shard was known to take no writes belongs to the other rules.
-            is_new_trouble = shard.noticed_ms == self.cluster.time.now_ms
-            self.cases.report_condition(subject, detail, cause_ms=shard.trouble_ms if is_new_trouble else None)
+            now_ms = self.cluster.time.now_ms
+            cause_ms = shard.trouble_ms if shard.noticed_ms == now_ms else None
+            # The moment in which closed streams may come back does not delay the finding.
+            away_ms = self.cluster.members.last_away_ms(status.replicas) if cause_ms else 0
+            since_ms = away_ms if now_ms - away_ms <= _RECONNECT_WAIT_MS else now_ms
+            self.cases.report_condition(subject, detail, since_ms=since_ms, cause_ms=cause_ms)
             return
         # As in ``_ShardRule``, this saves the work for thousands of shards without a case.
         if self.cases.is_idle:

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 
 from vizd.eventlog.marks import INTERRUPTED
 from vizd.verdicts.event import LogTime
-from vizd.verdicts.nodes.node_evidence import Member
+from vizd.verdicts.nodes.node_evidence import MAX_CONFIRMATIONS, Member
 from vizd.verdicts.nodes.reports import Reports
 from vizd.verdicts.status import SUSPECT, TALKING, UP, Statuses
 
@@ -79,8 +79,8 @@ class AbsentNodes:
             elif witness is not None and self._is_probed(member, witness):
                 # The wait starts again with each change of either stream, and with each report that the node is alive.
                 self._probed_since_ms[node] = max(member.stream_ms, member.vouched_ms or 0, witness.stream_ms)
-            # If the daemon itself has ended the stream, the node first gets some time to connect again.
-            elif member.stream != INTERRUPTED:
+            # If the daemon itself or a proxy has ended the stream, the node first gets some time to connect again.
+            elif member.stream != INTERRUPTED and not member.may_reconnect:
                 self.probably_down.add(node)
 
     def _oldest_witness(self) -> Member | None:
@@ -100,7 +100,7 @@ class AbsentNodes:
         if member.vouched_ms is None and not member.is_alive:
             return False
         # The Swim of NoriKV does not probe a node again that it has confirmed.
-        if self._is_confirmed_by_running_process(member):
+        if self._count_confirming(member):
             return False
         # In a keyframe of an older version, a member can be alive and yet have no ``vouched_ms``.
         vouched_ms = member.vouched_ms or 0
@@ -114,13 +114,22 @@ class AbsentNodes:
             joined_ms += _SWIM_NOTICES_MS
         return member.away_ms >= joined_ms
 
-    def _is_confirmed_by_running_process(self, member: Member) -> bool:
-        """Return whether a talking node has confirmed the member as dead, and has not restarted since."""
+    def is_given_up(self, member: Member) -> bool:
+        """Return whether no talking node would report the death of a member, since all have confirmed its process."""
+        confirming_count = self._count_confirming(member, since_ms=member.process_ms)
+        if not confirming_count:
+            return False
+        talking_count = sum(other.stream == TALKING for other in self._members.values())
+        return confirming_count >= min(talking_count, MAX_CONFIRMATIONS)
+
+    def _count_confirming(self, member: Member, since_ms: int = 0) -> int:
+        """Return how many talking nodes have confirmed the member after ``since_ms``, and not restarted since."""
+        count = 0
         for node, confirmed_ms in member.confirmed_ms.items():
             reporter = self._members.get(node)
-            if reporter is not None and reporter.stream == TALKING and reporter.process_ms <= confirmed_ms:
-                return True
-        return False
+            if reporter is not None and reporter.stream == TALKING:
+                count += confirmed_ms >= max(reporter.process_ms, since_ms)
+        return count
 
     def _is_still_reached(self, node: int) -> bool:
         """Return whether Swim has had the time to notice a failure of an absent node, and reports nothing."""

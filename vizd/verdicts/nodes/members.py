@@ -5,7 +5,7 @@ end, ``settle`` has the nodes judged whose evidence has changed.
 """
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Set
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -221,6 +221,7 @@ class Members:
         member = self.evidence[node]
         member.stream = stream
         member.stream_ms = now_ms
+        member.may_reconnect = stream == CLOSED and not member.is_watched
         if stream == TALKING:
             member.away_ms = None
         elif stream == SILENT:
@@ -238,6 +239,23 @@ class Members:
         by_node = self.reports.by(node)
         self._to_judge |= {node, *by_node, *about_node}
         self.reports.end([*about_node.values(), *by_node.values()], self._time.now_ms)
+
+    def overrule_reports(self, nodes: Set[int], before_ms: int) -> None:
+        """End the reports from before an instant, since which some nodes have worked together.
+
+        The Swim of NoriKV may never withdraw them. If one of these nodes is up, the others are not isolated any more,
+        so their reports with all other nodes that are up end, too.
+        """
+        is_with_majority = any(map(self.is_up, nodes))
+        for node in sorted(nodes):
+            if self.is_up(node) or not self.is_talking(node):
+                continue
+            for other, report in [*self.reports.about(node).items(), *self.reports.by(node).items()]:
+                is_reached = other in nodes or (is_with_majority and self.is_up(other))
+                if is_reached and report.since_ms < before_ms:
+                    self.reports.end([report], self._time.now_ms)
+                    self.reconsider_reported(report.node)
+                    self.reconsider_link(report.reporter, report.node)
 
     # Who is a member.
 

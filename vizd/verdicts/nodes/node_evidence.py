@@ -10,8 +10,10 @@ from vizd.events.watchers import is_stand_in
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.status import NEVER_OPENED
 
-__all__ = ["FormerMember", "Member"]
+__all__ = ["MAX_CONFIRMATIONS", "FormerMember", "Member"]
 
+MAX_CONFIRMATIONS = 8
+"""A member remembers at most this many nodes that have confirmed it. By then, gossip has told all others."""
 _MAX_START_MS = 60_000
 """A publisher can connect long before the Swim of its process starts: in a recording, 38 s before."""
 _REFUSING_MS = 5_000
@@ -32,6 +34,7 @@ class Member(msgspec.Struct, array_like=True):
     :ivar stream: one of ``status.STREAMS``.
     :ivar stream_ms: when ``stream`` last changed.
     :ivar heard_ms: when the daemon last heard from it. A disconnect does not count.
+    :ivar may_reconnect: its stream has closed a moment ago. A proxy that is reloaded causes that, too.
     :ivar away_ms: when the node went away; ``None`` if it is talking, or has never published and is not suspected.
 
     How late and how complete its events are:
@@ -104,6 +107,7 @@ class Member(msgspec.Struct, array_like=True):
     awaits_swim: bool = False
     reports_engines: bool = False
     has_listed_shards: bool = False
+    may_reconnect: bool = False
 
     @property
     def is_watched(self) -> bool:
@@ -152,9 +156,11 @@ class Member(msgspec.Struct, array_like=True):
 
     def keeps_refusing(self, now_ms: int) -> bool:
         """Return whether its watched port has been closed for so long that its process has ended."""
-        if self.stream != CLOSED or not self.is_seen_from_outside:
-            return False
-        return now_ms - self.stream_ms >= _REFUSING_MS
+        return self.is_seen_from_outside and self.stays_closed(now_ms)
+
+    def stays_closed(self, now_ms: int) -> bool:
+        """Return whether its stream has been closed for as long as Swim needs to confirm a node."""
+        return self.stream == CLOSED and now_ms - self.stream_ms >= _REFUSING_MS
 
 
 class FormerMember(msgspec.Struct, array_like=True, frozen=True):

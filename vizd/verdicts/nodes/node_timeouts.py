@@ -16,6 +16,8 @@ __all__ = ["NodeTimeouts"]
 
 _RECONNECT_MS = 10_000
 """The time for a node to connect again after the daemon has ended its stream: twice the longest delay of publishers."""
+_RELOAD_MS = 1_000
+"""The time for a node to connect again after a proxy has closed its stream."""
 _HEALING_MS = 6_000
 """When a confirmed node is back, the reports of Swim contradict each other for up to this time."""
 _BEHIND_MS = 2_000
@@ -73,7 +75,13 @@ class NodeTimeouts:
             member.is_unproven = False
             member.missed_by = frozenset()
             self._members.reconsider_node(node)
-        if not member.is_dead and member.keeps_refusing(now_ms):
+        if member.may_reconnect and now_ms - member.stream_ms >= _RELOAD_MS:
+            member.may_reconnect = False
+            self._members.reconsider_node(node)
+        if member.is_dead or not member.stays_closed(now_ms):
+            return
+        # For these nodes, no confirmation is to be expected.
+        if member.is_seen_from_outside or self._members.absent.is_given_up(member):
             member.is_dead = True
             member.is_alive = False
             self._members.reconsider_node(node)

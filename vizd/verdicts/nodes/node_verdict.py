@@ -138,12 +138,15 @@ class NodeJudge:
 
     def _reported_states(self, node: int) -> set[str]:
         """Return ``SUSPECT``, ``CONFIRMED``, both or none, from the reports about a node that count."""
+        member = self._members[node]
         states = set()
         for report in self._reports.about(node).values():
             reporter = self._members.get(report.reporter)
             is_talking = reporter is not None and reporter.stream == TALKING
-            # An isolated node suspects all others, so its reports do not show that one of them is down.
-            if is_talking and report.reporter not in self._isolated:
+            # An isolated node suspects all others, so its reports do not show that one of them is down. But one that
+            # follows the end of a stream does: the reporter may only seem isolated by reports that were not withdrawn.
+            follows_end = member.stream == CLOSED and report.since_ms > member.stream_ms
+            if is_talking and (follows_end or report.reporter not in self._isolated):
                 states.add(report.state)
         return states
 

@@ -1,8 +1,8 @@
 """The reports of Swim: which nodes can't reach which others, now and at earlier times.
 
 Swim is the protocol with which the nodes probe each other. A node first suspects another one that does not answer, and
-later confirms it as dead. Each is a report, which is valid until it is withdrawn or one of the two nodes restarts.
-``swim_events`` adds the reports, and ``node_verdict`` decides which of them count.
+later confirms it as dead. Each is a report, which is valid until it is withdrawn, one of the two nodes restarts,
+or they work together again. ``swim_events`` adds the reports, and ``node_verdict`` decides which of them count.
 """
 
 from collections import deque
@@ -104,6 +104,10 @@ class Reports:
         self._count = 0
         self._ended: deque[EndedReport] = deque()
         self.packed = PackedHistory()
+
+    def __len__(self) -> int:
+        """Return the number of valid reports."""
+        return self._count
 
     def __iter__(self) -> Iterator[Report]:
         """Iterate over the valid reports."""

@@ -12,7 +12,7 @@ about a node:
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.event_time import event_time_ms
 from vizd.verdicts.nodes.members import Members
-from vizd.verdicts.nodes.node_evidence import Member
+from vizd.verdicts.nodes.node_evidence import MAX_CONFIRMATIONS, Member
 from vizd.verdicts.nodes.reports import CONFIRMED, Report
 from vizd.verdicts.status import NEVER_OPENED, SUSPECT, TALKING
 
@@ -20,8 +20,6 @@ __all__ = ["SwimEvents"]
 
 _OLD_SUSPICION_MS = 3_000
 """For this time after a restart, a suspicion is taken to come from a probe of the previous process."""
-_MAX_CONFIRMATIONS = 8
-"""A member remembers at most this many nodes that have confirmed it. ``AbsentNodes`` needs only one that still runs."""
 
 
 class SwimEvents:
@@ -123,7 +121,7 @@ class SwimEvents:
     def _process_report(self, member: Member, report: Report) -> None:
         """Process a suspicion or a confirmation of a member."""
         member.is_alive = False
-        has_room = len(member.confirmed_ms) < _MAX_CONFIRMATIONS or report.reporter in member.confirmed_ms
+        has_room = len(member.confirmed_ms) < MAX_CONFIRMATIONS or report.reporter in member.confirmed_ms
         if report.state == CONFIRMED and report.reporter in self._members and has_room:
             member.confirmed_ms[report.reporter] = report.since_ms
         # For the shards of a talking node, a confirmation says no more than the suspicion before it.

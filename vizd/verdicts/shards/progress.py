@@ -2,7 +2,8 @@
 
 A shard has *written* if its leader has applied a write, or its commit index has risen. If the leader reports neither,
 the fsyncs of a majority stand in for these. Writes that only end show nothing, because the clients may have stopped. So
-a shard counts as blocked only if a replica began to hang at that time, or if it elects one leader after another.
+a shard counts as blocked only if its writes pause for much longer than usual, and its group shows trouble at that time:
+a replica hangs, is cut off or has a slow disk, or the shard elects one leader after another.
 """
 
 import msgspec
@@ -22,11 +23,11 @@ _OVERDUE_MS = 1_000
 _RESUMING_MS = 10_000
 """After an election, the writes that had ended before it are expected back for this time."""
 _BEFORE_MS = 10_000
-"""A replica that began to hang up to this long before the last write can explain their end."""
+"""Trouble of a replica that began up to this long before the last write can explain their end."""
 _AFTER_MS = 3_000
-"""So can one that began up to this long after the next write was due. Its probe runs only once a second."""
+"""So can trouble that began up to this long after the next write was due. A probe runs only once a second."""
 _RESUMED_MS = 20_000
-"""If a hanging replica has blocked the writes, it explains each further pause until they have gone on for this time."""
+"""If such trouble has blocked the writes, it explains each further pause until they have gone on for this time."""
 _STORM_ELECTIONS = 3
 """So many elections in a row are a storm. A restart or a transfer of leadership causes one or two."""
 _TERM_MS = 5_000
@@ -40,12 +41,14 @@ class Progress(msgspec.Struct, array_like=True):
 
     :ivar written_ms: when it has last written; 0 if it never has.
     :ivar gap_ms: about the longest recent time between two writes that was due to the clients.
-    :ivar blocked_ms: until when a hanging replica was last found to block its writes; 0 if none ever was.
+    :ivar blocked_ms: until when the trouble of a replica was last found to block its writes; 0 if none ever was.
     :ivar elections: the number of elections in a row since ``written_ms``.
     :ivar elected_ms: when the last election was, and ``term`` in which term.
     :ivar storm_ends_ms: until when the next election is expected, if these are a storm.
     :ivar reported_ms: when the report of the last election arrived.
     :ivar first_trouble_ms: when the shard was first at risk or known to take no writes, since ``written_ms``; else 0.
+    :ivar churn: the number of unplanned elections in a row, whether or not it has written between them.
+    :ivar resumed_ms: when it last wrote after a short pause in which a write was overdue.
     """
 
     written_ms: int = 0
@@ -57,6 +60,8 @@ class Progress(msgspec.Struct, array_like=True):
     storm_ends_ms: int = 0
     reported_ms: int = 0
     first_trouble_ms: int = 0
+    churn: int = 0
+    resumed_ms: int = 0
 
     def note_write(self, now_ms: int) -> None:
         """Record that the shard has written."""
@@ -65,6 +70,9 @@ class Progress(msgspec.Struct, array_like=True):
         was_outage = self.first_trouble_ms > 0 or (self.elections > 0 and pause_ms < _MAX_GAP_MS)
         if self.is_blocked:
             self.blocked_ms = now_ms
+        # The end of a long stop counts at once, so that its length is right.
+        if self.overdue_after_ms < pause_ms <= _USED_GAP_MS:
+            self.resumed_ms = now_ms
         if not was_outage and now_ms // 1_000 != self.written_ms // 1_000:
             self.gap_ms = max(pause_ms, int(self.gap_ms * _GAP_DECAY))
         self.written_ms = now_ms
@@ -85,8 +93,9 @@ class Progress(msgspec.Struct, array_like=True):
         # Terms start again after a restart of all nodes.
         allowed_ms = min(max(1, term - self.term) * _TERM_MS, _MAX_TERMS_MS)
         is_idle = not self.is_used or at_ms - self.written_ms > _MAX_GAP_MS
-        is_in_row = at_ms - self.elected_ms <= allowed_ms and not (is_expected and is_idle)
-        self.elections = self.elections + 1 if is_in_row else 1
+        is_in_row = at_ms - self.elected_ms <= allowed_ms
+        self.elections = self.elections + 1 if is_in_row and not (is_expected and is_idle) else 1
+        self.churn = self.churn + 1 if is_in_row and not is_expected else 1
         self.elected_ms = at_ms
         self.reported_ms = now_ms
         self.term = term
@@ -96,9 +105,17 @@ class Progress(msgspec.Struct, array_like=True):
         """Return whether the shard elects one leader after another, and writes nothing in between."""
         return self.elections >= _STORM_ELECTIONS and now_ms < self.storm_ends_ms
 
+    def is_churning(self, now_ms: int) -> bool:
+        """Return whether a shard that was in use elects one leader after another, whatever it writes in between."""
+        return self.churn >= _STORM_ELECTIONS and now_ms < self.storm_ends_ms and self.is_used
+
+    def is_faltering(self, now_ms: int) -> bool:
+        """Return whether a write is overdue, or was a moment ago. A few writes after a pause are no recovery."""
+        return now_ms - self.written_ms > self.overdue_after_ms or now_ms - self.resumed_ms < _MIN_PAUSE_MS
+
     @property
     def is_blocked(self) -> bool:
-        """Whether a hanging replica was found to block its writes, and none has followed."""
+        """Whether the trouble of a replica was found to block its writes, and none has followed."""
         return self.blocked_ms > self.written_ms
 
     @property
@@ -125,8 +142,8 @@ class Progress(msgspec.Struct, array_like=True):
         follows_outage = self.elections > 0 and pause_ms >= self.longest_pause_ms and not was_idle_before
         return self.elected_ms + _RESUMING_MS if self.is_used and follows_outage else 0
 
-    def may_be_blocked_by(self, hanging_ms: int) -> bool:
-        """Return whether a replica that has hung since this time would explain that no further write follows."""
-        if hanging_ms <= self.blocked_ms and self.written_ms - self.blocked_ms <= _RESUMED_MS:
+    def may_be_blocked_by(self, trouble_ms: int) -> bool:
+        """Return whether trouble of a replica since this time would explain that no further write follows."""
+        if trouble_ms <= self.blocked_ms and self.written_ms - self.blocked_ms <= _RESUMED_MS:
             return True
-        return self.written_ms - _BEFORE_MS <= hanging_ms <= self.written_ms + self.gap_ms + _AFTER_MS
+        return self.written_ms - _BEFORE_MS <= trouble_ms <= self.written_ms + self.gap_ms + _AFTER_MS

@@ -26,6 +26,8 @@ __all__ = ["NewLeader", "ShardEvents"]
 
 _ENGINE_REPORT = next(kind for kind in KINDS if str(kind) == "Lsm.WritePressureUpdate")
 """Each open engine of NoriKV sends this every 10 s."""
+_TOGETHER_MS = 2_000
+"""The replicas of a shard receive a write, apply it and report it within this time."""
 _CHANGED_BY_COMMITS = ("majority-unseen", "stalled", "quiet", "recovering", "electing", "no-leader")
 """The values of ``writes_reason`` that can end because the leader commits a write."""
 
@@ -123,10 +125,24 @@ class ShardEvents:
         node = event.subject_node
         if shard is None or node not in shard.group.replicas:
             return
-        shard.group.replicas[node].counts_writes = True
+        replica = shard.group.replicas[node]
+        replica.counts_writes = True
         # A follower may be catching up on old writes.
         if node == shard.leadership.winner:
             self._process_commit(number, shard, node)
+        if self._members.reports:
+            replica.applied_ms = event_time_ms(event, self._members, self._time.now_ms)
+            self._note_contact(shard, replica.applied_ms)
+
+    def _note_contact(self, shard: Shard, at_ms: int) -> None:
+        """Process that the replicas which apply writes together with their leader reach each other."""
+        applied_ms = {
+            node: replica.applied_ms
+            for node, replica in shard.group.replicas.items()
+            if abs(at_ms - replica.applied_ms) <= _TOGETHER_MS
+        }
+        if shard.leadership.winner in applied_ms and len(applied_ms) > 1:
+            self._members.overrule_reports(applied_ms.keys(), before_ms=min(applied_ms.values()) - _TOGETHER_MS)
 
     def _process_commit(self, number: int, shard: Shard, leader: int) -> None:
         """Process direct evidence that a write has got through."""

@@ -4,6 +4,7 @@ The answer depends first on whether the shard has enough replicas, and then on w
 ``docs/reference/verdicts.md`` has the table of reasons.
 """
 
+from collections.abc import Callable
 from typing import NamedTuple
 
 from vizd.eventlog.window import Position
@@ -13,7 +14,7 @@ from vizd.verdicts.shards.quorum import Quorum
 from vizd.verdicts.shards.shard_evidence import Shard
 from vizd.verdicts.shards.shard_leader import LeaderState
 from vizd.verdicts.shards.shard_recovery import RecoveryJudge
-from vizd.verdicts.status import LEFT, ShardStatus, Statuses, WritesReason
+from vizd.verdicts.status import LEFT, PARTITIONED, ShardStatus, Statuses, WritesReason
 from vizd.verdicts.storage.client_writes import ClientWrites
 from vizd.verdicts.storage.disks import Disks
 from vizd.verdicts.storage.write_failures import NOT_LEADER, UNANSWERED
@@ -35,6 +36,8 @@ _VOTING_MS = 5_000
 """For this time after a vote, fsyncs may store votes and not writes."""
 _OPENING_S = 5
 """For this time after an engine has opened, its fsyncs may come from its startup and not from writes."""
+_SWIM_DELAY_MS = 3_000
+"""Swim reports a node about this long after it was cut off."""
 _VOTE_DELAY_MS = 2_000
 """A node can still have voted in an election that is reported up to this long after the node went away."""
 
@@ -172,6 +175,8 @@ class WritesJudge:
             return self._verdict("stalled", "its leader, {node}, does not react to a new election", (leader,))
         if self._is_in_storm(shard):
             return self._verdict("stalled", "it elects one leader after another, and no write is seen")
+        if self._falters_in_churn(shard):
+            return self._verdict("stalled", "it elects one leader after another, and few writes get through")
         if quorum.is_majority(quorum.working):
             return self._with_majority(shard, quorum, leader)
         if self._is_seen_committing(shard, quorum, leader):
@@ -221,18 +226,44 @@ class WritesJudge:
         shard.judge_again(progress.storm_ends_ms)
         return True
 
-    def _blocking_replicas(self, shard: Shard, quorum: Quorum, leader: int) -> tuple[int, ...]:
-        """Return the replicas that began to hang or froze when the writes of a shard ended.
+    def _falters_in_churn(self, shard: Shard) -> bool:
+        """Return whether a shard elects one leader after another, and its writes are no longer steady."""
+        now_ms = self._time.now_ms
+        if not (shard.progress.is_churning(now_ms) and _reports_commits(shard)):
+            return False
+        shard.judge_again(now_ms + WRITING_CHECK_MS)
+        return shard.progress.is_faltering(now_ms)
 
-        Raft can do without them, but a leader of NoriKV waits for all its followers.
+    def _find_block(self, shard: Shard, quorum: Quorum, leader: int) -> Writes | None:
+        """Return the verdict if the writes of a shard ended when the trouble of a replica began.
+
+        Raft can do without such a replica, but a leader of NoriKV waits for all its followers. The kind of trouble only
+        selects the sentence.
         """
         progress = shard.progress
         if not progress.is_used:
-            return ()
-        hanging_ms = {node: since_ms for node in quorum.voters if (since_ms := self._disks.hanging_since_ms(node))}
-        blocking = tuple(node for node, since_ms in hanging_ms.items() if progress.may_be_blocked_by(since_ms))
-        if not blocking:
-            return ()
+            return None
+        signs: dict[str, Callable[[int], int | None]] = {"{node} began to hang": self._disks.hanging_since_ms}
+        if _reports_commits(shard):
+            signs["{node} [was|were] cut off"] = self._cut_off_ms
+            signs["the [disk|disks] of {node} became slow"] = self._disks.probes.slow_since_ms
+        for clause, since_ms_of in signs.items():
+            troubles_ms = {node: since_ms for node in quorum.voters if (since_ms := since_ms_of(node))}
+            blocking = tuple(node for node, since_ms in troubles_ms.items() if progress.may_be_blocked_by(since_ms))
+            if blocking and self._have_writes_ended(shard, quorum, leader, blocking):
+                return self._verdict("stalled", f"its writes ended when {clause}", blocking)
+        return None
+
+    def _cut_off_ms(self, node: int) -> int | None:
+        """Return since about when a node is partitioned; ``None`` if it is not."""
+        status = self._statuses.nodes.get(node)
+        if status is None or status.verdict != PARTITIONED:
+            return None
+        return status.since_ms - _SWIM_DELAY_MS
+
+    def _have_writes_ended(self, shard: Shard, quorum: Quorum, leader: int, blocking: tuple[int, ...]) -> bool:
+        """Return whether the writes of a shard have ended, and if so note that these replicas block them."""
+        progress = shard.progress
         now_ms = self._time.now_ms
         has_majority_without = quorum.is_majority(quorum.working.difference(blocking))
         allowed_ms = progress.longest_pause_ms if has_majority_without else progress.overdue_after_ms
@@ -240,21 +271,21 @@ class WritesJudge:
         missing_ms = allowed_ms - self._members[leader].observed_ms(self._time, progress.written_ms)
         if missing_ms > 0 and not progress.is_blocked:
             shard.judge_again(now_ms + missing_ms)
-            return ()
+            return False
         progress.blocked_ms = now_ms
         # Any event shows that a node which still counts as talking is not frozen, and causes no new verdict by itself.
         if not quorum.working.isdisjoint(blocking):
             shard.judge_again(now_ms + WRITING_CHECK_MS)
-        return blocking
+        return True
 
     def _with_majority(self, shard: Shard, quorum: Quorum, leader: int) -> Writes:
         """Judge a shard whose leader and majority talk to the daemon. They can still store nothing."""
         with_errors = set(filter(self._disks.has_errors, quorum.working)) if self._disks.probes.evidence else set()
         if with_errors and _are_needed(with_errors, quorum, leader):
             return self._verdict("failing", "{node} can't write to [its disk|their disks]", tuple(sorted(with_errors)))
-        blocking = self._blocking_replicas(shard, quorum, leader)
-        if blocking:
-            return self._verdict("stalled", "its writes ended when {node} began to hang", blocking)
+        blocked = self._find_block(shard, quorum, leader)
+        if blocked is not None:
+            return blocked
         quiet = {node for node, replica in shard.group.replicas.items() if self._disks.is_quiet(node, replica.fsync_s)}
         if quiet and _are_needed(quiet, quorum, leader):
             return _QUIET
@@ -356,6 +387,11 @@ class WritesJudge:
         # An election may have been lost with other events, or have happened while the daemon did not run.
         from_ms = max(from_ms, lost_ms, self._time.listening_ms)
         return from_ms + wait_ms + min(lag_ms, _MAX_ELECTION_LAG_MS)
+
+
+def _reports_commits(shard: Shard) -> bool:
+    """Return whether the writes of a shard are known directly. Fsyncs do not tell them from votes and empty entries."""
+    return shard.leadership.committed_s > 0
 
 
 def _are_needed(nodes: set[int], quorum: Quorum, leader: int) -> bool:

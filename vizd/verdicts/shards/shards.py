@@ -219,9 +219,14 @@ class Shards:
         if self.disks.probes.evidence and any(map(self.disks.has_errors, status.replicas)):
             return False
         shard = self.evidence[number]
-        if shard.progress.is_used and any(map(self.disks.hanging_since_ms, status.replicas)):
+        if shard.progress.is_used and any(map(self._has_trouble, status.replicas)):
             return False
         return self.quorums.has_working_majority(shard)
+
+    def _has_trouble(self, node: int) -> bool:
+        """Return whether a node may block the writes of its shards, although they have a majority without it."""
+        is_cut_off = self._members.is_talking(node) and not self._members.is_up(node)
+        return is_cut_off or bool(self.disks.hanging_since_ms(node) or self.disks.probes.slow_since_ms(node))
 
     # Replicas that have moved, and shards that were deleted. No event reports either.
 

@@ -28,6 +28,8 @@ UNUSABLE: Final = "unusable"
 
 HANGING_MS = 5_000
 """A disk hangs if a probe has not returned after this time. NoriKV gives up a write after as long."""
+_SLOW_MS = 500
+"""A disk whose probe takes this long can delay the heartbeats of a leader until its followers elect another."""
 _STOPPED_MS = 15_000
 """A node that talks for this time without a report has stopped its probe."""
 _DEVICE_ERROR = re.compile("Read-only file|(Input/output|I/O) error|needs cleaning|Stale|No such device|not connected")
@@ -45,6 +47,7 @@ class Probe(msgspec.Struct, array_like=True, frozen=True):
     :ivar space: as of the last probe that has measured it.
     :ivar is_unproven: each probe so far has ended with an error.
     :ivar has_writes: the node has stored writes since its probes began to fail.
+    :ivar slow_ms: when the first of the slow probes in a row began; ``None`` if the last one was quick.
     """
 
     state: str
@@ -54,6 +57,7 @@ class Probe(msgspec.Struct, array_like=True, frozen=True):
     space: FreeSpace = FreeSpace()
     is_unproven: bool = False
     has_writes: bool = False
+    slow_ms: int | None = None
 
 
 class DiskProbes:
@@ -72,6 +76,11 @@ class DiskProbes:
         """Return the state of a node's disk; ``None`` if it has no probe."""
         probe = self.evidence.get(node)
         return probe.state if probe else None
+
+    def slow_since_ms(self, node: int) -> int | None:
+        """Return since when the probes of a talking node have been slow; ``None`` if they are not."""
+        probe = self.evidence.get(node)
+        return probe.slow_ms if probe and self._members.is_talking(node) else None
 
     def free_space(self, node: int) -> FreeSpace | None:
         """Return the free space of a node's disk, and its trend; ``None`` unless its probe works and measures it."""
@@ -99,7 +108,13 @@ class DiskProbes:
         has_error = state in (FAILING, UNUSABLE)
         is_unproven = has_error and _is_unproven(before)
         has_writes = has_error and before is not None and before.has_writes
-        self.evidence[node] = Probe(state, since_ms, now_ms, error, space, is_unproven, has_writes)
+        slow_before_ms = before.slow_ms if before else None
+        slow_ms = None
+        if event.data["ms"] >= _SLOW_MS:
+            slow_ms = slow_before_ms or now_ms - event.data["ms"]
+        if slow_ms != slow_before_ms:
+            self._changed.add(node)
+        self.evidence[node] = Probe(state, since_ms, now_ms, error, space, is_unproven, has_writes, slow_ms)
 
     def process_write(self, node: int) -> None:
         """Process an fsync or an applied write of a node."""
