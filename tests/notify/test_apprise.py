@@ -90,15 +90,16 @@ class PagerTests(ServiceCase):
             self.assertEqual([post["priority"] for post in posts], ["P1", "P3", "P5"])
             self.assertEqual(self.post(f"{url}?priority=2", OPENING)["priority"], "P2")
 
-    def test_a_critical_incident_raises_the_priority_of_a_shared_alert(self) -> None:
-        for url in BY_ALIAS:
-            self.requests.clear()
-            self.assertIsNone(self.receiver(f"{url}?alias=mine").send(OPENING))
-            opening, raising = self.requests
-            self.assertEqual(json.loads(opening.body)["alias"], "mine")
-            self.assertEqual((raising.method, json.loads(raising.body)), ("PUT", {"priority": "P1"}))
-            self.assertTrue(raising.url.endswith("/v2/alerts/mine/priority?identifierType=alias"))
-            self.assertEqual(self.post(f"{url}?alias=mine&priority=2", OPENING)["priority"], "P2")
+    def test_a_critical_incident_raises_the_priority_of_a_shared_alert_in_opsgenie_only(self) -> None:
+        self.assertEqual(self.post(f"jira://{UUID}?alias=mine", OPENING)["alias"], "mine")
+        self.assertEqual([request.method for request in self.requests], ["POST"])
+        self.requests.clear()
+        self.assertIsNone(self.receiver(f"opsgenie://{UUID}?alias=mine").send(OPENING))
+        opening, raising = self.requests
+        self.assertEqual(json.loads(opening.body)["alias"], "mine")
+        self.assertEqual((raising.method, json.loads(raising.body)), ("PUT", {"priority": "P1"}))
+        self.assertTrue(raising.url.endswith("/v2/alerts/mine/priority?identifierType=alias"))
+        self.assertEqual(self.post(f"opsgenie://{UUID}?alias=mine&priority=2", OPENING)["priority"], "P2")
 
     def test_an_incident_of_the_lowest_severity_opens_an_alert_in_each_pager(self) -> None:
         for url, (_, action, closes) in BY_KEY.items():

@@ -46,6 +46,17 @@ class TrendTests(SynchronousTestCase):
         self.assert_foreseen(lambda second: 20 * GIB - (second - 300) * 50 * MIB if second > 300 else GIB)
         self.assert_foreseen(lambda second: 40 * GIB - second * 50 * MIB + (second > 400) * 12 * GIB)
 
+    def test_the_largest_of_repeated_falls_counts(self):
+        # A real node under steady writes, every 10 s. Its disk was full after 590 s.
+        free_mib = [
+            4241, 4241, 4241, 4194, 4194, 4194, 4182, 4129, 4129, 4129, 4100, 4100, 4065, 4053, 3936, 3912, 3795, 3771,
+            3748, 3748, 3724, 3713, 3713, 3584, 3484, 3467, 3355, 3255, 3243, 3208, 3208, 3208, 3116, 2148, 1873, 1828,
+            1720, 1557, 1557, 1521, 1510, 1510, 1474, 1417, 1305, 1174, 1010, 847, 753, 718, 706, 706, 671, 591, 449,
+        ]  # fmt: skip
+        found = estimates(lambda second: free_mib[second // 10] * MIB, 10 * len(free_mib))
+        for second in range(350, 500, 10):
+            self.assertLess(found[second], 1.5 * (580 - second), second)
+
     def test_one_copy_is_no_trend(self):
         found = estimates(lambda second: 36 * GIB - min(max(second - 16, 0), 30) * 205 * MIB - second * 9_000, 700)
         self.assertEqual(set(found), {None})

@@ -40,11 +40,7 @@ class Insight:
     def __init__(self, cluster: Cluster, thresholds: Thresholds = _DEFAULTS) -> None:
         self._cluster = cluster
         self._finding_store = FindingStore()
-        self._rules = [
-            rule(self._cluster, self._finding_store, thresholds.values_of(rule))
-            for rule in RULES
-            if thresholds.is_enabled(rule)
-        ]
+        self._rules = [rule(cluster, self._finding_store, thresholds) for rule in RULES if thresholds.is_enabled(rule)]
         # There are many marks and statuses of shards, so they are passed only to the few rules that use them.
         self._mark_rules = self._rules_that_override(Rule.process_mark)
         self._shard_rules = self._rules_that_override(Rule.process_shard_status)

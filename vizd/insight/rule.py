@@ -13,6 +13,7 @@ from vizd.eventlog.marks import PublisherMark
 from vizd.insight.cases import Cases
 from vizd.insight.finding import FindingStore
 from vizd.insight.recurrence import Recurrence
+from vizd.insight.thresholds import Thresholds
 from vizd.insight.traits import Traits
 from vizd.state.snapshots import CopiedDict
 from vizd.verdicts.cluster import Cluster
@@ -142,6 +143,7 @@ class Rule:
     :cvar stops_engine: while the rule has a finding about an engine, that replica does not count for a majority.
     :ivar cluster: the time of the log, and the verdicts about nodes and shards.
     :ivar threshold_values: the configured or default value of each of its ``thresholds``, by name.
+    :ivar configured_values: only those that the operator has set.
     :ivar cases: receives the reports of the rule.
     :ivar subjects_by_name: all results of ``create_subjects``, for the keyframes.
     """
@@ -163,12 +165,13 @@ class Rule:
     named_after_ms: ClassVar[int | None] = None
     stops_engine: ClassVar[bool] = False
 
-    def __init__(self, cluster: Cluster, store: FindingStore, threshold_values: Mapping[str, int]) -> None:
+    def __init__(self, cluster: Cluster, store: FindingStore, thresholds: Thresholds) -> None:
         """
         :param store: receives each version of the rule's findings.
         """
         self.cluster = cluster
-        self.threshold_values = threshold_values
+        self.threshold_values = thresholds.values_of(type(self))
+        self.configured_values = thresholds.values_by_rule.get(self.name, {})
         self.subjects_by_name: dict[str, Subjects[Any, Any]] = {}
         recurrences = self.create_subjects("recurrences", tuple[str, Recurrence]) if self.adds_up else None
         self.cases = Cases(
@@ -176,7 +179,7 @@ class Rule:
             severity=self.severity,
             cluster=cluster,
             store=store,
-            opens_after_ms=threshold_values.get("after_s", 0) * 1_000,
+            opens_after_ms=self.threshold_values.get("after_s", 0) * 1_000,
             closes_after_ms=self.closes_after_ms,
             recurrences=recurrences,
         )

@@ -120,7 +120,7 @@ class Notice(msgspec.Struct):
             self.has_timed_out = incident.headline.has_timed_out
         self.from_ms = incident.from_ms
         self.nodes = incident.nodes
-        self.may_have_lost_data |= impact.may_have_lost_data
+        self.may_have_lost_data = impact.may_have_lost_data
         self.is_only_possible = impact.is_only_possible
         self.is_ending = not incident.open or incident.headline.ended_ms is not None
         # Shards that are at risk make an incident critical only after a wait, and a planned stop never does.

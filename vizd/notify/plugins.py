@@ -97,8 +97,12 @@ class _Opsgenie(Pager):
 
     priorities = {"failure": 1, "warning": 3, "info": 5, "success": 5}  # noqa: RUF012
 
-    def __init__(self, urls_name: str) -> None:
-        """:param urls_name: of the dictionary in the plugin's module that has the URL of the alerts in each region."""
+    def __init__(self, urls_name: str, *, changes_priority: bool) -> None:
+        """
+        :param urls_name: of the dictionary in the plugin's module that has the URL of the alerts in each region.
+        :param changes_priority: the service has a call for the priority of an open alert.
+        """
+        self._changes_priority = changes_priority
         sending = ("action", "mapping", "priority", "batch_size", "default_batch_size")
         super().__init__("alias", urls_name, "region_name", "apikey", "redirects", *sending)
         self._urls_name = urls_name
@@ -115,7 +119,8 @@ class _Opsgenie(Pager):
             # By default this type adds a note to an alert, and sends nothing if the plugin has opened none.
             plugin.mapping[apprise.NotifyType.INFO] = "new"
         is_sent = super().send(plugin, message, parameters)
-        if is_sent and fixed_alias and message.kind == "failure" and "priority" not in parameters:
+        needs_highest = message.kind == "failure" and "priority" not in parameters
+        if is_sent and fixed_alias and needs_highest and self._changes_priority:
             # The shared alert may have been open already, with the priority of a warning.
             return self._change_alert(plugin, "PUT", fixed_alias, "priority", {"priority": "P1"})
         return is_sent
@@ -193,8 +198,8 @@ class _Ntfy(Adapter):
 
 ADAPTERS: dict[str, Adapter] = {
     "pagerduty.NotifyPagerDuty": Pager("dedup", "action"),
-    "opsgenie.NotifyOpsgenie": _Opsgenie("OPSGENIE_API_LOOKUP"),
-    "jira.NotifyJira": _Opsgenie("JIRA_API_LOOKUP"),
+    "opsgenie.NotifyOpsgenie": _Opsgenie("OPSGENIE_API_LOOKUP", changes_priority=True),
+    "jira.NotifyJira": _Opsgenie("JIRA_API_LOOKUP", changes_priority=False),
     "splunk.NotifySplunk": _Splunk("entity_id", "action", "routing_key"),
     "ilert.NotifyILert": Pager("dedup", "action"),
     "incidentio.NotifyIncidentIO": Pager("dedup", "action"),

@@ -5,6 +5,7 @@ from typing import Any
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.notified_cluster import NotifiedCluster
+from vizd.insight.thresholds import Thresholds
 
 GIB = 1 << 30
 ALL_UP = "All 3 nodes are up, all 12 shards take writes."
@@ -139,14 +140,26 @@ class ProbeTests(SynchronousTestCase):
             self.probe(50, node=2, free_bytes=290 << 20, total_bytes=GIB)
         self.assertEqual(self.cluster.kinds(), ["failure"])
 
-    def test_a_trend_that_has_stopped_ends_after_an_hour_without_a_recovery(self) -> None:
+    def test_a_trend_that_has_stopped_is_a_warning_within_2_minutes_and_ends_after_an_hour(self) -> None:
         for free_gib in range(45, 20, -3):
             self.probe(10, free_bytes=free_gib * GIB)
-        self.probe(90, free_bytes=21 * GIB)
-        self.assertEqual(self.cluster.kinds(), ["failure"])
+        self.probe(110, free_bytes=21 * GIB)
+        self.assertEqual(self.cluster.kinds(), ["failure", "info"])
+        self.assertEqual([each.severity for each in self.cluster.incidents.open_incidents()], ["warning"])
         self.cluster.pause_daemon(3_600)
         self.probe(45, free_bytes=21 * GIB)
-        self.assertEqual(self.cluster.kinds(), ["failure", "info"])
+        self.assertEqual((self.cluster.incidents.open_incidents(), len(self.cluster.received)), ([], 2))
+
+    def test_a_quick_loss_pages_when_it_has_lasted_for_2_minutes(self) -> None:
+        for second in range(0, 140, 5):
+            self.probe(5, free_bytes=55 * GIB - second * 150_000_000)
+        self.assertEqual(self.cluster.kinds(), ["failure"])
+        self.assertRegex(self.cluster.received[0][1].body, "enough for about [45] min")
+
+    def test_a_configured_share_counts_even_if_it_equals_the_default(self) -> None:
+        self.cluster = NotifiedCluster(thresholds=Thresholds({"disk-nearly-full": {"percent": 5}}))
+        self.probe(3, free_bytes=150 * GIB, total_bytes=8_192 * GIB)
+        self.assertEqual(self.cluster.rules(), {"disk-nearly-full"})
 
     def test_a_long_compaction_pages_nobody_and_its_warning_ends_when_the_space_returns(self) -> None:
         for free_gib in range(30, 21, -1):

@@ -40,6 +40,35 @@ class LostWritesTests(SynchronousTestCase):
         self.count(30)
         self.assertFalse(self.is_lost())
 
+    def hang_once(self) -> None:
+        self.count(1, begun=1, ended=0)
+        self.cluster.wait(4)
+        self.count(1, begun=0, ended=0, overdue=1)
+
+    def test_a_backlog_with_one_write_in_flight_is_no_loss(self) -> None:
+        self.hang_once()
+        self.count(40, begun=200, ended=200)
+        self.count(1, ended=101)
+        self.count(30)
+        self.assertEqual(self.cluster.received, [])
+
+    def test_a_write_that_is_still_open_after_the_backlog_is_lost(self) -> None:
+        self.hang_once()
+        self.count(20, begun=200, ended=200)
+        self.count(20)
+        self.assertTrue(self.is_lost())
+
+    def test_a_loss_is_withdrawn_when_the_writes_end_after_all(self) -> None:
+        self.hang_once()
+        self.count(20)
+        self.assertTrue(self.is_lost())
+        self.count(1, ended=101)
+        self.count(45)
+        self.assertFalse(self.is_lost())
+        self.assertEqual(self.cluster.kinds(), ["failure", "info", "success"])
+        self.assertEqual(self.cluster.titles()[2], "ENDED: Writes to shard 7 on node 1 failed or hung.")
+        self.assertNotRegex(self.cluster.received[2][1].body, "lost|Read back")
+
     def test_writes_that_hang_are_no_loss_while_no_later_one_ends(self) -> None:
         self.count(1, ended=0)
         self.cluster.wait(4)

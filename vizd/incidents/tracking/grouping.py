@@ -19,7 +19,7 @@ from vizd.incidents.tracking.problem import Problem
 from vizd.incidents.tracking.record import Record
 from vizd.incidents.tracking.related import TOGETHER_MS, IncidentIndex
 from vizd.incidents.tracking.suspects import Suspects
-from vizd.insight.case import CaseChange
+from vizd.insight.case import OVER, CaseChange
 from vizd.insight.rule import Rule
 from vizd.verdicts.cluster import Cluster
 
@@ -115,6 +115,8 @@ class Groups:
         record.end_problem(problem, ended_ms)
         problem.end = end
         problem.end_position = self._cluster.time.position
+        if end == OVER and problem.traits.if_disproved:
+            record.reduce_problem(problem, problem.traits.if_disproved)
 
     def add_problems(self, problems: Iterable[Problem], now_ms: int, *, are_left_over: bool = False) -> None:
         """Add new problems to the incidents that they belong to, or open incidents for them.

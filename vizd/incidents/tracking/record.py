@@ -15,6 +15,7 @@ from vizd.incidents.spans import Span, Stopwatch, join_spans
 from vizd.incidents.tracking.absence import Absence
 from vizd.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem, courses_of, worst
 from vizd.incidents.tracking.series import Series
+from vizd.insight.case import OVER
 from vizd.insight.finding import SEVERITIES
 from vizd.verdicts.nodes.partitions import Link
 
@@ -158,14 +159,15 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         """Whether a problem lasts that keeps it open. In a critical incident, only a critical problem does.
 
         A restart loop counts as one there: the time between two of its crashes is no recovery. So does an earlier
-        stage of a critical problem.
+        stage of a critical problem, unless that was a forecast whose trend has stopped.
         """
         lasting_rules = self.lasting_rules
         if not lasting_rules:
             return False
         if self.severity != CRITICAL or worst(lasting_rules) == CRITICAL or self.has_loop:
             return True
-        critical_rules = [rule for rule in self.rules if RULES_BY_NAME[rule].severity == CRITICAL]
+        stopped = {each.rule for each in self.problems if each.traits.is_forecast and each.end != OVER}
+        critical_rules = [rule for rule in self.rules.keys() - stopped if RULES_BY_NAME[rule].severity == CRITICAL]
         return not courses_of(critical_rules).isdisjoint(courses_of(lasting_rules))
 
     @property
@@ -190,6 +192,14 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         """End one of its problems that last. An end before the start of the problem counts as that start."""
         problem.to_ms = max(ended_ms, problem.from_ms)
         self.rules[problem.rule] -= 1
+
+    def reduce_problem(self, problem: Problem, rule: str) -> None:
+        """Let a problem that has ended count as one of a lesser rule, because its own claim was disproved."""
+        disproved_rule = problem.rule
+        problem.rule = rule
+        self.rules.setdefault(rule, 0)
+        if all(each.rule != disproved_rule for each in self.problems):
+            del self.rules[disproved_rule]
 
     def update_state(self, now_ms: int) -> None:
         """Bring ``severity`` and ``quiet_ms`` up to date with its problems."""

@@ -11,7 +11,7 @@ from vizd.insight.traits import Traits
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
 from vizd.verdicts.storage.disk_probes import FAILING, FULL, HANGING, HANGING_MS, PROBE_KINDS, UNUSABLE, WORKING
-from vizd.verdicts.storage.free_space import SHARD_BYTES, TREND_MS, FreeSpace
+from vizd.verdicts.storage.free_space import SHARD_BYTES, FreeSpace
 
 __all__ = ["DiskHanging", "DiskFull", "DiskFailing", "DiskRunningOut", "DiskNearlyFull", "ProbeFailing"]
 
@@ -22,10 +22,7 @@ _TOGETHER_MS = 2_000
 _MIB = 1 << 20
 _CLEARLY_MORE = 1.25
 _RETURNED_SHARE = 0.75
-_DEFAULT_PERCENT = 5
 _MAX_DEFAULT_SHARE_BYTES = 100 << 30
-_CALM_MS = 3_600_000
-"""The finding about a disk that has stopped filling far from its limits ends after this time."""
 _NO_PROBE_MS = 30_000
 """A new process has this long to start its probe."""
 _TOO_LITTLE = "`free_mib` is free, or [the trend](verdicts.md#disks) uses up the space in `within_s`"
@@ -163,8 +160,12 @@ class ProbeFailing(_DiskStateRule):
 
 
 class _SpaceRule(Rule):
-    """A rule about a disk that has too little space left, or loses it too quickly."""
+    """A rule about a disk that has too little space left, or loses it too quickly.
 
+    :cvar calm_ms: the finding about a disk that has stopped filling far from its limits ends after this time.
+    """
+
+    calm_ms: ClassVar[int]
     symbol = "limit"
     advice = Guidance(
         action="Free disk space on {node}. On a full disk, NoriKV loses acknowledged writes.",
@@ -174,7 +175,7 @@ class _SpaceRule(Rule):
     closes_when = (
         f"For {duration_text(closes_after_ms)}, a quarter more is free than the thresholds ask for; and a quarter more"
         " than at its start, or most of what the disk had lost before. Without a recovery: only the first has held for"
-        f" {duration_text(_CALM_MS)}; or the node stops its probe, leaves or dies."
+        " 45 s if critical, else for an hour; or the node stops its probe, leaves or dies."
     )
     limitations = f"{_NEEDS_PROBE} The free space does not show a quota."
     kinds = ("Lsm.DiskProbe",)
@@ -185,9 +186,7 @@ class _SpaceRule(Rule):
         """For each case, the free bytes that end it, and when its disk was last near a threshold."""
 
     def _needed_bytes(self, space: FreeSpace) -> float:
-        # No lasting trend is faster than this. A short one may be a copy or a compaction, which will end.
-        lasting_rate = min(space.rate, 1_000 * space.highest_bytes / TREND_MS)
-        return max(self.threshold_values["free_mib"] * _MIB, lasting_rate * self.threshold_values["within_s"])
+        return max(self.threshold_values["free_mib"] * _MIB, space.lasting_rate * self.threshold_values["within_s"])
 
     def process_second(self) -> None:
         cluster = self.cluster
@@ -222,7 +221,7 @@ class _SpaceRule(Rule):
         self._goals.set_newest(node, (goal_bytes, now_ms if is_near else near_ms))
         if not is_near and space.free_bytes >= goal_bytes:
             self.cases.end_condition(subject)
-        elif not is_near and now_ms - near_ms >= _CALM_MS:
+        elif not is_near and now_ms - near_ms >= self.calm_ms:
             self.cases.close_case(subject)
         else:
             detail = f"The disk of {self.cluster.node_text(node)} may soon be full: {space.text}."
@@ -241,6 +240,7 @@ class DiskRunningOut(_SpaceRule):
 
     name = "disk-running-out"
     severity = "critical"
+    calm_ms = 45_000
     traits = Traits(precedence=29, is_forecast=True, course="disk space")
     wording = Wording(
         title="the [disk|disks] of {node} [is|are] running out of space",
@@ -259,6 +259,7 @@ class DiskNearlyFull(_SpaceRule):
 
     name = "disk-nearly-full"
     severity = "warning"
+    calm_ms = 3_600_000
     traits = Traits(precedence=29, course="disk space")
     wording = replace(
         DiskRunningOut.wording,
@@ -268,7 +269,7 @@ class DiskNearlyFull(_SpaceRule):
     )
     opens_when = f"Less than `percent` (by default at most 100 GiB) or {_TOO_LITTLE}."
     thresholds = (
-        Threshold("percent", _DEFAULT_PERCENT, minimum=0, maximum=100, meaning="share of the disk that should be free"),
+        Threshold("percent", 5, minimum=0, maximum=100, meaning="share of the disk that should be free"),
         *_space_thresholds(within_s=900),
     )
 
@@ -278,8 +279,7 @@ class DiskNearlyFull(_SpaceRule):
         self.create_subjects("samples", tuple[int, list[tuple[int, int]]])
 
     def _needed_bytes(self, space: FreeSpace) -> float:
-        percent = self.threshold_values["percent"]
-        share_bytes = space.total_bytes * percent / 100
-        if percent == _DEFAULT_PERCENT:
+        share_bytes = space.total_bytes * self.threshold_values["percent"] / 100
+        if "percent" not in self.configured_values:
             share_bytes = min(share_bytes, _MAX_DEFAULT_SHARE_BYTES)
         return max(share_bytes, super()._needed_bytes(space))

@@ -15,6 +15,8 @@ __all__ = ["WritesLost"]
 _NOTICED_MS = 7_000
 """A write is reported as overdue within this time of its start."""
 _CONFIRMED_MS = 15_000
+_MAX_BACKLOG_MS = 120_000
+"""An engine that ends more writes than before works off a backlog, for at most this time. It always has one open."""
 _TOGETHER_MS = 10_000
 """Losses that would be confirmed within this time are reported together, so that the message names all shards."""
 _LAPSES_AFTER_MS = 120_000
@@ -29,6 +31,8 @@ class _Counts(msgspec.Struct, array_like=True):
     :ivar noted: their number at ``noted_ms``, which is the next ``usual``.
     :ivar overdue_ms: when the first one became overdue; 0: none is in doubt.
     :ivar lowest: their lowest number since the last one became overdue, after a later write had ended.
+    :ivar rate: how many have lately ended with each report, and ``peak_rate`` the most before one became overdue.
+    :ivar claimed: how many were reported as lost just before ``from_ms``.
     """
 
     from_ms: int
@@ -38,6 +42,20 @@ class _Counts(msgspec.Struct, array_like=True):
     noted_ms: int = 0
     overdue_ms: int = 0
     lowest: int | None = None
+    rate: float = 0
+    peak_rate: float = 0
+    claimed: int = 0
+
+    def count(self, begun: int, ended: int) -> None:
+        """Process a report of the engine."""
+        self.open += begun - ended
+        self.rate = (self.rate + ended) / 2
+        if not self.overdue_ms:
+            self.peak_rate = max(self.rate, 0.99 * self.peak_rate)
+
+    def has_backlog(self, now_ms: int) -> bool:
+        """Return whether the engine is still applying the writes that waited behind the overdue ones."""
+        return self.rate > 1.2 * self.peak_rate and now_ms - self.overdue_ms < _MAX_BACKLOG_MS
 
 
 class WritesLost(Rule):
@@ -46,7 +64,9 @@ class WritesLost(Rule):
     name = "writes-lost"
     severity = "critical"
     symbol = "noleader"
-    traits = Traits(precedence=5, may_lose_data=True, loses_data_at_start=True, course="lost keys")
+    traits = Traits(
+        precedence=5, may_lose_data=True, loses_data_at_start=True, if_disproved="writes-overdue", course="lost keys"
+    )
     wording = Wording(
         title="writes to {engine} began and never ended",
         ended="writes to {engine} began and never ended",
@@ -58,10 +78,13 @@ class WritesLost(Rule):
         check=f"{_READ_BACK} Write the missing ones again.",
     )
     opens_when = (
-        "Writes to an engine were overdue, and later ones end. For the next"
+        "Writes to an engine were overdue, and later ones end. After its backlog, and for"
         f" {duration_text(_CONFIRMED_MS)}, begun minus ended writes stays higher than before, and falls no further."
     )
-    closes_when = f"After {duration_text(_LAPSES_AFTER_MS)}. That does not show that the keys are back."
+    closes_when = (
+        f"After {duration_text(_LAPSES_AFTER_MS)}, which does not show that the keys are back. Or the writes end after"
+        " all: then none is lost, and the incident says that they hung."
+    )
     limitations = (
         "The node has to send the [counters of its engines](../howto/connecting-a-node.md). A loss is missed if the"
         " node restarts or loses events first. The counters do not show how many keys are lost."
@@ -92,7 +115,9 @@ class WritesLost(Rule):
             self._steady_ms.pop(engine, None)
         begun = event.data.get("writes_begun", 0)
         ended = event.data.get("writes_ended", 0)
-        counts.open += begun - ended
+        counts.count(begun, ended)
+        if counts.claimed and counts.open + counts.claimed <= 0:
+            self.cases.end_condition(subject_of(engine))
         if not counts.overdue_ms or not ended:
             return
         if counts.open <= counts.usual:
@@ -102,6 +127,7 @@ class WritesLost(Rule):
         starts_wait = begun > 0 if counts.lowest is None else counts.open < counts.lowest
         if starts_wait:
             counts.lowest = counts.open
+        if starts_wait or counts.has_backlog(now_ms):
             self._steady_ms.set_newest(engine, now_ms)
 
     def _valid_counts(self, engine: Engine) -> _Counts:
@@ -125,9 +151,12 @@ class WritesLost(Rule):
         if max(waited_ms.values(), default=0) < _CONFIRMED_MS:
             return
         for engine in [each for each in waited_ms if waited_ms[each] >= _CONFIRMED_MS - _TOGETHER_MS]:
+            counts = self._counts[engine]
+            claimed = counts.claimed + counts.open - counts.usual
+            self._counts.set_newest(engine, _Counts(from_ms=cluster.time.now_ms, claimed=claimed))
             self.cases.report_condition(
                 subject_of(engine),
                 f"Writes to {cluster.engine_text(engine)} never ended, although later ones did. They may be lost.",
-                since_ms=self._counts.pop(engine).overdue_ms - _NOTICED_MS,
+                since_ms=counts.overdue_ms - _NOTICED_MS,
                 lapses_after_ms=_LAPSES_AFTER_MS,
             )

@@ -13,13 +13,15 @@ import msgspec
 
 from vizd.verdicts.phrases import duration_text
 
-__all__ = ["SHARD_BYTES", "TREND_MS", "FreeSpace"]
+__all__ = ["SHARD_BYTES", "FreeSpace"]
 
 SHARD_BYTES = 256 << 20
 """NoriKV allocates this much when it opens a shard."""
-TREND_MS = 600_000
+_TREND_MS = 600_000
 """The trend is that of this time."""
 _MIN_TREND_MS = 60_000
+_LASTING_MS = 120_000
+"""A trend that has held for this time is no ordinary compaction."""
 _SAMPLE_MS = 10_000
 _FORESEEN_S = 86_400
 """The trend covers only some minutes, so no estimate reaches further than this."""
@@ -42,7 +44,7 @@ class FreeSpace(msgspec.Struct, array_like=True, frozen=True):
     """What the probes of a disk have measured.
 
     :ivar rate: the bytes per second that the disk loses; 0 if there is no such trend.
-    :ivar samples: those of ``TREND_MS``, the oldest first.
+    :ivar samples: those of ``_TREND_MS``, the oldest first.
     """
 
     free_bytes: int = 0
@@ -52,8 +54,16 @@ class FreeSpace(msgspec.Struct, array_like=True, frozen=True):
 
     @property
     def highest_bytes(self) -> int:
-        """The most that was free in ``TREND_MS``."""
+        """The most that was free in ``_TREND_MS``."""
         return max([self.free_bytes, *(sample.free_bytes for sample in self.samples)])
+
+    @property
+    def lasting_rate(self) -> float:
+        """The part of ``rate`` that is expected to go on. A short, quick fall may be a copy or a compaction."""
+        earlier = [sample for sample in self.samples if self.samples[-1].at_ms - sample.at_ms >= _LASTING_MS]
+        if earlier and earlier[-1].free_bytes - self.free_bytes >= 0.9 * self.rate * _LASTING_MS / 1_000:
+            return self.rate
+        return min(self.rate, 1_000 * self.highest_bytes / _TREND_MS)
 
     @property
     def lasts_s(self) -> int | None:
@@ -84,7 +94,7 @@ class FreeSpace(msgspec.Struct, array_like=True, frozen=True):
         """Return it after a further probe. ``shards`` is the number of shards that the node has now."""
         if self.samples and at_ms - self.samples[-1].at_ms < _SAMPLE_MS:
             return FreeSpace(free_bytes, total_bytes, self.rate, self.samples)
-        kept = [sample for sample in self.samples if at_ms - sample.at_ms <= TREND_MS]
+        kept = [sample for sample in self.samples if at_ms - sample.at_ms <= _TREND_MS]
         samples = (*kept, _Sample(at_ms, free_bytes, shards))
         return FreeSpace(free_bytes, total_bytes, _rate(_losses(_since_clean_up(samples))), samples)
 
@@ -113,13 +123,13 @@ def _losses(samples: Sequence[_Sample]) -> list[_Loss]:
 
 def _rate(losses: Sequence[_Loss]) -> float:
     """Return the bytes per second of a fall that goes on, or of the time since the first fall, whichever is more."""
-    if not losses:
+    if not _total(losses).size_bytes:
         return 0
     # Ordinary writes take a little space all the time. That must not join two falls.
     least_bytes = _total(losses).size_bytes / len(losses) / 2
     runs = [(falls, list(run)) for falls, run in groupby(losses, key=lambda loss: loss.size_bytes > least_bytes)]
     is_falling, newest_run = runs[-1]
-    current_rate = _rate_without_largest(newest_run) if is_falling else 0
+    current_rate = _rate_without(newest_run, max(newest_run)) if is_falling else 0
     largest_run = max((run for _, run in runs), key=_total)
     # A fall that dwarfs all others has another cause, and is no repetition of them.
     if _total(largest_run).size_bytes > 0.8 * _total(losses).size_bytes:
@@ -127,17 +137,19 @@ def _rate(losses: Sequence[_Loss]) -> float:
     # The time before the free space first fell is not part of the trend.
     if not runs[0][0]:
         del runs[0]
-    return max(current_rate, _rate_without_largest([_total(run) for _, run in runs]))
+    parts = [_total(run) for _, run in runs]
+    # The time that led up to the first fall is not known, so that one is left out. So is one that may not recur.
+    is_outlier = max(parts).size_bytes > 2 / 3 * _total(parts).size_bytes
+    return max(current_rate, _rate_without(parts, max(parts) if is_outlier else parts[0]))
 
 
 def _total(losses: Sequence[_Loss]) -> _Loss:
     return _Loss(sum(loss.size_bytes for loss in losses), sum(loss.duration_ms for loss in losses))
 
 
-def _rate_without_largest(losses: Sequence[_Loss]) -> float:
-    """Return the bytes per second of some losses without the largest one; 0 if they are too short for a trend."""
+def _rate_without(losses: Sequence[_Loss], omitted: _Loss) -> float:
+    """Return the bytes per second of some losses without one of them; 0 if they are too short for a trend."""
     total = _total(losses)
     if total.duration_ms < _MIN_TREND_MS or len(losses) == 1:
         return 0
-    largest = max(losses)
-    return 1_000 * (total.size_bytes - largest.size_bytes) / (total.duration_ms - largest.duration_ms)
+    return 1_000 * (total.size_bytes - omitted.size_bytes) / (total.duration_ms - omitted.duration_ms)
