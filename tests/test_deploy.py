@@ -160,7 +160,7 @@ class ExampleTests(SynchronousTestCase):
         self.assertEqual([str(each) for each in ports.values()], [self.defaults["port"], self.defaults["grpc-port"]])
         self.assertEqual({each["targetPort"]: each["port"] for each in service["spec"]["ports"]}, ports)
         probes = {name: container[name]["httpGet"] for name in ("startupProbe", "readinessProbe", "livenessProbe")}
-        self.assertEqual([each["path"] for each in probes.values()], ["/health", "/ready", "/health"])
+        self.assertEqual([each["path"] for each in probes.values()], ["/health", "/health", "/health"])
         self.assertEqual({each["port"] for each in probes.values()}, {"http"})
 
         environment = {each["name"]: each["value"] for each in container["env"]}

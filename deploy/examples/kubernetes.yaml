@@ -89,9 +89,10 @@ spec:
               port: http
             periodSeconds: 2
             failureThreshold: 60
+          # Not /ready, which fails when the disk is full. The only pod must stay in the Service, so that its page can say so.
           readinessProbe:
             httpGet:
-              path: /ready
+              path: /health
               port: http
             periodSeconds: 5
           livenessProbe:
