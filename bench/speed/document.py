@@ -1,4 +1,7 @@
-"""Writes the results into ``docs/reference/performance.md``, and two of them into the README."""
+"""Writes the results into ``docs/reference/performance.md``, and two of them into the README.
+
+The manual has the figures and their ratios, but not the targets. ``python -m bench`` prints those.
+"""
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
@@ -66,15 +69,15 @@ def _tables(rows: Sequence[Row]) -> Iterator[str]:
     if floods:
         yield _floods_table(floods)
     if others:
-        yield _table(("what", "measured", "reference", "ratio", "target", "notes"), map(_cells, others))
+        yield _table(("what", "measured", "reference", "ratio", "notes"), map(_cells, others))
     yield from (_table(("what", "measured"), row.details) for row in others if row.details)
 
 
 def _servers_table(rows: Sequence[Row]) -> str:
     """Return a table of rows that compare one figure of the daemon with several references."""
-    lines = [("**norikv-vizd**", rows[0].measured, "", "", "")]
-    lines += [(row.target.reference, row.reference, _ratio_text(row), _target_text(row), _notes(row)) for row in rows]
-    return _table(("server", rows[0].target.what, "the daemon's ratio to it", "target", "notes"), lines)
+    lines = [("**norikv-vizd**", rows[0].measured, "", "")]
+    lines += [(row.target.reference, row.reference, _ratio_text(row), _notes(row)) for row in rows]
+    return _table(("server", rows[0].target.what, "the daemon's ratio to it", "notes"), lines)
 
 
 def _floods_table(rows: Sequence[Row]) -> str:
@@ -83,7 +86,8 @@ def _floods_table(rows: Sequence[Row]) -> str:
     lines = [(name, *(dict(row.details)[name] for row in rows)) for name, _ in rows[0].details]
     lines.append(("an election reaches a dashboard, p95", *(row.measured for row in rows)))
     lines.append(("the same before the flood", *(row.reference for row in rows)))
-    lines.append(("target", *("; ".join([_target_text(row), *row.faults]) for row in rows)))
+    if any(row.faults for row in rows):
+        lines.append(("notes", *("; ".join(row.faults) for row in rows)))
     return _table(("", *crowds), lines)
 
 
@@ -94,7 +98,7 @@ def _table(headings: Sequence[str], lines: Iterable[Sequence[str]]) -> str:
 
 def _ratio_text(row: Row) -> str:
     if row.ratio is None:
-        return ""
+        return "not measured"
     return f"{row.ratio:.3f}" if row.ratio < 0.05 else f"{row.ratio:.2f}"
 
 
@@ -102,18 +106,16 @@ def _rows_by_key(record: Record) -> dict[str, Row]:
     return {row.key: row for measured in record.values() for row in measured.rows}
 
 
-def _target_text(row: Row) -> str:
-    verdict = row.verdict if row.is_met else f"**{row.verdict}**"
-    return f"{row.target.words}: {verdict}"
-
-
 def _notes(row: Row) -> str:
     return "; ".join(filter(None, (row.note, *row.faults)))
 
 
 def _cells(row: Row) -> tuple[str, ...]:
+    # The reference of such a row is its target, and not a measurement.
+    if row.target.reference == "limit":
+        return row.target.what, row.measured, "", "", _notes(row)
     reference = f"{row.target.reference}: {row.reference}"
-    return row.target.what, row.measured, reference, _ratio_text(row), _target_text(row), _notes(row)
+    return row.target.what, row.measured, reference, _ratio_text(row), _notes(row)
 
 
 def _circumstances(record: Record) -> Iterator[str]:

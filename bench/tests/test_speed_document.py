@@ -32,10 +32,21 @@ class DocumentTests(SynchronousTestCase):
         for document in ("", BEGIN, f"{END}\n{BEGIN}"):
             self.assertRaises(ValueError, with_generated, document, "new")
 
-    def test_a_row_has_its_reference_and_its_target(self) -> None:
+    def test_a_row_has_its_reference_and_its_ratio_but_no_target(self) -> None:
         text = results_text(RECORD)
-        self.assertIn("| 9 us | gRPC handler that drops: 3 us | 3.00 | ≤ 2: **not met** | so |", text)
-        self.assertIn("| 2.7 s | 4 minutes: 1.35 s | 2.00 | ≤ 3 s: met |", text)
+        self.assertIn("| 9 us | gRPC handler that drops: 3 us | 3.00 | so |", text)
+        self.assertIn("| 2.7 s | 4 minutes: 1.35 s | 2.00 |  |", text)
+        self.assertNotRegex(text, r"target|\bmet\b|≤")
+
+    def test_a_limit_is_not_shown_as_a_reference(self) -> None:
+        rows = [Row("past-memory", "+7 MiB", "64 MiB", 0.11)]
+        text = results_text({"past": Measured("2026-01-04", "a machine", "Python 3.11", 1.0, rows)})
+        self.assertIn("| +7 MiB |  |  |  |", text)
+
+    def test_the_faults_of_a_flood_are_shown(self) -> None:
+        rows = [Row("flood-1", "9 ms", "5 ms", 1.8, faults=("false findings",), details=(("memory", "1 MiB"),))]
+        text = results_text({"flood-1": Measured("2026-01-04", "a machine", "Python 3.11", 1.0, rows)})
+        self.assertIn("| notes | false findings |", text)
 
     def test_the_page_and_the_readme_have_the_stored_figures(self) -> None:
         stored = read(ROOT / "bench/measured.json")
