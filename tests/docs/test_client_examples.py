@@ -121,9 +121,8 @@ class Examples(SynchronousTestCase):
             process.communicate()
             daemon().wait_until(lambda: client_count() == 0)
 
-    def test_the_page_links_to_each_program_and_shows_two_of_them(self) -> None:
+    def test_the_page_links_to_each_program(self) -> None:
         self.assertEqual(set(re.findall(r"examples/python/(\w+\.py)\)", PAGE)), PROGRAMS.keys())
-        self.assertEqual(BLOCKS[:-1], [PROGRAMS["resume.py"], PROGRAMS["publish.py"]])
 
     def test_follow(self) -> None:
         publish(elected(shard=1, leader=10))
@@ -207,7 +206,7 @@ class Examples(SynchronousTestCase):
 
     def test_token_and_tls(self) -> None:
         """This block of the page is not a whole program: it creates clients, but does not connect them."""
-        [block] = set(BLOCKS) - set(PROGRAMS.values())
+        [block] = BLOCKS
         Authority(self.directory, "ca")
         names: dict[str, Any] = {}
         with chdir(self.directory):
