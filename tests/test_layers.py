@@ -7,7 +7,8 @@ import json
 import re
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections import deque
+from collections.abc import Iterable, Iterator
 from functools import cache
 from pathlib import Path
 
@@ -16,6 +17,11 @@ from twisted.trial.unittest import TestCase
 import vizd
 
 ROOT = Path(vizd.__file__).parent
+
+STREAM = ("ingest", "coalescer", "staleness", "eventlog", "state", "stream", "web.websocket", "web.endpoints.history")
+"""The half that receives, stores and serves events. It imports nothing of ``DIAGNOSIS``, directly or not."""
+DIAGNOSIS = ("verdicts", "storage", "insight", "incidents", "availability", "archive", "notify")
+"""The half that concludes from the events."""
 
 ALLOWED_PACKAGES = {
     "wire": (),
@@ -26,7 +32,7 @@ ALLOWED_PACKAGES = {
     "eventlog/disk": ("events", "eventlog"),
     "eventlog/redis": ("events", "eventlog", "util"),
     "state": ("events", "eventlog.marks", "eventlog.window", "eventlog.zstd"),
-    "verdicts": ("events", "messages", "eventlog.marks", "eventlog.window", "state"),
+    "verdicts": ("events", "messages", "eventlog.marks", "eventlog.window", "state", "util.time_units"),
     "storage": ("events", "eventlog.window", "state", "verdicts"),
     "insight": ("events", "messages", "eventlog.marks", "eventlog.window", "state", "verdicts"),
     "incidents": ("events", "messages", "eventlog.marks", "eventlog.window", "state", "verdicts", "insight"),
@@ -34,7 +40,7 @@ ALLOWED_PACKAGES = {
                      "util.time_units"),
     "legacy": ("eventlog.window", "state", "verdicts", "insight", "incidents", "client", "incident_file.chunks",
                "incident_file.content", "incident_file.writer", "notify.message", "notify.notice", "notify.stake"),
-    "stream": ("events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "util.bounded"),
+    "stream": ("events", "messages", "eventlog", "state", "util.bounded"),
     "schema": ("events", "messages", "state", "verdicts", "insight", "storage", "stream"),
     "access": ("util",),
     "ingest": ("access", "events", "wire", "eventlog.marks", "eventlog.window", "eventlog.window_builder",
@@ -170,6 +176,46 @@ def is_module(name: str) -> bool:
 def is_within(name: str, allowed: str) -> bool:
     """Return whether ``name`` is ``allowed`` or a part of it."""
     return name == allowed or name.startswith(f"{allowed}.")
+
+
+def is_in_half(name: str, half: Iterable[str]) -> bool:
+    return any(is_within(name, f"vizd.{part}") for part in half)
+
+
+def import_chains(names: Iterable[str]) -> dict[str, str]:
+    """Return each module of ``vizd`` that these import, directly or not, with the shortest chain of imports to it.
+
+    Imports in functions and for annotations count, and so does the ``__init__`` of each package on the way.
+    """
+    paths = {name_of(path): path for path in ROOT.rglob("*.py")}
+    chains = {name: name for name in names if name in paths}
+    unread = deque(chains)
+    while unread:
+        name = unread.popleft()
+        package, _, _ = name.rpartition(".")
+        for imported in (package, *imports(paths[name])):
+            if imported in paths and imported not in chains:
+                chains[imported] = f"{chains[name]} > {imported}"
+                unread.append(imported)
+    return chains
+
+
+class TwoHalves(TestCase):
+    def chains_to_diagnosis(self, names: Iterable[str]) -> list[str]:
+        return [chain for name, chain in import_chains(names).items() if is_in_half(name, DIAGNOSIS)]
+
+    def test_the_stream_imports_nothing_of_the_diagnosis(self) -> None:
+        for part in (*STREAM, *DIAGNOSIS):
+            self.assertTrue(is_module(f"vizd.{part}"), part)
+        stream = [name for name in map(name_of, ROOT.rglob("*.py")) if is_in_half(name, STREAM)]
+        self.assertEqual(self.chains_to_diagnosis(stream), [])
+
+    def test_the_test_of_the_stream_alone_imports_none_either(self) -> None:
+        self.assertEqual(self.chains_to_diagnosis(imports(ROOT.parent / "tests/test_stream_alone.py")), [])
+
+    def test_an_indirect_import_is_found(self) -> None:
+        chain = "vizd.web.sliced_endpoint > vizd.web.parts > vizd.insight.fold > vizd.insight"
+        self.assertIn(chain, self.chains_to_diagnosis(["vizd.web.sliced_endpoint"]))
 
 
 class ImportGraph(TestCase):

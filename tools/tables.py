@@ -13,6 +13,7 @@ from vizd.monitoring.metric_definitions import METRICS
 from vizd.schema import daemon_stats
 from vizd.schema.messages import schema_of
 from vizd.schema.schema import Schema
+from vizd.schema.shared import ALL_FORMATS
 from vizd.verdicts.labels import Labels
 
 __all__ = ["TABLES", "markdown"]
@@ -135,8 +136,8 @@ TABLES: dict[str, Callable[[], Rows]] = {
     "sentences": _sentences,
     "metrics": _metrics,
     "stats": _stats,
-    "summary": partial(_fields, schema_of(incidents.Summary)["properties"]),
-    "incident": partial(_fields, schema_of(incidents.IncidentUpdate)["properties"]),
+    "summary": partial(_fields, schema_of(incidents.Summary, formats=ALL_FORMATS)["properties"]),
+    "incident": partial(_fields, schema_of(incidents.IncidentUpdate, formats=ALL_FORMATS)["properties"]),
     "reachability": partial(_fields, schema_of(incidents.Reachability)["properties"]),
     "copies": partial(_fields, schema_of(incidents.Copies)["properties"]),
 }

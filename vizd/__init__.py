@@ -1,8 +1,14 @@
-"""norikv-vizd: a live view into a running NoriKV cluster.
+"""norikv-vizd: a live view into a running NoriKV cluster. It has two halves.
 
-Events arrive in ``ingest`` and are stored in ``eventlog``. From the log, ``state``, ``verdicts``, ``insight`` and
-``incidents`` compute what is true of the cluster. ``stream`` and ``web`` serve this to dashboards, and ``notify`` tells
-operators. ``docs/internals/architecture.md`` describes the design.
+The *stream* receives, stores and serves events. The *diagnosis* concludes from them: ``verdicts``, ``storage``,
+``insight``, ``incidents``, ``availability``, ``archive`` and ``notify``. The stream imports nothing of the diagnosis;
+``daemon`` connects them. Read the stream in the order in which an event passes it:
+
+- receive: ``ingest.publish``, ``events.decode``, ``ingest.inbox``
+- store: ``coalescer``, ``eventlog.window_builder``, ``eventlog.memory`` (the ring buffer), ``state.newest.projection``
+- serve: ``stream.session``, ``stream.groups``, ``stream.frames``, ``web.websocket.protocol``, ``web.endpoints.history``
+
+``docs/internals/architecture.md`` describes each step, and the design.
 """
 
 __version__ = "1.2.0"

@@ -124,7 +124,7 @@ class Folds:
         self.failed_ms: int | None = None
         self.projection = self.new_projection()
         self.coverage = Coverage()
-        self.timeline = Timeline(self.coverage)
+        self.timeline = Timeline(self.coverage, is_member=self._is_member, disk_lasts_s=self._disk_lasts_s)
         self.cluster = Cluster(
             self.coverage,
             self.timeline,
@@ -132,15 +132,15 @@ class Folds:
             forget_after_ms=thresholds.forget_after_ms,
             replication_factor=thresholds.replication_factor,
         )
-        # The timeline and the cluster need each other. The timeline is created first, so it gets the members only now.
-        self.timeline.members = self.cluster.members
-        self.timeline.disk_lasts_s = self._disk_lasts_s
         self.storage = Storage(self.cluster)
         self.insight = Insight(self.cluster, thresholds)
         self.incidents = Incidents(self.cluster, self.insight, settings.incident_end_ms)
         self.availability = Availability(self.cluster.statuses, self.incidents)
         self.publishers = StoredPublishers()
         self.silences = Silences()
+
+    def _is_member(self, node: int) -> bool:
+        return node in self.cluster.members
 
     def _disk_lasts_s(self, node: int, second: int) -> int | None:
         space = self.cluster.shards.disks.probes.free_space(node)

@@ -1,28 +1,9 @@
-"""The daemon as a tree of Twisted services.
+"""The daemon as a tree of Twisted services. ``docs/internals/architecture.md`` describes each.
 
-    vizd
-    ├─ log             the windows of events, and the folds: what is computed from them
-    ├─ notifier        only with --notify-file: sends messages about incidents
-    ├─ archive         only with a directory for it: saves the incidents
-    ├─ sessions        the WebSocket clients
-    ├─ budget waker    wakes the clients with a budget
-    ├─ coalescer       a LoopingCall: from the inbox to the log
-    ├─ staleness       notices that the log stores nothing, or that a thread is stuck
-    ├─ memory release  after a burst of events
-    ├─ adoption        only with a shared log: the nodes of a daemon that has died
-    ├─ ingest          the gRPC port, in a thread
-    ├─ opened files    the files of the archive that are being looked at
-    ├─ http            the HTTP port: twisted.web and Autobahn
-    ├─ certificate     only with --tls-cert or --redis-cert: warns before it expires
-    ├─ watch           only with --watch: asks nodes, and publishes to the gRPC port
-    ├─ heartbeat       only with --heartbeat-url: requests it each minute while the daemon works
-    └─ activity        only with --log-level debug: logs a line each second
-
-They start in this order and stop in the opposite order. Before they stop, all received events are stored, acknowledged
-and sent to the dashboards.
+They start in the order of their list in ``Vizd``, and stop in the opposite order. Before they stop, all received events
+are stored, acknowledged and sent to the dashboards.
 """
 
-import dataclasses
 import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
@@ -43,13 +24,15 @@ from vizd.daemon.file_limits import SELECT_CLIENTS, raise_file_limit, uses_selec
 from vizd.daemon.log_service import LogService, create_folds, open_log
 from vizd.daemon.memory_release import MemoryRelease, find_malloc_trim
 from vizd.daemon.notifications import create_heartbeat, create_notifier
+from vizd.daemon.parts import create_parts
 from vizd.daemon.ports import create_http, create_ingest, left_by_nodes, log_addresses, own_grpc_target
 from vizd.daemon.process_end import STOP_LIMIT_S
-from vizd.daemon.sessions import create_parts, create_sessions
 from vizd.daemon.systemd import SupervisorNotifier
+from vizd.daemon.updates import ClusterUpdates
 from vizd.eventlog.interfaces import ILog, UnusableDirectory
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds
+from vizd.incidents.present import Present
 from vizd.ingest.allowance import CpuTimes
 from vizd.ingest.limits import Limits
 from vizd.monitoring.activity import ActivityLogger
@@ -62,8 +45,8 @@ from vizd.staleness import StalenessMonitor
 from vizd.web.admission import Admission
 from vizd.web.http_channel import SPARE_CONNECTIONS
 from vizd.web.parts import DaemonParts
+from vizd.web.stream_parts import StreamParts, create_stream_parts
 from vizd.web.websocket.budget_waker import BudgetWaker
-from vizd.web.websocket.services import DaemonServices
 
 # These are imported only when they are used, so that a daemon without them starts sooner.
 if TYPE_CHECKING:
@@ -148,29 +131,29 @@ class Vizd(MultiService):
         certificates = context.credentials.certificates
         expiry_warnings = ExpiryWarnings(certificates, reactor, context.wall_ms)
         notifier = create_notifier(context, folds, self._staleness, lambda: self.status.expiries(), memory)
-        self._sessions = self._create_sessions()
+        self._present = Present(folds.silences, folds.cluster)
+        self._stream = self._create_stream_parts()
+        self._staleness.listen(self._show_staleness)
         self._ingest = create_ingest(context, self._storage, self._coalescer, current_stall=lambda: self.status.stall)
-        self.status: DaemonStatus = self._create_status(expiry_warnings)
+        archive = _create_archive(config, self._stream, folds, lambda: parts)
+        self.status: DaemonStatus = self._create_status(expiry_warnings, archive)
         heartbeat = create_heartbeat(context, folds, self._staleness, self.status, notifier)
         metrics = _create_metrics(config, folds, self.status, notifier, heartbeat)
-        parts = create_parts(self._sessions, folds, self.status, metrics)
-        # The archive reads the parts, and then becomes one of them.
-        archive = _create_archive(context, parts)
-        self.status.archive = archive
+        parts: DaemonParts = create_parts(self._stream, folds, self._present, self.status, metrics, archive)
         opened_files = None if archive is None else create_opened_files(archive, parts, reactor)
-        self._http = create_http(context, dataclasses.replace(parts, archive=archive), opened_files, self._ingest)
+        self._http = create_http(context, parts, opened_files, self._ingest)
         self._watch = self._create_watch()
         self._staleness.watch_thread("gRPC thread", self._ingest.call_in_thread)
         if self._watch is not None:
             self._staleness.watch_thread("thread for --watch", self._watch.call_in_thread)
 
-        clients = self._sessions.clients
+        clients = self._stream.clients
         services: list[Service | None] = [
             self._storage,
             notifier,
             archive,
             clients,
-            BudgetWaker(log, self._sessions.conflated_streams, clients.waker.schedule_wake, reactor),
+            BudgetWaker(log, self._stream.conflated_streams, clients.waker.schedule_wake, reactor),
             self._coalescer,
             self._staleness,
             MemoryRelease(log, reactor, find_malloc_trim()),
@@ -189,43 +172,11 @@ class Vizd(MultiService):
 
     # Connecting the parts that depend on each other.
 
-    def _create_sessions(self) -> DaemonServices:
-        context = self._context
-        sessions = create_sessions(
-            log=self._storage.log,
-            folds=self._storage.folds,
-            reactor=context.reactor,
-            monotonic=context.monotonic,
-            wall_ms=context.wall_ms,
-            max_clients=context.config.max_clients,
-            allows_compression=context.config.websocket_compression == "on",
-            reactor_limit=lambda: left_by_nodes(context, SELECT_CLIENTS),
-        )
-        sessions.read_scheduler.is_overloaded = lambda: self._coalescer.is_overloaded
-        self._staleness.listen(self._show_staleness)
-        return sessions
-
-    def _show_staleness(self) -> None:
-        """Tell the clients that the daemon has become stale, or that it stores again."""
-        staleness = self._staleness.current
-        self._sessions.updates.present.stale = None if staleness is None else staleness.fields()
-        # While the daemon is stale, no new window wakes the clients.
-        self._sessions.clients.waker.schedule_wake()
-
-    def _has_recording_ended(self) -> bool:
-        return self._demo is not None and self._demo.has_ended
-
-    def _cpu_times(self) -> CpuTimes:
-        return CpuTimes(
-            process_s=time.process_time(),
-            reading_s=self._context.inbox.reading_s,
-            live_s=self._sessions.clients.waker.cpu_s,
-            scheduled_s=self._sessions.read_scheduler.cpu_s,
-        )
-
-    def _create_status(self, expiry_warnings: ExpiryWarnings) -> DaemonStatus:
+    def _create_stream_parts(self) -> StreamParts:
         context = self._context
         config = context.config
+        log = self._storage.log
+        folds = self._storage.folds
         admission = Admission(
             interfaces=config.interface,
             hosts=config.allowed_hosts,
@@ -234,23 +185,60 @@ class Vizd(MultiService):
             trusted_proxies=config.trusted_proxies,
             refusals=context.refusals,
         )
+        return create_stream_parts(
+            log=log,
+            projection=folds.projection,
+            new_projection=folds.new_projection,
+            updates=ClusterUpdates(folds.insight, folds.incidents, self._present, log.epoch),
+            admission=admission,
+            reactor=context.reactor,
+            monotonic=context.monotonic,
+            wall_ms=context.wall_ms,
+            coalesce_ms=config.coalesce_ms,
+            max_clients=config.max_clients,
+            reactor_limit=lambda: left_by_nodes(context, SELECT_CLIENTS),
+            is_overloaded=lambda: self._coalescer.is_overloaded,
+            allows_compression=config.websocket_compression == "on",
+        )
+
+    def _show_staleness(self) -> None:
+        """Tell the clients that the daemon has become stale, or that it stores again."""
+        staleness = self._staleness.current
+        self._present.stale = None if staleness is None else staleness.fields()
+        # While the daemon is stale, no new window wakes the clients.
+        self._stream.clients.waker.schedule_wake()
+
+    def _has_recording_ended(self) -> bool:
+        return self._demo is not None and self._demo.has_ended
+
+    def _cpu_times(self) -> CpuTimes:
+        return CpuTimes(
+            process_s=time.process_time(),
+            reading_s=self._context.inbox.reading_s,
+            live_s=self._stream.clients.waker.cpu_s,
+            scheduled_s=self._stream.read_scheduler.cpu_s,
+        )
+
+    def _create_status(self, expiry_warnings: ExpiryWarnings, archive: Archive | None) -> DaemonStatus:
+        context = self._context
         log_time = LogTimeCheck(self._storage.log, context.wall_ms)
         self._storage.log.listen(log_time.log_changes)
         return DaemonStatus(
             log=self._storage.log,
-            clients=self._sessions.clients,
+            clients=self._stream.clients,
             coalescer=self._coalescer,
             ingest=self._ingest,
             inbox=context.inbox,
             registry=context.registry,
-            admission=admission,
+            admission=self._stream.admission,
+            archive=archive,
             file_problems=context.credentials.file_problems,
             expiries=expiry_warnings.expiries,
             insight=self._storage.folds.insight,
             monotonic=context.monotonic,
             started_s=context.monotonic(),
-            present=self._sessions.updates.present,
-            cluster_name=config.cluster_name,
+            present=self._present,
+            cluster_name=context.config.cluster_name,
             log_time=log_time,
         )
 
@@ -360,7 +348,7 @@ class Vizd(MultiService):
     async def _drain(self) -> None:
         """Stop receiving, and then store, acknowledge and send all that has been received."""
         log = self._storage.log
-        clients = self._sessions.clients
+        clients = self._stream.clients
         self.status.is_draining = True
         nodes = len(self._context.registry.node_streams())
         _logger.info("draining: {clients} dashboards, {nodes} nodes", clients=len(clients), nodes=nodes)
@@ -437,20 +425,19 @@ def _create_metrics(
     tally = Tally()
     status.log.listen(tally.count_window)
     folds.insight.listen(tally.count_finding)
-    collector = DaemonCollector(config, status, folds, tally)
-    if notifier is not None:
-        collector.notifications = notifier.counts
-    if heartbeat is not None:
-        collector.heartbeats = heartbeat.counts
-    return Exposition(collector)
+    notifications = {} if notifier is None else notifier.counts
+    heartbeats = {} if heartbeat is None else heartbeat.counts
+    return Exposition(DaemonCollector(config, status, folds, tally, notifications, heartbeats))
 
 
-def _create_archive(context: Context, parts: DaemonParts) -> Archive | None:
+def _create_archive(
+    config: Config, stream: StreamParts, folds: Folds, all_parts: Callable[[], DaemonParts]
+) -> Archive | None:
     try:
-        return create_archive(context.config, parts, context.reactor)
+        return create_archive(config, stream, folds, all_parts)
     except OSError as error:
         raise CannotStart(
-            f"--incident-dir: {context.config.incident_dir} can't be written: {error.strerror};"
+            f"--incident-dir: {config.incident_dir} can't be written: {error.strerror};"
             " use a directory of the daemon's user"
         ) from None
 
@@ -460,7 +447,7 @@ def _create_adoption(context: Context) -> Service | None:
         return None
     from vizd.daemon.node_handover import NodeAdoption
 
-    return NodeAdoption(context.shared.log, context.shared.folds, context.wall_ms, context.reactor)
+    return NodeAdoption(context.shared.log, context.shared.folds.publishers, context.wall_ms, context.reactor)
 
 
 def _create_demo(context: Context) -> "Demo | DemoFile | None":

@@ -20,7 +20,7 @@ from vizd.coalescer import Coalescer
 from vizd.eventlog.interfaces import ILog, as_stalling
 from vizd.messages.incidents import RECORDING_ENDED, Stale
 from vizd.util.hang_detector import CHECK_INTERVAL_S, HangDetector
-from vizd.verdicts.phrases import duration_text
+from vizd.util.time_units import duration_text
 
 __all__ = ["Staleness", "StalenessMonitor"]
 

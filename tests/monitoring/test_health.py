@@ -20,12 +20,12 @@ from vizd.eventlog.marks import PublisherId
 from vizd.eventlog.window import WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds, Settings
+from vizd.incidents.present import Present
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.monitoring.health import DaemonStatus
 from vizd.monitoring.log_time import LogTimeCheck
 from vizd.schema.schema import ref
-from vizd.stream.present import Present
 from vizd.web.admission import Admission
 from vizd.web.routes import openapi
 from vizd.web.websocket.clients import Clients

@@ -22,6 +22,7 @@ from vizd.eventlog.marks import PublisherId, PublisherMark, SilenceRequest
 from vizd.eventlog.window import Window, WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds, Settings
+from vizd.incidents.present import Present
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.monitoring import cluster_metrics
@@ -30,7 +31,6 @@ from vizd.monitoring.metric_definitions import METRICS, MetricType
 from vizd.monitoring.metrics import MAX_REASONS, DaemonCollector, Exposition
 from vizd.monitoring.tally import Tally
 from vizd.stream.encoding import MESSAGEPACK
-from vizd.stream.present import Present
 from vizd.web.admission import Admission
 
 

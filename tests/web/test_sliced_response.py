@@ -1,4 +1,4 @@
-"""Tests of ``SlicedEndpoint`` in ``vizd.web.api_endpoint``."""
+"""Tests of ``SlicedEndpoint`` in ``vizd.web.sliced_endpoint``."""
 
 import gzip
 import json
@@ -11,10 +11,10 @@ from tests.support.web.memory_http import Browser, step
 from tests.support.web.parts import some_parts
 from vizd.schema.openapi import Operation
 from vizd.web.admission import Admission
-from vizd.web.api_endpoint import SlicedEndpoint
 from vizd.web.query import FROM, TO, Query
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Root, with_gzip
+from vizd.web.sliced_endpoint import SlicedEndpoint
 
 
 class Counted(SlicedEndpoint):

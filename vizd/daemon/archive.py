@@ -21,12 +21,14 @@ from vizd.archive.store import IncidentStore
 from vizd.config.options import Config
 from vizd.daemon.opened_file import open_file
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
+from vizd.folds import Folds
 from vizd.incident_file.window_starts import read_window_starts
 from vizd.util.time_units import DAY_MS
 from vizd.web.file_export import NoWindows, write_file
 from vizd.web.opened_files import OpenedFiles
 from vizd.web.parts import DaemonParts
 from vizd.web.read_slots import Rank
+from vizd.web.stream_parts import StreamParts
 
 __all__ = ["create_archive", "create_opened_files", "space_of_log"]
 
@@ -36,14 +38,15 @@ _LONG_READS_BYTES = 64 << 20
 
 def create_archive(
     config: Config,
-    parts: DaemonParts,
-    reactor: Any,
+    stream: StreamParts,
+    folds: Folds,
+    all_parts: Callable[[], DaemonParts],
     start_thread: Callable[[], IWorkerThread] | None = None,
     monotonic: Callable[[], float] = time.monotonic,
 ) -> Archive | None:
     """Return the service that saves the incidents; ``None`` if the daemon has no archive.
 
-    :param parts: what the endpoints of the daemon read.
+    :param all_parts: returns what a file is written from. The archive is one of these parts, so they are created later.
     :param start_thread: returns the thread for the files; ``None``: a real one is started.
     :raises OSError: ``--incident-dir`` can't be used.
     """
@@ -57,19 +60,22 @@ def create_archive(
     async def write(file: BytesIO, from_ms: int, to_ms: int | None, flush: Callable[[], Awaitable[None]]) -> None:
         async def before_each_slice() -> None:
             await flush()
-            await parts.read_scheduler.schedule_read()
+            await stream.read_scheduler.schedule_read()
 
         url = config.public_url or ""
         try:
-            await write_file(parts, file, from_ms, to_ms, wait=before_each_slice, url=url, rank=Rank.ARCHIVE)
+            await write_file(all_parts(), file, from_ms, to_ms, wait=before_each_slice, url=url, rank=Rank.ARCHIVE)
         except NoWindows as error:
             raise OSError(str(error)) from None
 
+    reactor = stream.reactor
     disk = Disk(directory, start_thread or partial(WorkerThread, "archive", reactor))
-    expiry = Expiry(config.keep_incidents_days * DAY_MS, parts.wall_ms, monotonic_ms=lambda: round(monotonic() * 1_000))
+    expiry = Expiry(
+        config.keep_incidents_days * DAY_MS, stream.wall_ms, monotonic_ms=lambda: round(monotonic() * 1_000)
+    )
     store = IncidentStore(
         disk=disk,
-        catalog=Catalog(parts.incidents),
+        catalog=Catalog(folds.incidents),
         expiry=expiry,
         max_bytes=config.keep_incidents_mb << 20,
         write_file=write,
@@ -78,14 +84,14 @@ def create_archive(
     saver = IncidentSaver(
         store=store,
         disk=disk,
-        log=parts.log,
+        log=stream.log,
         history_ms=config.buffer_ms,
-        incidents=parts.incidents,
-        verdicts_from_ms=lambda: parts.status_history.complete_from_ms,
+        incidents=folds.incidents,
+        verdicts_from_ms=lambda: folds.cluster.history.complete_from_ms,
     )
-    availability_saver = AvailabilitySaver(disk=disk, of_log=parts.availability, expiry=expiry)
+    availability_saver = AvailabilitySaver(disk=disk, of_log=folds.availability, expiry=expiry)
     return Archive(
-        disk=disk, store=store, saver=saver, availability_saver=availability_saver, log=parts.log, reactor=reactor
+        disk=disk, store=store, saver=saver, availability_saver=availability_saver, log=stream.log, reactor=reactor
     )
 
 

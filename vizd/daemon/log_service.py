@@ -19,12 +19,12 @@ from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import WindowDraft
 from vizd.folds import PART_RETENTION_MS, Folds, Settings
 from vizd.ingest.registry import KnownPublisher, Registry
-from vizd.state.stored_publishers import StoredPublisher
+from vizd.state.stored_publishers import StoredPublisher, StoredPublishers
 
 if TYPE_CHECKING:
     from vizd.eventlog.disk.log import DiskLog
 
-__all__ = ["LogService", "create_folds", "disconnect_mark", "open_log", "stored_publishers"]
+__all__ = ["LogService", "create_folds", "disconnect_mark", "known_publishers", "open_log"]
 
 
 def create_folds(config: Config) -> Folds:
@@ -73,7 +73,7 @@ def open_log(
         monotonic=monotonic,
     )
     _restore_folds(folds, log, config.buffer_ms)
-    for publisher in stored_publishers(folds):
+    for publisher in known_publishers(folds.publishers):
         registry.add_stored_publisher(publisher)
     return log
 
@@ -94,12 +94,12 @@ def _restore_folds(folds: Folds, log: "DiskLog", max_age_ms: int) -> None:
         folds.try_to_trim(log.oldest_start_ms)
 
 
-def stored_publishers(folds: Folds, node: int | None = None) -> Iterator[KnownPublisher]:
+def known_publishers(publishers: StoredPublishers, node: int | None = None) -> Iterator[KnownPublisher]:
     """Yield what the log contains about each publisher, in the order in which they connected.
 
     :param node: only the publishers of this node.
     """
-    for publisher, stored in folds.publishers:
+    for publisher, stored in publishers:
         if node is None or publisher.node == node:
             yield KnownPublisher(
                 publisher=publisher,

@@ -15,14 +15,14 @@ from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 from twisted.python.failure import Failure
 
-from vizd.daemon.log_service import disconnect_mark, stored_publishers
+from vizd.daemon.log_service import disconnect_mark, known_publishers
 from vizd.eventlog.marks import PublisherId
 from vizd.eventlog.redis.connection import RedisError
 from vizd.eventlog.redis.log import RedisLog
 from vizd.eventlog.window import WindowDraft
-from vizd.folds import Folds
 from vizd.ingest.errors import CallError
 from vizd.ingest.registry import KnownPublisher, check_number_is_free
+from vizd.state.stored_publishers import StoredPublishers
 
 __all__ = ["NodeAdoption", "NodeHandover"]
 
@@ -37,13 +37,13 @@ ADOPTION_INTERVAL_S = 1.0
 class NodeHandover:
     """Claims nodes for this daemon. It is the ``INodeOwnership`` of the gRPC port."""
 
-    def __init__(self, log: RedisLog, folds: Folds, tick: Callable[[], None], reactor: Any) -> None:
+    def __init__(self, log: RedisLog, publishers: StoredPublishers, tick: Callable[[], None], reactor: Any) -> None:
         """
         :param tick: appends the received events to the log.
         :param reactor: provides IReactorTime.
         """
         self._log = log
-        self._folds = folds
+        self._publishers = publishers
         self._tick = tick
         self._reactor = reactor
 
@@ -53,7 +53,7 @@ class NodeHandover:
 
     def connected_publishers(self) -> list[PublisherId]:
         """Return the publishers that the log shows as connected to any daemon, and not replaced by a newer process."""
-        return [publisher for publisher, stored in self._folds.publishers if stored.connected and not stored.fenced]
+        return [publisher for publisher, stored in self._publishers if stored.connected and not stored.fenced]
 
     def claim_node(self, publisher: PublisherId) -> Deferred[Iterable[KnownPublisher]]:
         """Claim the node of ``publisher``, and return what the log contains about the publishers of this node.
@@ -76,7 +76,7 @@ class NodeHandover:
         except RedisError:
             # Without Redis, the daemon accepts the node as a guest, and still shows its events to its own clients.
             self._log.nodes.claims.add_guest(publisher.node)
-        return list(stored_publishers(self._folds, publisher.node))
+        return list(known_publishers(self._publishers, publisher.node))
 
     @staticmethod
     def _raise_timeout(failure: Failure) -> NoReturn:
@@ -90,13 +90,13 @@ class NodeAdoption(Service):
 
     name = "adoption"
 
-    def __init__(self, log: RedisLog, folds: Folds, wall_ms: Callable[[], int], reactor: Any) -> None:
+    def __init__(self, log: RedisLog, publishers: StoredPublishers, wall_ms: Callable[[], int], reactor: Any) -> None:
         """
         :param wall_ms: a wall clock, in milliseconds since the Unix epoch.
         :param reactor: provides IReactorTime.
         """
         self._shared_log = log
-        self._folds = folds
+        self._publishers = publishers
         self._wall_ms = wall_ms
         self._has_read_owners = False
         self._timer = LoopingCall(lambda: ensureDeferred(self._adopt_nodes()))
@@ -115,7 +115,7 @@ class NodeAdoption(Service):
         try:
             # Once, ask for the daemons of nodes that connected before the oldest window that the log still has.
             if not self._has_read_owners:
-                connected = [publisher for publisher, stored in self._folds.publishers if stored.connected]
+                connected = [publisher for publisher, stored in self._publishers if stored.connected]
                 await self._shared_log.nodes.read_owners(connected)
                 self._has_read_owners = True
             adopted = set(await self._shared_log.adopt_orphans())
@@ -128,7 +128,7 @@ class NodeAdoption(Service):
             return
         marks = [
             disconnect_mark(publisher, stored)
-            for publisher, stored in self._folds.publishers
+            for publisher, stored in self._publishers
             if publisher in adopted and stored.connected
         ]
         # The service may have been stopped while it waited for Redis.

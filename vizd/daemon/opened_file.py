@@ -15,9 +15,11 @@ from twisted.web.server import Request
 
 from vizd import __version__
 from vizd.daemon.loaded_file import LoadedFile, load
-from vizd.daemon.sessions import create_parts, create_sessions
+from vizd.daemon.parts import create_parts
+from vizd.daemon.updates import ClusterUpdates
 from vizd.eventlog.interfaces import ILog
 from vizd.incident_file.chunks import MAX_FILE_BYTES
+from vizd.incidents.present import Present
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Totals
 from vizd.monitoring.cluster_metrics import ClusterCollector
@@ -27,6 +29,7 @@ from vizd.monitoring.tally import Tally
 from vizd.schema.daemon_stats import STATS, read_fields
 from vizd.web.admission import Admission
 from vizd.web.routes import create_root
+from vizd.web.stream_parts import create_stream_parts
 from vizd.web.websocket.budget_waker import BudgetWaker
 from vizd.web.websocket.clients import Clients
 
@@ -74,23 +77,29 @@ class OpenedFile(MultiService):
     def __init__(self, loaded: LoadedFile, admission: Admission, reactor: Any) -> None:
         super().__init__()
         self.loaded = loaded
-        sessions = create_sessions(
+        folds = loaded.folds
+        present = Present(folds.silences, folds.cluster)
+        stream = create_stream_parts(
             log=loaded.log,
-            folds=loaded.folds,
+            projection=folds.projection,
+            new_projection=folds.new_projection,
+            updates=ClusterUpdates(folds.insight, folds.incidents, present, loaded.log.epoch),
+            admission=admission,
             reactor=reactor,
             monotonic=time.monotonic,
             wall_ms=lambda: loaded.info.to_ms,
+            coalesce_ms=folds.settings.coalesce_ms,
             max_clients=MAX_CLIENTS,
             file=loaded.info,
         )
-        status = _FileStatus(loaded.log, sessions.clients, admission)
-        metrics = Exposition(ClusterCollector(loaded.log, loaded.folds, sessions.updates.present, Tally()))
-        parts = create_parts(sessions, loaded.folds, status, metrics)
+        status = _FileStatus(loaded.log, stream.clients, admission)
+        metrics = Exposition(ClusterCollector(loaded.log, folds, present, Tally()))
+        parts = create_parts(stream, folds, present, status, metrics)
         self.parts = dataclasses.replace(parts, stored_folds=loaded.stored_folds)
         self.root = create_root(self.parts)
-        sessions.clients.setServiceParent(self)
-        wake = sessions.clients.waker.schedule_wake
-        budget_waker = BudgetWaker(loaded.log, sessions.conflated_streams, wake, reactor)
+        stream.clients.setServiceParent(self)
+        wake = stream.clients.waker.schedule_wake
+        budget_waker = BudgetWaker(loaded.log, stream.conflated_streams, wake, reactor)
         budget_waker.setServiceParent(self)
 
     @property
@@ -103,7 +112,7 @@ class OpenedFile(MultiService):
 
     @property
     def has_websockets(self) -> bool:
-        return len(self.parts.sessions.clients) > 0
+        return len(self.parts.clients) > 0
 
     def serve(self, request: Request, path: bytes) -> None:
         """Answer a request that a daemon has received for a file of its archive.
@@ -114,7 +123,7 @@ class OpenedFile(MultiService):
 
     def stopService(self) -> Deferred[Any]:
         """Close the WebSockets, and stop."""
-        closed = ensureDeferred(self.parts.sessions.clients.drain())
+        closed = ensureDeferred(self.parts.clients.drain())
         return closed.addCallback(lambda _: MultiService.stopService(self))
 
 
@@ -122,7 +131,7 @@ class _FileStatus:
     """The ``Status`` of a file. It is always healthy and ready, and receives no events."""
 
     def __init__(self, log: ILog, clients: Clients, admission: Admission) -> None:
-        self.admission = admission
+        self._admission = admission
         self.cluster_name: str | None = None
         self._log = log
         self._clients = clients
@@ -140,7 +149,7 @@ class _FileStatus:
             log=self._log,
             clients=self._clients,
             traffic=self._clients.total_traffic(),
-            refusals=self.admission.refusals,
+            refusals=self._admission.refusals,
             cluster_name=self.cluster_name,
             # A file has no tick, no gRPC port, no nodes and no archive.
             tick_late_s=0.0,

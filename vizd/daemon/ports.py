@@ -57,7 +57,7 @@ def create_ingest(
     if shared is not None:
         from vizd.daemon.node_handover import NodeHandover
 
-        node_handover = NodeHandover(shared.log, shared.folds, coalescer.tick, context.reactor)
+        node_handover = NodeHandover(shared.log, shared.folds.publishers, coalescer.tick, context.reactor)
         # During a stall, this daemon does not know which nodes publish to the others, so it refuses to answer.
         describe_members = queries.list_members
     settings = ServerSettings(
@@ -92,7 +92,7 @@ def create_http(
     def max_connections() -> int:
         # Dashboards have their own limit. What they do not use of it is available to other connections.
         total = min(SPARE_CONNECTIONS + config.max_clients, left_by_nodes(context, SELECT_CONNECTIONS))
-        return max(1, int(total) - len(parts.sessions.clients))
+        return max(1, int(total) - len(parts.clients))
 
     root = create_root(parts, opened_files)
     site = make_site(root, context.reactor, context.refusals, max_connections, grpc_port=lambda: ingest.port)

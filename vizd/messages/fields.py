@@ -37,7 +37,7 @@ __all__ = [
 
 
 class Format(Enum):
-    """Kinds of values whose schema is in ``FORMATS`` of ``vizd/schema/messages.py``."""
+    """Kinds of values whose schema is in ``ALL_FORMATS`` of ``vizd/schema/shared.py``."""
 
     U8 = auto()
     U32 = auto()

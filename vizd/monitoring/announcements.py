@@ -10,7 +10,7 @@ from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Window
 from vizd.incidents.incident import Incident
 from vizd.insight.finding import SEVERITIES, Finding
-from vizd.verdicts.phrases import exact_duration_text
+from vizd.util.time_units import exact_duration_text
 
 __all__ = ["FindingsLogger", "IncidentsLogger", "ShortHistoryWarning"]
 

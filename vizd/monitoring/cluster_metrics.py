@@ -14,6 +14,7 @@ from prometheus_client.registry import Collector
 
 from vizd.eventlog.interfaces import ILog
 from vizd.folds import Folds
+from vizd.incidents.present import Present
 from vizd.insight.finding import SEVERITIES
 from vizd.insight.rules import RULES
 from vizd.monitoring import metric_definitions as defined
@@ -24,7 +25,6 @@ from vizd.monitoring.tally import Tally
 from vizd.state.timeline.fold import Timeline
 from vizd.state.timeline.readings import StorageReading
 from vizd.state.timeline.reports import Report, sum_of_reports
-from vizd.stream.present import Present
 from vizd.verdicts.status import TALKING, UP, VERDICTS, WRITES_REASONS, NodeStatus, Statuses
 
 __all__ = ["ClusterCollector"]

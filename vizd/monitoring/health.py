@@ -13,6 +13,7 @@ from vizd import __version__
 from vizd.archive.service import Archive
 from vizd.coalescer import Coalescer
 from vizd.eventlog.interfaces import ILog, Stall, as_stalling
+from vizd.incidents.present import Present
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry, Stream, Totals
 from vizd.ingest.service import IngestService
@@ -20,10 +21,9 @@ from vizd.insight.fold import Insight
 from vizd.insight.rules.publisher_streams import DaemonLate
 from vizd.monitoring.log_time import LogTimeCheck
 from vizd.schema.daemon_stats import STATS, read_fields
-from vizd.stream.present import Present
 from vizd.stream.traffic import Traffic
 from vizd.util.certificate_expiry import Expiry
-from vizd.verdicts.phrases import duration_text
+from vizd.util.time_units import duration_text
 from vizd.web.admission import Admission
 from vizd.web.websocket.clients import Clients
 
@@ -72,7 +72,6 @@ class DaemonStatus:
     :ivar is_http_listening: whether the HTTP port is open; ``Vizd`` sets it.
     :ivar http_port: its number, once it is open; ``Vizd`` sets it.
     :ivar is_draining: whether the daemon is stopping; ``Vizd`` sets it.
-    :ivar archive: the archive of incidents; ``Vizd`` sets it if there is one.
     :ivar log_time: compares the time of the log with the clock; ``None``: they are not compared.
     :ivar expiries: returns when the daemon's certificates expire.
     :ivar file_problems: returns what is wrong with the files of tokens and certificates.

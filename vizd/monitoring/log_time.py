@@ -11,7 +11,7 @@ from twisted.logger import Logger
 from vizd.eventlog.clock import SLOWDOWN_DIVISOR
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Window
-from vizd.verdicts.phrases import duration_text
+from vizd.util.time_units import duration_text
 
 __all__ = ["LogTimeCheck"]
 

@@ -12,9 +12,10 @@ import msgspec
 from vizd import __version__
 from vizd.messages.fields import message_fields
 from vizd.schema.examples import CLIENT_EXAMPLES, SERVER_EXAMPLES
-from vizd.schema.messages import SERVER_MESSAGES, client_schemas, schema_of, shared_schemas, summary_of
+from vizd.schema.messages import SERVER_MESSAGES, client_schemas, schema_of, summary_of
 from vizd.schema.openapi import SECURITY_SCHEMES, Operation, Parameter
 from vizd.schema.schema import STRING, Schema, object_with, with_description
+from vizd.schema.shared import ALL_FORMATS, shared_schemas
 
 __all__ = ["asyncapi_document"]
 
@@ -112,7 +113,7 @@ def _operation(action: str, summary: str, names: list[str]) -> dict[str, Any]:
 
 def _server_schema(name: str) -> Schema:
     """Return the schema of a message to a client, with its ``type`` as the first field."""
-    schema = schema_of(SERVER_MESSAGES[name])
+    schema = schema_of(SERVER_MESSAGES[name], formats=ALL_FORMATS)
     return schema | {
         "properties": {"type": {"const": name}, **schema["properties"]},
         "required": ["type", *schema["required"]],

@@ -8,11 +8,8 @@ from typing import get_args
 
 import msgspec
 
-from vizd.insight.finding import SEVERITIES
-from vizd.insight.rules import RULES
 from vizd.messages.fields import FieldType, Format, declared_fields
-from vizd.messages.websocket import FindingUpdate, FromDaemon, Gap, Windows
-from vizd.schema.events import event_schemas
+from vizd.messages.websocket import FromDaemon
 from vizd.schema.schema import (
     BOOLEAN,
     COUNT,
@@ -33,7 +30,7 @@ from vizd.schema.schema import (
 )
 from vizd.stream.requests import ClientMessage
 
-__all__ = ["FORMATS", "SERVER_MESSAGES", "client_schemas", "schema_of", "shared_schemas", "summary_of"]
+__all__ = ["FORMATS", "SERVER_MESSAGES", "client_schemas", "schema_of", "summary_of"]
 
 SERVER_MESSAGES: dict[str, type[msgspec.Struct]] = {
     declaration.__struct_config__.tag: declaration for declaration in get_args(FromDaemon)
@@ -49,29 +46,31 @@ FORMATS: dict[Format, Schema] = {
     Format.POSITION: POSITION,
     Format.FINDING_ID: STRING | {"maxLength": 128},
     Format.INCIDENT_ID: STRING | {"pattern": "^[A-Za-z0-9_.-]{1,128}$"},
-    Format.RULE: string_enum([rule.name for rule in RULES]),
-    Format.SEVERITY: string_enum(SEVERITIES),
     Format.EVENT: ref("Event"),
     # These two schemas are parts of a ``batch`` message: its ``summary`` and its ``data``. They are not messages.
     Format.COUNTS: ref("Summary"),
     Format.WINDOWS: ref("Batch"),
 }
-"""The schema for each ``Format``. A declaration gives a field a format if its Python type says too little."""
+"""The schemas of formats. A declaration gives a field a format if its Python type says too little."""
+_Formats = dict[Format, Schema]
 _SCALARS = {bool: BOOLEAN, int: COUNT, float: NUMBER, str: STRING}
 
 
-def schema_of(declaration: type, description: str = "", *, with_optional: bool = True) -> Schema:
+def schema_of(
+    declaration: type, description: str = "", *, with_optional: bool = True, formats: _Formats = FORMATS
+) -> Schema:
     """Return the schema of a ``Struct`` or a ``TypedDict``. The field ``type`` of a message is not included.
 
     :param with_optional: false leaves out the optional fields.
+    :param formats: a declaration with a rule or a severity needs ``ALL_FORMATS`` of ``vizd.schema.shared``.
     """
     required = {}
     optional = {}
     for name, field in declared_fields(declaration).items():
         if not field.is_optional:
-            required[name] = _field_schema(field)
+            required[name] = _field_schema(field, formats)
         elif with_optional:
-            optional[name] = _field_schema(field)
+            optional[name] = _field_schema(field, formats)
     return object_with(required, optional, description)
 
 
@@ -82,18 +81,8 @@ def summary_of(declaration: type) -> str:
     return first_line
 
 
-def shared_schemas() -> dict[str, Schema]:
-    """Return the schemas for the ``components`` of both interfaces, by name."""
-    return event_schemas() | {
-        "Batch": schema_of(Windows, summary_of(Windows)),
-        # As in an HTTP answer: only the WebSocket message has the optional fields.
-        "Gap": schema_of(Gap, "a missing part of the log; values that are not known are null", with_optional=False),
-        "Finding": schema_of(FindingUpdate, "a problem in the cluster; closed if `open` is false"),
-    }
-
-
-def _field_schema(field: FieldType) -> Schema:
-    schema = _value_schema(field)
+def _field_schema(field: FieldType, formats: _Formats) -> Schema:
+    schema = _value_schema(field, formats)
     if field.is_nullable:
         schema = nullable(schema)
     if field.description:
@@ -101,15 +90,15 @@ def _field_schema(field: FieldType) -> Schema:
     return schema
 
 
-def _value_schema(field: FieldType) -> Schema:
+def _value_schema(field: FieldType, formats: _Formats) -> Schema:
     """Return the schema of a field's value, without null and without a description."""
     if field.format:
-        return FORMATS[field.format]
+        return formats[field.format]
     if field.choices:
         return string_enum(field.choices)
     # Lists and dictionaries have an item type.
     if field.item:
-        item_schema = _field_schema(field.item)
+        item_schema = _field_schema(field.item, formats)
         if field.base is list:
             return array(item_schema)
         return map_of(item_schema)
@@ -118,7 +107,7 @@ def _value_schema(field: FieldType) -> Schema:
         return {"const": True}
     if field.base in _SCALARS:
         return _SCALARS[field.base]
-    return schema_of(field.base)
+    return schema_of(field.base, formats=formats)
 
 
 def client_schemas() -> dict[str, Schema]:

@@ -6,7 +6,6 @@ from enum import Enum, auto
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from vizd import __version__
-from vizd.schema.messages import shared_schemas
 from vizd.schema.schema import STRING, Schema, integer, object_with, ref, with_description
 
 __all__ = ["SECURITY_SCHEMES", "Access", "Operation", "Parameter", "openapi_document"]
@@ -114,9 +113,9 @@ class Operation:
     fails_when: str | None = None
 
 
-def openapi_document(operations: Sequence[Operation]) -> dict[str, Any]:
+def openapi_document(operations: Sequence[Operation], shared_schemas: Mapping[str, Schema]) -> dict[str, Any]:
     """Return the document as JSON values."""
-    schemas = {**shared_schemas(), "Error": _ERROR}
+    schemas = {**shared_schemas, "Error": _ERROR}
     for operation in operations:
         schemas.update(operation.schemas)
     return {

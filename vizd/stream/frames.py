@@ -1,4 +1,4 @@
-"""Makes the messages to clients. Batches and updates are made only once for all clients that receive the same one.
+"""Makes the messages to clients. A batch is made only once for all clients that receive the same one.
 
 A batch of events is made in two steps. ``select_events`` applies a filter to one window of the log; its result is
 called a *part*. ``make_batch`` joins the parts of one or more windows into a ``Frame``: one encoded message.
@@ -6,7 +6,7 @@ called a *part*. ``make_batch`` joins the parts of one or more windows into a ``
 ``FrameCache`` keeps parts and frames, so that only the first client that needs one has to make it.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -14,8 +14,6 @@ import msgspec
 
 from vizd.eventlog.window import Gap, Position, Window
 from vizd.eventlog.window_builder import WindowBuilder
-from vizd.incidents.incident import Incident, Summary
-from vizd.insight.finding import Finding
 from vizd.messages import websocket as messages
 from vizd.messages.fields import message_fields
 from vizd.stream.encoding import JSON
@@ -194,7 +192,7 @@ class FrameCache:
 
     :cvar MAX_KEPT: the limit of items in each cache; 200 different filters in both encodings fit for two ticks.
     :cvar MAX_KEPT_BYTES: the limit of each cache of new events.
-    :cvar MAX_PAST_BYTES: the limit of each other cache: pages behind the head, snapshots, and updates.
+    :cvar MAX_PAST_BYTES: the limit of each other cache: pages behind the head, and snapshots.
     :cvar MAX_WINDOWS: for how many windows the single events are kept as MessagePack.
     """
 
@@ -212,7 +210,6 @@ class FrameCache:
         self._batches = BoundedCache[tuple[Any, ...], Frame](self.MAX_KEPT, self.MAX_KEPT_BYTES)
         self._pages = BoundedCache[tuple[Filter, str, int, bool], EncodedPage](self.MAX_KEPT, self.MAX_PAST_BYTES)
         self._states = BoundedCache[tuple[Any, ...], Frame](self.MAX_KEPT, self.MAX_PAST_BYTES)
-        self._updates = BoundedCache[tuple[str, int, str], Frame](self.MAX_KEPT, self.MAX_PAST_BYTES)
         # By the seq of a window: the MessagePack of its events, by their JSON.
         self._encoded = BoundedCache[int, dict[bytes, bytes]](self.MAX_WINDOWS, self.MAX_KEPT_BYTES)
 
@@ -323,30 +320,6 @@ class FrameCache:
         data = encoder.data(as_of_ms, as_of_ms, encoder.events(fragments), counts)
         frame = Frame(encoder.batch(data, extras), encoder.is_binary, sum(counts))
         return self._states.store(key, frame, len(frame.payload))
-
-    def finding_message(self, finding: Finding, encoder: IEncoder) -> Frame:
-        """Return a ``finding`` message, from a cache."""
-        return self._cached_update("finding", finding.change, encoder, lambda: finding.fields(self.position_text))
-
-    def incident_message(self, incident: Incident, encoder: IEncoder) -> Frame:
-        """Return an ``incident`` message, from a cache."""
-        return self._cached_update("incident", incident.change, encoder, lambda: incident.fields(self.position_text))
-
-    def summary_message(self, summary: Summary, change: int, encoder: IEncoder) -> Frame:
-        """Return a ``summary`` message, from a cache.
-
-        :param change: identifies this version of the summary, as ``change`` does for a finding or an incident.
-        """
-        return self._cached_update("summary", change, encoder, summary.fields)
-
-    def _cached_update(
-        self, message_type: str, change: int, encoder: IEncoder, make_fields: Callable[[], dict[str, Any]]
-    ) -> Frame:
-        key = message_type, change, encoder.name
-        if key in self._updates:
-            return self._updates[key]
-        frame = Frame(encoder.message({"type": message_type, **make_fields()}), encoder.is_binary)
-        return self._updates.store(key, frame, len(frame.payload))
 
     def position_message(self, position: Position, encoder: IEncoder, *, is_before_state: bool = False) -> Frame:
         """Return a ``position`` message."""

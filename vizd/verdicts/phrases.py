@@ -7,6 +7,8 @@ the plural. ``labels`` fills in the nodes.
 import re
 from collections.abc import Collection, Sequence
 
+from vizd.util.time_units import duration_text, exact_duration_text
+
 __all__ = [
     "MAX_LISTED",
     "all_of",
@@ -23,10 +25,6 @@ MAX_LISTED = 8
 
 _FORMS = re.compile(r"\[(?P<singular>[^|\]]*)\|(?P<plural>[^\]]*)\]")
 """A singular and a plural, such as ``[is|are]``."""
-_UNIT_S = {"s": 1, "min": 60, "h": 3_600, "d": 86_400}
-"""The length of each unit of a duration, in seconds."""
-_SECONDS_SHOWN_BELOW_MINUTES = 10
-"""In a longer duration, the seconds do not matter."""
 
 
 def inflected(text: str, count: int) -> str:
@@ -63,35 +61,3 @@ def shards_text(shards: Collection[int]) -> str:
     noun = "shards" if len(shards) > 1 else "shard"
     numbers = [str(shard) for shard in sorted(shards)]
     return f"{noun} {joined(numbers)}"
-
-
-def duration_text(duration_ms: int) -> str:
-    """Return a duration such as "4 s", "1 min 20 s", "25 min" or "2 h 5 min"."""
-    seconds = max(0, duration_ms) // 1_000
-    minutes = seconds // _UNIT_S["min"]
-    if minutes == 0:
-        return f"{seconds} s"
-    if minutes < _SECONDS_SHOWN_BELOW_MINUTES:
-        return _in_two_units(seconds, "min", "s")
-    if seconds < _UNIT_S["h"]:
-        return f"{minutes} min"
-    if seconds < _UNIT_S["d"]:
-        return _in_two_units(seconds, "h", "min")
-    return _in_two_units(seconds, "d", "h")
-
-
-def exact_duration_text(duration_ms: int) -> str:
-    """Return "35.0 s", rounded down. From 10 minutes on, return the same as ``duration_text``."""
-    if duration_ms >= _SECONDS_SHOWN_BELOW_MINUTES * 60_000:
-        return duration_text(duration_ms)
-    tenths = duration_ms // 100
-    return f"{tenths / 10:.1f} s"
-
-
-def _in_two_units(seconds: int, large_unit: str, small_unit: str) -> str:
-    """Return a text such as "2 h 5 min", rounded down. The small unit is left out if its count is 0."""
-    large_count, rest_s = divmod(seconds, _UNIT_S[large_unit])
-    small_count = rest_s // _UNIT_S[small_unit]
-    if small_count == 0:
-        return f"{large_count} {large_unit}"
-    return f"{large_count} {large_unit} {small_count} {small_unit}"

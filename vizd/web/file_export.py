@@ -188,8 +188,7 @@ class _Export:
         self._first_state = start.state
         self._first_ms = start.first_ms
         self._wait = wait
-        self._timeline = Timeline(parts.coverage)
-        self._timeline.disk_lasts_s = parts.timeline.recorded_lasts_s
+        self._timeline = Timeline(parts.coverage, disk_lasts_s=parts.timeline.recorded_lasts_s)
         # The position of the newest state in the file.
         self._state_position = start.state.position
 

@@ -12,6 +12,7 @@ from twisted.web.server import Request
 from vizd.schema.asyncapi import asyncapi_document
 from vizd.schema.openapi import Access, Operation, openapi_document
 from vizd.schema.schema import STRING
+from vizd.schema.shared import shared_schemas
 from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_body
 from vizd.web.endpoints import (
@@ -43,7 +44,7 @@ _PAGE = Operation(
 def openapi() -> dict[str, Any]:
     """Return the OpenAPI document of the HTTP interface."""
     operations = [endpoint.operation for endpoint in ENDPOINTS]
-    return openapi_document([*operations, _PAGE])
+    return openapi_document([*operations, _PAGE], shared_schemas())
 
 
 def asyncapi() -> dict[str, Any]:
@@ -51,7 +52,7 @@ def asyncapi() -> dict[str, Any]:
     return asyncapi_document(EventsEndpoint.operation)
 
 
-class _DocumentEndpoint(ApiEndpoint):
+class _DocumentEndpoint(ApiEndpoint[DaemonParts]):
     """Serves the description of an interface, which is built when it is first requested."""
 
     is_costly = False
@@ -87,7 +88,7 @@ class _AsyncApiEndpoint(_DocumentEndpoint):
         return asyncapi()
 
 
-ENDPOINTS: tuple[type[ApiEndpoint], ...] = (
+ENDPOINTS: tuple[type[ApiEndpoint[Any]], ...] = (
     monitoring.HealthEndpoint,
     monitoring.ReadyEndpoint,
     monitoring.StatsEndpoint,
@@ -129,7 +130,7 @@ def create_root(parts: DaemonParts, archived: OpenedFiles | None = None) -> Root
     for path, file in page.items():
         root.add_endpoint(path, file)
 
-    endpoint_classes: list[type[ApiEndpoint]] = [*ENDPOINTS, EventsEndpoint]
+    endpoint_classes: list[type[ApiEndpoint[Any]]] = [*ENDPOINTS, EventsEndpoint]
     for endpoint_class in endpoint_classes:
         endpoint = endpoint_class(parts)
         resource = with_gzip(endpoint) if endpoint.is_compressed else endpoint

@@ -56,14 +56,19 @@ class ReadScheduler:
     """A queue of readers for each urgency. The queues need no limit, because a connection has at most two readers.
 
     :ivar reactor: the reactor whose iterations are used.
-    :ivar is_overloaded: returns whether nodes have to wait. The daemon replaces the default, which is never.
+    :ivar is_overloaded: returns whether nodes have to wait.
     :ivar cpu_s: the CPU time of all turns so far.
     """
 
-    def __init__(self, reactor: IReactorTime, thread_time: Callable[[], float] = time.thread_time) -> None:
+    def __init__(
+        self,
+        reactor: IReactorTime,
+        thread_time: Callable[[], float] = time.thread_time,
+        is_overloaded: Callable[[], bool] = lambda: False,
+    ) -> None:
         """:param thread_time: the CPU time of the reactor's thread, in seconds."""
         self.reactor = reactor
-        self.is_overloaded: Callable[[], bool] = lambda: False
+        self.is_overloaded = is_overloaded
         self.cpu_s = 0.0
         self._thread_time = thread_time
         self._waiting: dict[Urgency, deque[Deferred[None]]] = {urgency: deque() for urgency in Urgency}

@@ -5,6 +5,7 @@ from functools import lru_cache
 from typing import Any
 
 from tests.support.events.protobuf import event_of
+from vizd.daemon.updates import ClusterUpdates
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Window, WindowDraft
@@ -12,10 +13,8 @@ from vizd.events.catalogue import KINDS, OWNER_SHARD, Kind
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facet, Facets
 from vizd.folds import Folds, Settings
+from vizd.incidents.present import Present
 from vizd.state.newest.projection import Projection
-from vizd.stream.frames import FrameCache
-from vizd.stream.present import Present
-from vizd.stream.updates import ClusterUpdates
 
 WindowEvent = tuple[Facet, bytes]
 """An event as a window has it."""
@@ -87,7 +86,7 @@ def followed(log: MemoryLog) -> Projection:
     return projection
 
 
-def updates_of(log: MemoryLog, frames: FrameCache, *, has_findings: bool) -> ClusterUpdates:
+def updates_of(log: MemoryLog, *, has_findings: bool) -> ClusterUpdates:
     """Return the findings and incidents of ``log`` as messages for clients.
 
     :param has_findings: if false, there are never any. Making them takes much time with many windows.
@@ -95,7 +94,7 @@ def updates_of(log: MemoryLog, frames: FrameCache, *, has_findings: bool) -> Clu
     folds = Folds(Settings(3_600_000))
     if has_findings:
         folds.subscribe_to(log)
-    return ClusterUpdates(folds.insight, folds.incidents, Present(folds.silences, folds.cluster), frames)
+    return ClusterUpdates(folds.insight, folds.incidents, Present(folds.silences, folds.cluster), log.epoch)
 
 
 def memory_log(max_age_ms: int = 3_600_000, max_bytes: int = 1 << 30, epoch: bytes = b"an epoch") -> MemoryLog:

@@ -53,10 +53,12 @@ class ArchiveCase(SynchronousTestCase):
         """Start a daemon with the present log and directory. It answers the further requests."""
         options = {"incident-dir": str(self.path), "buffer-minutes": self._history_ms // MINUTE_MS}
         served = serve_log(self.cluster.log, self.cluster.folds)
+        with_clock = replace(served.parts, wall_ms=lambda: self.cluster.now_ms + self.wall_offset_ms)
         self.archive = create_archive(
             Config.read(options, {}),
-            replace(served.parts, wall_ms=lambda: self.cluster.now_ms + self.wall_offset_ms),
-            served.clock,
+            with_clock,
+            self.cluster.folds,
+            lambda: with_clock,
             start_thread=lambda: worker or InlineWorker(),
             monotonic=lambda: self.monotonic_s,
         )

@@ -1,28 +1,20 @@
 """Dashboards with fake sockets and a fake clock; everything else is real."""
 
 import json
-import math
 from typing import Any
 
 import msgpack
 from twisted.internet.task import Clock
 
-from tests.support.events.decoded import draft, followed, fsyncs, memory_log, updates_of
+from tests.support.events.decoded import draft, followed, fsyncs, memory_log
+from tests.support.web.parts import stream_parts_of
 from vizd.eventlog.memory import MemoryLog
-from vizd.state.newest.projection import Projection
-from vizd.stream.budget.conflated_stream import ConflatedStreams
-from vizd.stream.budget.source import ConflationSource
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
-from vizd.stream.frames import Frame, FrameCache
+from vizd.stream.frames import Frame
 from vizd.stream.snapshot import StateRequest
-from vizd.web.past_states import PastStates
-from vizd.web.read_slots import ReadSlots
-from vizd.web.scheduling import ReadScheduler
-from vizd.web.websocket.clients import Clients
 from vizd.web.websocket.dashboard import Dashboard
 from vizd.web.websocket.options import ConnectionOptions
-from vizd.web.websocket.services import DaemonServices
 
 WALL_MS = 1_765_000_000_000
 
@@ -119,28 +111,17 @@ class FakeSocketServer:
         """:param has_findings: see ``updates_of``."""
         self.log = log or memory_log()
         self.clock = Clock()
-        self.slots = ReadSlots()
-        self.turns = ReadScheduler(self.clock)
-        frames, projection = FrameCache(self.log.epoch), followed(self.log)
-        updates = updates_of(self.log, frames, has_findings=has_findings)
-        self.clients = Clients(
-            self.log, max_clients, self.clock, self.clock.seconds, updates.change_count, reactor_limit=lambda: math.inf
-        )
-        self.clients.startService()
-        self.around = DaemonServices(
+        self.around = stream_parts_of(
             self.log,
-            frames,
-            ConflatedStreams(ConflationSource(self.log, frames, projection.view, projection.are_newest)),
-            self.slots,
-            self.turns,
-            PastStates(self.log, projection, lambda: Projection(3_600_000), self.turns),
-            updates,
-            self.clients,
-            self.clock,
-            self.clock.seconds,
-            lambda: WALL_MS,
-            50,
+            followed(self.log),
+            has_findings=has_findings,
+            reactor=self.clock,
+            monotonic=self.clock.seconds,
+            wall_ms=lambda: WALL_MS,
+            max_clients=max_clients,
         )
+        self.slots, self.turns, self.clients = self.around.read_slots, self.around.read_scheduler, self.around.clients
+        self.clients.startService()
         self._number = 0
 
     def append(self, events: int = 1, *, turn: bool = True) -> None:

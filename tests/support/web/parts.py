@@ -3,14 +3,17 @@
 from dataclasses import fields
 from typing import Any
 
-from tests.support.events.decoded import draft, memory_log
+from tests.support.events.decoded import draft, memory_log, updates_of
+from vizd.eventlog.memory import MemoryLog
 from vizd.folds import Folds, Settings
-from vizd.stream.present import Present
+from vizd.incidents.present import Present
+from vizd.state.newest.projection import Projection
 from vizd.web.admission import Admission
 from vizd.web.parts import DaemonParts
 from vizd.web.read_slots import ReadSlots
+from vizd.web.stream_parts import StreamParts, create_stream_parts
 
-__all__ = ["some_parts"]
+__all__ = ["some_parts", "stream_parts_of"]
 
 
 def some_parts(admission: Admission, **parts: Any) -> DaemonParts:
@@ -24,3 +27,11 @@ def some_parts(admission: Admission, **parts: Any) -> DaemonParts:
     parts = {"log": log, "wall_ms": lambda: 2**64, "present": Present(folds.silences, folds.cluster)} | parts
     parts.setdefault("file_slots", ReadSlots())
     return DaemonParts(**{each.name: None for each in fields(DaemonParts)} | {"admission": admission} | parts)
+
+
+def stream_parts_of(log: MemoryLog, projection: Projection, *, has_findings: bool, **options: Any) -> StreamParts:
+    """Return the parts that serve ``log``. See ``updates_of`` and ``create_stream_parts`` for the parameters."""
+    updates = updates_of(log, has_findings=has_findings)
+    return create_stream_parts(
+        log, projection, lambda: Projection(3_600_000), updates, admission=Admission(), coalesce_ms=50, **options
+    )

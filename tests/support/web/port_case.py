@@ -1,6 +1,5 @@
 """The HTTP port of a daemon with real sockets, in the process of the test."""
 
-import math
 import socket
 import ssl
 from collections.abc import Callable
@@ -14,24 +13,14 @@ from twisted.trial.unittest import TestCase
 from websockets.sync.client import ClientConnection, connect
 
 from tests.support.certificates import Authority
-from tests.support.events.decoded import draft, followed, fsyncs, memory_log, updates_of
+from tests.support.events.decoded import draft, followed, fsyncs, memory_log
 from tests.support.processes.daemon import TIMEOUT_S
-from tests.support.web.parts import some_parts
-from vizd.state.newest.projection import Projection
-from vizd.stream.budget.conflated_stream import ConflatedStreams
-from vizd.stream.budget.source import ConflationSource
-from vizd.stream.frames import FrameCache
-from vizd.web.admission import Admission
+from tests.support.web.parts import stream_parts_of
 from vizd.web.http_channel import SPARE_CONNECTIONS
-from vizd.web.past_states import PastStates
-from vizd.web.read_slots import ReadSlots
-from vizd.web.scheduling import ReadScheduler
 from vizd.web.service import BACKLOG
 from vizd.web.site import Root, make_site
 from vizd.web.tls import TlsConnectionCreator, tls_site
-from vizd.web.websocket.clients import Clients
 from vizd.web.websocket.endpoint import EventsEndpoint
-from vizd.web.websocket.services import DaemonServices
 
 __all__ = []
 
@@ -51,34 +40,18 @@ class PortCase(TestCase):
         self.clock = Clock()
         self.log = memory_log()
         self.projection = followed(self.log)
-        turns = self.turns = ReadScheduler(reactor)
-        frames = FrameCache(self.log.epoch)
-        updates = updates_of(self.log, frames, has_findings=self.has_findings)
-        self.clients = Clients(
+        parts = stream_parts_of(
             self.log,
-            self.max_clients,
-            reactor,
-            self.clock.seconds,
-            updates.change_count,
-            reactor_limit=lambda: math.inf,
+            self.projection,
+            has_findings=self.has_findings,
+            reactor=reactor,
+            monotonic=self.clock.seconds,
+            wall_ms=lambda: 1_765_000_000_000,
+            max_clients=self.max_clients,
         )
-        self.admission = Admission()
-        around = DaemonServices(
-            self.log,
-            frames,
-            ConflatedStreams(ConflationSource(self.log, frames, self.projection.view, self.projection.are_newest)),
-            ReadSlots(),
-            turns,
-            PastStates(self.log, self.projection, lambda: Projection(3_600_000), turns),
-            updates,
-            self.clients,
-            reactor,
-            self.clock.seconds,
-            lambda: 1_765_000_000_000,
-            50,
-        )
+        self.turns, self.clients, self.admission = parts.read_scheduler, parts.clients, parts.admission
         root = Root(self.admission)
-        root.add_endpoint("/ws/events", EventsEndpoint(some_parts(self.admission, sessions=around)))
+        root.add_endpoint("/ws/events", EventsEndpoint(parts))
         site = make_site(root, reactor, self.admission.refusals, self.room)
         listening = reactor.listenTCP(0, self.factory(site), backlog=BACKLOG, interface="127.0.0.1")
         self.addCleanup(self.close, listening)

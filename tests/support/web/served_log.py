@@ -2,6 +2,7 @@
 
 import io
 import time
+from dataclasses import fields
 from typing import Any
 
 from msgspec.structs import replace
@@ -12,14 +13,16 @@ from tests.support.web.memory_http import Answer, Browser
 from tests.support.web.parts import some_parts
 from vizd.access.rate_limits import RateLimits
 from vizd.daemon.opened_file import open_file
-from vizd.daemon.sessions import create_sessions
+from vizd.daemon.updates import ClusterUpdates
 from vizd.eventlog.interfaces import ILog
 from vizd.folds import Folds
 from vizd.incident_file.chunks import Chunk, read_chunks, write_chunk, write_file_header
+from vizd.incidents.present import Present
 from vizd.web.admission import Admission
 from vizd.web.parts import DaemonParts
 from vizd.web.routes import create_root
 from vizd.web.site import Root
+from vizd.web.stream_parts import create_stream_parts
 
 __all__ = ["Served", "serve_file", "serve_log", "without_folds"]
 
@@ -49,14 +52,18 @@ class Served:
 def serve_log(log: ILog, folds: Folds, wall_ms: int = 0, cluster_name: str | None = None) -> Served:
     """Serve a log as a daemon does, without the endpoints about the daemon itself."""
     clock = Clock()
-    sessions = create_sessions(log, folds, clock, clock.seconds, lambda: wall_ms, max_clients=1)
+    present = Present(folds.silences, folds.cluster)
+    stream = create_stream_parts(
+        log, folds.projection, folds.new_projection, ClusterUpdates(folds.insight, folds.incidents, present, log.epoch),
+        admission=_ADMISSION, reactor=clock, monotonic=clock.seconds, wall_ms=lambda: wall_ms,
+        coalesce_ms=folds.settings.coalesce_ms, max_clients=1,
+    )  # fmt: skip
     parts = some_parts(
-        _ADMISSION, log=log, read_scheduler=sessions.read_scheduler, read_slots=sessions.read_slots,
-        past_states=sessions.past_states, position_text=sessions.frames.position_text, wall_ms=sessions.wall_ms,
+        **{each.name: getattr(stream, each.name) for each in fields(stream)}, position_text=stream.frames.position_text,
         status_history=folds.cluster.history, storage=folds.storage,
         coverage=folds.coverage, timeline=folds.timeline, statuses=folds.cluster.statuses, insight=folds.insight,
-        incidents=folds.incidents, sessions=sessions, settings=folds.settings, cluster_name=cluster_name,
-        present=sessions.updates.present, availability=folds.availability,
+        incidents=folds.incidents, settings=folds.settings, cluster_name=cluster_name,
+        present=present, availability=folds.availability,
     )  # fmt: skip
     return Served(parts, create_root(parts), clock)
 

@@ -8,7 +8,7 @@ when somebody reads them. Old records are *compacted*: merged into wider ones, a
 """
 
 from collections import deque
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 
 import msgspec
 
@@ -49,9 +49,6 @@ class Timeline:
     - If a node exceeds an equal share of ``max_bytes``, or ``LivenessHistory.MAX``, its oldest values are deleted.
 
     :ivar coverage: the coverage of the same log.
-    :ivar members: set by the owner to the nodes of the cluster; ``None``: all nodes. The liveness of any other node is
-        kept only while the log contains the report.
-    :ivar disk_lasts_s: set by the owner. For a node and a second, it estimates the seconds until the disk is full.
     :ivar counts: the number of events by type, as records for ``unpack_counts``.
     :cvar MAX_NODES: as in the coverage. With ``MAX_BYTES``, it limits the memory even if events invent node numbers.
     """
@@ -59,10 +56,21 @@ class Timeline:
     MAX_NODES = 1_000
     MAX_BYTES = 64 << 20
 
-    def __init__(self, coverage: Coverage, max_nodes: int = MAX_NODES, max_bytes: int = MAX_BYTES) -> None:
+    def __init__(
+        self,
+        coverage: Coverage,
+        max_nodes: int = MAX_NODES,
+        max_bytes: int = MAX_BYTES,
+        is_member: Callable[[int], bool] = lambda node: True,
+        disk_lasts_s: Callable[[int, int], int | None] = lambda node, second: None,
+    ) -> None:
+        """
+        :param is_member: the liveness of a node that is no member is kept only while the log contains the report.
+        :param disk_lasts_s: for a node and a second, estimates the seconds until the disk is full.
+        """
         self.coverage = coverage
-        self.members: Container[int] | None = None
-        self.disk_lasts_s: Callable[[int, int], int | None] = lambda node, second: None
+        self._is_member = is_member
+        self._disk_lasts_s = disk_lasts_s
         self.counts = Series(merge_counts)
         self._max_bytes = max_bytes
         self._oldest_ms: int | None = None
@@ -168,7 +176,7 @@ class Timeline:
         fields = envelope["event"]["data"]["kind"]
         report = Report(None, fields.get("ms"), fields.get("reads_begun", 0), fields.get("writes_begun", 0))
         if fields.get("total_bytes"):
-            report.space = (fields["free_bytes"], fields["total_bytes"], self.disk_lasts_s(number, at_ms // 1_000))
+            report.space = (fields["free_bytes"], fields["total_bytes"], self._disk_lasts_s(number, at_ms // 1_000))
         node = self._node_table.get_or_add(number)
         # Probes can overtake measurements, so they make no late times. Old ones are left out here.
         if node is not None and (report.probe_ms is None or not self.coverage.is_late(number, envelope["ts"], at_ms)):
@@ -251,8 +259,7 @@ class Timeline:
         change = node.liveness.newest_change
         if change is None:
             return False
-        is_forgotten = self.members is not None and node.number not in self.members
-        if change.state == _LEAVE or is_forgotten:
+        if change.state == _LEAVE or not self._is_member(node.number):
             return change.second >= self._oldest_s
         return True
 

@@ -16,7 +16,7 @@ from vizd.schema.schema import STRING, array, object_with, ref, string_enum
 from vizd.util.time_units import DAY_MS
 from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_body, send_json
-from vizd.web.parts import STALE
+from vizd.web.parts import STALE, DaemonParts
 from vizd.web.query import FROM, TO, Query, instant, invalid_value
 
 __all__ = ["AvailabilityEndpoint"]
@@ -49,7 +49,7 @@ _ZONE = Parameter(
 _FORMAT = Parameter("format", string_enum(_FORMATS), "`csv`: a line for each day", _parse_format)
 
 
-class AvailabilityEndpoint(ApiEndpoint):
+class AvailabilityEndpoint(ApiEndpoint[DaemonParts]):
     """Adds up the times with and without writes. ``docs/reference/availability.md`` defines them."""
 
     is_costly = False

@@ -23,10 +23,10 @@ from vizd.stream.gaps import trimmed_gap
 from vizd.stream.history import PAGE_LIMITS, end_of_range
 from vizd.web.api_endpoint import PacedEndpoint
 from vizd.web.history_formats import IFormat, select_format
-from vizd.web.parts import OUTSIDE
 from vizd.web.query import FILTER, FROM, TO, number
 from vizd.web.read_slots import ReadSlots
 from vizd.web.responses import PacedResponse
+from vizd.web.stream_parts import OUTSIDE, StreamParts
 
 __all__ = ["HistoryEndpoint"]
 
@@ -38,7 +38,7 @@ _SPARSE_PAGE_LIMITS = PageLimits(memory_bytes=4 * PAGE_LIMITS.memory_bytes)
 """The pages of a sparse shard are larger. With usual ones, the turns and writes would add a quarter to the work."""
 
 
-class HistoryEndpoint(PacedEndpoint):
+class HistoryEndpoint(PacedEndpoint[StreamParts]):
     """Sends the events of a time range that pass a filter, in the format that ``Accept`` selects."""
 
     is_costly = True

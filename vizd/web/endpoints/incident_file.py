@@ -58,7 +58,7 @@ def _file_name(cluster_name: str | None, incident: Incident, part: str | None) -
     return "_".join(word for word in safe_words if word)
 
 
-class _DownloadEndpoint(PacedEndpoint):
+class _DownloadEndpoint(PacedEndpoint[DaemonParts]):
     """An endpoint that answers with an incident file."""
 
     is_costly = True

@@ -19,7 +19,7 @@ from vizd.incidents.text.report import iso_time, report
 from vizd.insight.finding import SEVERITIES
 from vizd.messages import incidents as declared
 from vizd.messages.fields import Format
-from vizd.schema.messages import FORMATS, schema_of, summary_of
+from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import (
     STRING,
@@ -32,15 +32,18 @@ from vizd.schema.schema import (
     timestamp,
     with_description,
 )
+from vizd.schema.shared import ALL_FORMATS
 from vizd.stream.encoding import JSON
 from vizd.stream.position import position_to_text
 from vizd.web.admission import Refused
-from vizd.web.api_endpoint import ApiEndpoint, SlicedEndpoint
+from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_body, send_json
 from vizd.web.endpoints.archive import page_path
-from vizd.web.parts import INCOMPLETE, OUTSIDE, STALE, DaemonParts, incomplete_fields
+from vizd.web.parts import INCOMPLETE, STALE, DaemonParts, incomplete_fields
 from vizd.web.query import AT, FROM, Query, choice, flag, instant, number
 from vizd.web.responses import json_items, last_fields
+from vizd.web.sliced_endpoint import SlicedEndpoint
+from vizd.web.stream_parts import OUTSIDE
 
 __all__ = [
     "ID",
@@ -66,7 +69,7 @@ _NODE = number("archived_node", "of the archive, only incidents of this node")
 _TEXT = Parameter(
     "archived_text", STRING, "of the archive, only incidents whose sentences have each word", lambda text: text or ""
 )
-ID = Parameter("id", FORMATS[Format.INCIDENT_ID], "the `id` of an incident", str)
+ID = Parameter("id", ALL_FORMATS[Format.INCIDENT_ID], "the `id` of an incident", str)
 
 
 def find_incident(parts: DaemonParts, request: Request) -> tuple[Incident, Entry | None]:
@@ -153,8 +156,8 @@ class IncidentsEndpoint(SlicedEndpoint):
                 {"summary": ref("ClusterSummary"), "incidents": array(ref("Incident"))},
                 STALE | OUTSIDE | INCOMPLETE | {"archive": object_with({"total": integer(), "matching": integer()})},
             ),
-            "Incident": schema_of(declared.IncidentUpdate, "findings that belong together"),
-            "ClusterSummary": schema_of(declared.Summary, "the cluster in one or two sentences"),
+            "Incident": schema_of(declared.IncidentUpdate, "findings that belong together", formats=ALL_FORMATS),
+            "ClusterSummary": schema_of(declared.Summary, "the cluster in one or two sentences", formats=ALL_FORMATS),
         },
     )
 
@@ -204,7 +207,7 @@ class IncidentsEndpoint(SlicedEndpoint):
         yield b"]" + (last_fields(other_fields) if other_fields else b"}")
 
 
-class IncidentEndpoint(ApiEndpoint):
+class IncidentEndpoint(ApiEndpoint[DaemonParts]):
     """Sends one incident by its id, even if it was merged into another one or is only in the archive."""
 
     is_costly = False
@@ -247,7 +250,7 @@ def _describe_archived_parts(entry: Entry) -> list[dict[str, Any]]:
     return descriptions
 
 
-class ReportEndpoint(ApiEndpoint):
+class ReportEndpoint(ApiEndpoint[DaemonParts]):
     """Sends the report of an incident. That of an open one starts with a warning while the daemon is stale."""
 
     is_costly = False
@@ -327,7 +330,7 @@ class InsightEndpoint(SlicedEndpoint):
                 {
                     "findings": array(ref("Finding")),
                     "no_data": with_description(
-                        array(FORMATS[Format.RULE]), "rules that have not received any input yet"
+                        array(ALL_FORMATS[Format.RULE]), "rules that have not received any input yet"
                     ),
                     "thresholds": with_description(
                         map_of(map_of(integer())), "the values in use, by enabled rule and by name"

@@ -9,6 +9,7 @@ from vizd.schema.openapi import Access, Operation
 from vizd.schema.schema import STRING, Schema, array, object_with, string_enum, with_description
 from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import send_body, send_json
+from vizd.web.parts import DaemonParts
 from vizd.web.request_headers import parse_weights
 
 __all__ = ["HealthEndpoint", "MetricsEndpoint", "ReadyEndpoint", "StatsEndpoint"]
@@ -19,7 +20,7 @@ _WARNINGS = {
 }
 
 
-class _StatusEndpoint(ApiEndpoint):
+class _StatusEndpoint(ApiEndpoint[DaemonParts]):
     """An endpoint that answers with the status of the daemon, in JSON."""
 
     log_source = "status_endpoints"
@@ -95,7 +96,7 @@ class StatsEndpoint(_StatusEndpoint):
         return send_json(request, 200, stats)
 
 
-class MetricsEndpoint(ApiEndpoint):
+class MetricsEndpoint(ApiEndpoint[DaemonParts]):
     """Sends the metrics of ``docs/reference/metrics.md``, as Prometheus text or as OpenMetrics."""
 
     is_costly = False

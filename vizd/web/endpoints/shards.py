@@ -68,7 +68,7 @@ def _schema() -> Schema:
     return object_with(answer, STALE | INCOMPLETE)
 
 
-class ShardsEndpoint(PacedEndpoint):
+class ShardsEndpoint(PacedEndpoint[DaemonParts]):
     """Sends a row for each shard, now or at an earlier time."""
 
     is_costly = True

@@ -22,12 +22,14 @@ from vizd.stream.position import position_to_text
 from vizd.verdicts.status import NodeStatus, ShardStatus, SubjectStatus, status_fields
 from vizd.verdicts.status_history import Omission
 from vizd.web.admission import Refused
-from vizd.web.api_endpoint import PacedEndpoint, SlicedEndpoint
-from vizd.web.parts import INCOMPLETE, OUTSIDE, STALE, incomplete_fields
+from vizd.web.api_endpoint import PacedEndpoint
+from vizd.web.parts import INCOMPLETE, STALE, DaemonParts, incomplete_fields
 from vizd.web.query import AT, FILTER, FROM, TO, Query, instant, number
 from vizd.web.read_slots import ReadSlots
 from vizd.web.responses import PacedResponse, json_items, last_fields, with_fields, write_slices
 from vizd.web.scheduling import Urgency
+from vizd.web.sliced_endpoint import SlicedEndpoint
+from vizd.web.stream_parts import OUTSIDE
 
 __all__ = ["ClusterEndpoint", "StateEndpoint"]
 
@@ -126,7 +128,7 @@ def _status_items(statuses: Iterable[SubjectStatus]) -> Iterator[bytes]:
     return json_items(map(status_fields, statuses), _STATUSES_PER_SLICE)
 
 
-class StateEndpoint(PacedEndpoint):
+class StateEndpoint(PacedEndpoint[DaemonParts]):
     """Sends the state at one time: the newest event of each key, and the statuses of nodes and shards."""
 
     is_costly = True

@@ -21,12 +21,14 @@ from vizd.storage.heat import FSYNCS, OPERATIONS, HeatMap
 from vizd.storage.lanes import KINDS, Lanes
 from vizd.storage.outages import OutageReader
 from vizd.stream.filter import Filter
-from vizd.web.api_endpoint import PacedEndpoint, SharedEndpoint
-from vizd.web.parts import INCOMPLETE, OUTSIDE, STALE, DaemonParts, incomplete_fields
+from vizd.web.api_endpoint import PacedEndpoint
+from vizd.web.parts import INCOMPLETE, STALE, DaemonParts, incomplete_fields
 from vizd.web.query import AT, FROM, NODES, SHARDS, TO, InvalidParameter, Query, invalid_value, number
 from vizd.web.read_slots import ReadSlots
 from vizd.web.responses import PacedResponse, json_items, write_slices
 from vizd.web.scheduling import Urgency
+from vizd.web.sliced_endpoint import SharedEndpoint
+from vizd.web.stream_parts import OUTSIDE
 
 __all__ = ["FsyncsEndpoint", "HeatEndpoint", "StorageEndpoint"]
 
@@ -143,7 +145,7 @@ class HeatEndpoint(SharedEndpoint):
         yield from _rest_of_object(fields, {"shards": heat.rows()}, _ROWS_PER_SLICE)
 
 
-class FsyncsEndpoint(PacedEndpoint):
+class FsyncsEndpoint(PacedEndpoint[DaemonParts]):
     """Sends the histograms of whole nodes, or of the replicas of one shard."""
 
     is_costly = True

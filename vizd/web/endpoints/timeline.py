@@ -28,10 +28,11 @@ from vizd.schema.schema import (
 from vizd.state.coverage import COMPLETE, DISCONNECTED, LOSSY, Coverage
 from vizd.state.timeline.answer import REPORT_COLUMNS, REQUEST_COLUMNS, timeline_json
 from vizd.state.timeline.node import LIVENESS
-from vizd.web.api_endpoint import SlicedEndpoint
-from vizd.web.parts import OUTSIDE, STALE
+from vizd.web.parts import STALE
 from vizd.web.query import FROM, NODES, TO, InvalidParameter, Query, number
 from vizd.web.responses import json_items
+from vizd.web.sliced_endpoint import SlicedEndpoint
+from vizd.web.stream_parts import OUTSIDE
 
 __all__ = ["CoverageEndpoint", "TimelineEndpoint"]
 

@@ -30,11 +30,11 @@ from vizd.stream.session import Session
 from vizd.stream.traffic import Traffic
 from vizd.web.log_text import without_quoted
 from vizd.web.scheduling import Urgency
+from vizd.web.stream_parts import StreamParts
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S
 from vizd.web.websocket.liveness import Liveness
 from vizd.web.websocket.options import ConnectionOptions
 from vizd.web.websocket.reads import ClientReads
-from vizd.web.websocket.services import DaemonServices
 
 __all__ = ["Dashboard", "Socket"]
 
@@ -93,21 +93,21 @@ class _Stage(Enum):
 _SENDING_STAGES = (_Stage.STREAMING, _Stage.FINISHING)
 
 
-async def _wait_for_log(services: DaemonServices, position: str) -> None:
+async def _wait_for_log(parts: StreamParts, position: str) -> None:
     """Wait until the log has reached ``position``, for at most the log's ``peer_lag_s``."""
-    deadline_s = services.monotonic() + services.log.peer_lag_s
-    while is_after_head(services.log, position) and services.monotonic() < deadline_s:
-        await deferLater(services.reactor, START_RETRY_S)
+    deadline_s = parts.monotonic() + parts.log.peer_lag_s
+    while is_after_head(parts.log, position) and parts.monotonic() < deadline_s:
+        await deferLater(parts.reactor, START_RETRY_S)
 
 
 class Dashboard:
     """One connected client. It is the ``ConnectedClient`` of ``Clients``, and the ``GroupClient`` of its group."""
 
-    def __init__(self, services: DaemonServices, socket: Socket, peer: str, options: ConnectionOptions) -> None:
+    def __init__(self, parts: StreamParts, socket: Socket, peer: str, options: ConnectionOptions) -> None:
         """
         :param peer: the address of the client, for log lines and ``/api/stats``.
         """
-        self._services = services
+        self._parts = parts
         self._socket = socket
         self._peer = peer
         self._requested_position = options.position
@@ -116,25 +116,23 @@ class Dashboard:
         # The socket would blame the client for a connection that ``abort`` has ended.
         self._abort_reason: str | None = None
         self._session = Session(
-            log=services.log,
-            frames=services.frames,
-            history_refusal=services.read_slots.refusal,
+            log=parts.log,
+            frames=parts.frames,
+            history_refusal=parts.read_slots.refusal,
             encoder=options.encoder,
-            live=options.create_cursor(services),
-            updates=services.updates.for_client(
-                options.encoder, findings=options.findings, incidents=options.incidents
-            ),
+            live=options.create_cursor(parts),
+            updates=parts.updates.for_client(options.encoder, findings=options.findings, incidents=options.incidents),
         )
         self._reads = ClientReads(
             session=self._session,
-            log=services.log,
-            past_states=services.past_states,
-            read_scheduler=services.read_scheduler,
-            read_slots=services.read_slots,
+            log=parts.log,
+            past_states=parts.past_states,
+            read_scheduler=parts.read_scheduler,
+            read_slots=parts.read_slots,
             on_read=self._continue_alone,
             on_failed=self._on_read_failed,
         )
-        self._liveness = Liveness(services.monotonic())
+        self._liveness = Liveness(parts.monotonic())
         self._stage = _Stage.STREAMING
         self._is_full = False
         # The next call of ``_send_frames``.
@@ -159,19 +157,19 @@ class Dashboard:
             encoding=self.encoding,
             filter=self._first_filter.stats_fields() or "none",
         )
-        self._services.clients.add_client(self)
-        log = self._services.log
+        self._parts.clients.add_client(self)
+        log = self._parts.log
         position = self._requested_position
         if position is not None and log.peer_lag_s > 0 and is_after_head(log, position):
             self._stage = _Stage.WAITING_FOR_LOG
             self._socket.set_reading(is_reading=False)
-            log_wait = ensureDeferred(_wait_for_log(self._services, position))
+            log_wait = ensureDeferred(_wait_for_log(self._parts, position))
             self._continue_after(log_wait, lambda: self._start_after_log_wait(position))
         else:
             self._start_session()
 
     def _start_after_log_wait(self, position: str) -> None:
-        log = self._services.log
+        log = self._parts.log
         if log.is_lagging and is_after_head(log, position):
             # The position may be valid. A stream from the head would then repeat events.
             self._close(TRY_AGAIN_LATER, "the daemon has not read the shared log up to this position yet")
@@ -185,29 +183,29 @@ class Dashboard:
         self._early_messages.clear()
 
     def _start_session(self) -> None:
-        services = self._services
+        parts = self._parts
         greeting = Connected(
             version=__version__,
-            oldest_timestamp_ms=services.log.oldest_event_ms,
-            newest_timestamp_ms=services.log.newest_event_ms,
-            server_time_ms=services.wall_ms(),
-            coalesce_ms=services.coalesce_ms,
-            file=services.file,
+            oldest_timestamp_ms=parts.log.oldest_event_ms,
+            newest_timestamp_ms=parts.log.newest_event_ms,
+            server_time_ms=parts.wall_ms(),
+            coalesce_ms=parts.coalesce_ms,
+            file=parts.file,
         )
-        monotonic_ms = services.monotonic() * 1000
+        monotonic_ms = parts.monotonic() * 1000
         self._session.start_stream(greeting, self._requested_position, monotonic_ms, is_paused=self._starts_paused)
-        if services.read_scheduler.is_overloaded():
+        if parts.read_scheduler.is_overloaded():
             self._wait_for_start_turn()
         else:
             self._send_frames()
 
     def _wait_for_start_turn(self) -> None:
         """Send only ``connected`` for now. If a thousand clients started their states at once, none would finish."""
-        greeting = self._session.pull(self._services.monotonic() * 1000)
+        greeting = self._session.pull(self._parts.monotonic() * 1000)
         assert greeting is not None  # noqa: S101 -- ``start_stream`` has just queued it
         self._socket.send(greeting)
-        self._services.clients.waker.stop_waking(self)
-        turn = self._services.read_scheduler.schedule_read(Urgency.START)
+        self._parts.clients.waker.stop_waking(self)
+        turn = self._parts.read_scheduler.schedule_read(Urgency.START)
         self._continue_after(turn, self._continue_alone)
 
     def _continue_after(self, wait: Deferred[None], next_step: Callable[[], None]) -> None:
@@ -236,7 +234,7 @@ class Dashboard:
             self._early_messages.append(_Message(payload, is_binary))
         elif self._stage in _SENDING_STAGES:
             self.leave_group()
-            outcome = self._session.receive(payload, is_binary, self._services.wall_ms())
+            outcome = self._session.receive(payload, is_binary, self._parts.wall_ms())
             if isinstance(outcome, InvalidMessage):
                 why = without_quoted(str(outcome))
                 _logger.debug("{peer} sent a message that is refused: {why}", peer=self._peer, why=why)
@@ -246,21 +244,21 @@ class Dashboard:
 
     def record_activity(self) -> None:
         """Record that the client is alive."""
-        self._liveness.record_received(self._services.monotonic())
+        self._liveness.record_received(self._parts.monotonic())
 
     def on_socket_full(self) -> None:
         """Stop sending, and stop reading, because each message of the client could add a reply."""
         if not self._is_full:
             self.leave_group()
             self._is_full = True
-            self._liveness.record_progress(self._services.monotonic())
+            self._liveness.record_progress(self._parts.monotonic())
             self._socket.set_reading(is_reading=False)
 
     def on_socket_drained(self) -> None:
         """Send and read again."""
         if self._is_full:
             self._is_full = False
-            self._liveness.record_progress(self._services.monotonic())
+            self._liveness.record_progress(self._parts.monotonic())
             self._socket.set_reading(is_reading=True)
             self._send_frames()
 
@@ -271,7 +269,7 @@ class Dashboard:
     def on_disconnected(self, code: int, reason: str) -> None:
         """Release the client and its session, and log the close code."""
         self._stop_sending()
-        self._services.clients.remove_client(self, code)
+        self._parts.clients.remove_client(self, code)
         self._session.close()
         _logger.info(
             "{peer} disconnected after {batches} batches of {encoding}, close code {code} {reason}",
@@ -292,7 +290,7 @@ class Dashboard:
         # A client that still waits for its turn gets here if it has sent a message, or the daemon is shutting down.
         self._cancel_start_wait()
         session = self._session
-        monotonic_ms = self._services.monotonic() * 1000
+        monotonic_ms = self._parts.monotonic() * 1000
         sent_bytes = 0
         while sent_bytes < MAX_BYTES_PER_ITERATION and not self._is_full:
             try:
@@ -316,10 +314,10 @@ class Dashboard:
         :param due_in_ms: the time until the session has its next frame; ``None``: time alone brings none.
         """
         self._cancel_timer()
-        waker = self._services.clients.waker
+        waker = self._parts.clients.waker
         has_pending_read = self._reads.start()
         if due_in_ms is not None:
-            self._timer = self._services.reactor.callLater(due_in_ms / 1000, self._on_timer)
+            self._timer = self._parts.reactor.callLater(due_in_ms / 1000, self._on_timer)
         elif has_pending_read:
             # Waking a thousand blocked clients would leave no time for their reads.
             if self._session.is_blocked:
@@ -380,7 +378,7 @@ class Dashboard:
 
     def leave_group(self) -> None:
         self._session.leave_group()
-        self._services.clients.waker.resume_waking(self)
+        self._parts.clients.waker.resume_waking(self)
 
     def check_liveness(self, now_s: float) -> None:
         liveness = self._liveness
@@ -408,7 +406,7 @@ class Dashboard:
 
     def abort(self) -> None:
         if self._stage is not _Stage.CLOSING:
-            is_draining = not self._services.clients.is_accepting
+            is_draining = not self._parts.clients.is_accepting
             self._abort_reason = "too slow for the daemon's shutdown" if is_draining else "an error in the daemon"
         self._stop_sending()
         self._socket.abort()

@@ -19,9 +19,9 @@ from vizd.stream.snapshot import StateRequest
 from vizd.web.admission import Refused
 from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import uses_tls
-from vizd.web.parts import DaemonParts
 from vizd.web.query import FILTER, Query, flag, invalid_value, number
 from vizd.web.request_headers import header, headers, is_websocket, list_header
+from vizd.web.stream_parts import StreamParts
 from vizd.web.websocket.options import ConnectionOptions
 from vizd.web.websocket.protocol import Upgrader
 
@@ -75,7 +75,7 @@ _FINDINGS = flag("findings", "also send findings")
 _INCIDENTS = flag("incidents", "also send incidents and the summary")
 
 
-class EventsEndpoint(ApiEndpoint):
+class EventsEndpoint(ApiEndpoint[StreamParts]):
     """Opens the WebSocket with the live stream. ``docs/reference/websocket.md`` describes its messages."""
 
     log_source = "websocket"
@@ -87,9 +87,9 @@ class EventsEndpoint(ApiEndpoint):
         parameters=(_JSON, *FILTER, _POSITION, _STATE, _MAX_KBPS, _MAX_LAG, _INTERVAL, _PAUSED, _FINDINGS, _INCIDENTS),
     )
 
-    def __init__(self, parts: DaemonParts) -> None:
+    def __init__(self, parts: StreamParts) -> None:
         super().__init__(parts)
-        self._upgrader = Upgrader(parts.sessions, parts.admission.refusals)
+        self._upgrader = Upgrader(parts)
 
     def authorization_values(self, request: Request) -> list[str]:
         """Return the tokens in the headers or, if there are none, those among the subprotocols."""
@@ -99,7 +99,7 @@ class EventsEndpoint(ApiEndpoint):
         options = _read_options(self.query(request))
         client = self.client_of(request)
         _check_upgrade(request, client)
-        self.parts.sessions.clients.check_capacity()
+        self.parts.clients.check_capacity()
         return self._upgrader.upgrade(request, options, client)
 
 

@@ -7,7 +7,7 @@ from vizd.stream.filter import Filter
 from vizd.stream.interfaces import ICursor, IEncoder
 from vizd.stream.live import MAX_LAG_MS, LiveCursor
 from vizd.stream.snapshot import StateRequest
-from vizd.web.websocket.services import DaemonServices
+from vizd.web.stream_parts import StreamParts
 
 __all__ = ["ConnectionOptions"]
 
@@ -37,12 +37,12 @@ class ConnectionOptions:
     paused: bool = False
     interval_ms: int = 0
 
-    def create_cursor(self, services: DaemonServices) -> ICursor:
+    def create_cursor(self, parts: StreamParts) -> ICursor:
         """Return the cursor of the live stream: the object that follows the log and makes the client's batches."""
         if self.max_kbps is not None:
             return BudgetCursor(
-                log=services.log,
-                streams=services.conflated_streams,
+                log=parts.log,
+                streams=parts.conflated_streams,
                 encoder=self.encoder,
                 event_filter=self.filter,
                 kbps=self.max_kbps,
@@ -50,9 +50,9 @@ class ConnectionOptions:
                 interval_ms=self.interval_ms,
             )
         return LiveCursor(
-            log=services.log,
-            view=services.past_states.current_view,
-            frames=services.frames,
+            log=parts.log,
+            view=parts.past_states.current_view,
+            frames=parts.frames,
             encoder=self.encoder,
             event_filter=self.filter,
             max_lag_ms=self.max_lag_ms,

@@ -5,7 +5,6 @@ dashboard sends through a ``_ProtocolSocket``.
 """
 
 import socket
-from collections import Counter
 from functools import partial
 from typing import Any, cast
 
@@ -26,12 +25,12 @@ from vizd.stream.frames import Frame
 from vizd.web.http_channel import HttpConnection
 from vizd.web.request_headers import headers
 from vizd.web.scheduling import ReadScheduler
+from vizd.web.stream_parts import StreamParts
 from vizd.web.tcp_progress import acknowledged_bytes, socket_of
 from vizd.web.websocket.compression import CLIENT_KEEPS_NO_CONTEXT, deflate, select_offer
 from vizd.web.websocket.dashboard import Dashboard
 from vizd.web.websocket.direct_write import frame_writer
 from vizd.web.websocket.options import ConnectionOptions
-from vizd.web.websocket.services import DaemonServices
 
 __all__ = ["MAX_CLIENT_MESSAGE_BYTES", "Upgrader"]
 
@@ -175,21 +174,15 @@ class _Protocol(WebSocketServerProtocol):
     :ivar is_ignoring_data: the client has exceeded a limit, so nothing more is read from it.
     """
 
-    def __init__(
-        self, services: DaemonServices, options: ConnectionOptions, refusals: Counter[str], client: Client
-    ) -> None:
-        """
-        :param refusals: by reason; counts clients that send too many frames.
-        :param client: named in logs and statistics if a proxy has reported it.
-        """
+    def __init__(self, parts: StreamParts, options: ConnectionOptions, client: Client) -> None:
+        """:param client: named in logs and statistics if a proxy has reported it."""
         super().__init__()
         self.dashboard: Dashboard | None = None
         self.is_ignoring_data = False
-        self._services = services
+        self._parts = parts
         self._options = options
-        self._refusals = refusals
         self._client = client
-        self._frame_rate_limit = RateLimits(FRAMES_PER_S, MAX_FRAME_BURST, services.monotonic)
+        self._frame_rate_limit = RateLimits(FRAMES_PER_S, MAX_FRAME_BURST, parts.monotonic)
         self._fragment_count = 0
         self._fragment_bytes = 0
 
@@ -208,8 +201,8 @@ class _Protocol(WebSocketServerProtocol):
         if self._client.is_proxied:
             peer = f"{self._client.address} through {peer}"
         try:
-            client_socket = _ProtocolSocket(self, self._services.read_scheduler)
-            self.dashboard = Dashboard(self._services, client_socket, peer, self._options)
+            client_socket = _ProtocolSocket(self, self._parts.read_scheduler)
+            self.dashboard = Dashboard(self._parts, client_socket, peer, self._options)
             self.dashboard.start()
         except Exception:
             # Autobahn would hide the error.
@@ -255,7 +248,7 @@ class _Protocol(WebSocketServerProtocol):
     def _close_and_ignore_data(self, reason: str) -> None:
         """Send a close frame and read nothing more, not even the answer. Autobahn's timeout ends the connection."""
         self.is_ignoring_data = True
-        self._refusals["frames"] += 1
+        self._parts.admission.refusals["frames"] += 1
         # Drop what Autobahn has received and not parsed yet.
         self.data = b""
         if self.state == self.STATE_OPEN:
@@ -315,13 +308,9 @@ class _SingleConnectionFactory:
 class Upgrader:
     """Turns HTTP connections into WebSockets."""
 
-    def __init__(self, services: DaemonServices, refusals: Counter[str]) -> None:
-        """
-        :param refusals: by reason; counts clients that send too many frames.
-        """
-        self._services = services
-        self._refusals = refusals
-        self._factory = WebSocketServerFactory(server=f"norikv-vizd/{__version__}", reactor=services.reactor)
+    def __init__(self, parts: StreamParts) -> None:
+        self._parts = parts
+        self._factory = WebSocketServerFactory(server=f"norikv-vizd/{__version__}", reactor=parts.reactor)
         self._factory.setProtocolOptions(
             maxFramePayloadSize=MAX_CLIENT_MESSAGE_BYTES,
             maxMessagePayloadSize=MAX_CLIENT_MESSAGE_BYTES,
@@ -336,9 +325,9 @@ class Upgrader:
         # and need 0.3 s to parse a long list.
         offer = select_offer(",".join(headers(request, "sec-websocket-extensions")))
         request.requestHeaders.removeHeader(b"Sec-WebSocket-Extensions")
-        if offer is not None and self._services.allows_compression:
+        if offer is not None and self._parts.allows_compression:
             request.requestHeaders.addRawHeader(b"Sec-WebSocket-Extensions", offer)
-        protocol = _Protocol(self._services, options, self._refusals, client)
+        protocol = _Protocol(self._parts, options, client)
         cast(HttpConnection, request.channel).release_to_websocket()
         resource = WebSocketResource(_SingleConnectionFactory(self._factory, protocol))
         return resource.render(request)

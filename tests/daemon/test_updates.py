@@ -1,4 +1,4 @@
-"""Tests of ``vizd.stream.updates``, and of the session that sends findings and incidents."""
+"""Tests of ``vizd.daemon.updates``, and of the session that sends findings and incidents."""
 
 import json
 from typing import Any
@@ -8,16 +8,17 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import fsyncs, window_event
 from tests.support.folds.logged_cluster import EPOCH, START_MS, LoggedCluster
+from vizd.daemon.updates import ClusterUpdates
+from vizd.incidents.present import Present
 from vizd.messages.websocket import Connected
 from vizd.state.newest.projection import Projection
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache
 from vizd.stream.live import LiveCursor
-from vizd.stream.present import Present
 from vizd.stream.session import Session
 from vizd.stream.snapshot import StateRequest
-from vizd.stream.updates import ClientUpdates, ClusterUpdates
+from vizd.stream.updates import ClientUpdates
 
 
 class UpdatesCase(SynchronousTestCase):
@@ -28,9 +29,7 @@ class UpdatesCase(SynchronousTestCase):
         self.cluster.connect(1)
         self.frames = FrameCache(EPOCH)
         folds = self.cluster.folds
-        self.updates = ClusterUpdates(
-            folds.insight, folds.incidents, Present(folds.silences, folds.cluster), self.frames
-        )
+        self.updates = ClusterUpdates(folds.insight, folds.incidents, Present(folds.silences, folds.cluster), EPOCH)
 
     def happen(self, kind: str, *nodes: int) -> None:
         self.cluster.happen([window_event(f"Swim.{kind}", node=node) for node in nodes])

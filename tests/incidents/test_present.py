@@ -1,4 +1,4 @@
-"""Tests of ``vizd.stream.present``: what clients and HTTP answers say while the daemon is stale, or silenced."""
+"""Tests of ``vizd.incidents.present``: what clients and HTTP answers say while the daemon is stale, or silenced."""
 
 import json
 from typing import Any
@@ -89,7 +89,7 @@ class PresentTests(SynchronousTestCase):
         self.assertNotIn("silences", self.summary())
 
     def test_a_client_receives_a_summary_for_each_change(self) -> None:
-        updates = self.served.parts.sessions.updates.for_client(JSON, findings=False, incidents=True)
+        updates = self.served.parts.updates.for_client(JSON, findings=False, incidents=True)
         assert updates is not None
 
         def new_fields() -> set[str]:
