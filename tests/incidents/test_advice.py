@@ -2,12 +2,14 @@
 
 import re
 import shlex
+from collections.abc import Iterable
 
 import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from tests.support.folds.windows import mark
+from tests.support.sim.recordings import played
 from vizd.cli.main import vizctl
 from vizd.eventlog.window import START
 from vizd.events.watchers import STAND_IN
@@ -107,6 +109,88 @@ class NodeTests(ScriptedTests):
         stored = msgspec.msgpack.decode(msgspec.msgpack.encode(self.cluster.one()))
         del stored["advice"]
         self.assertEqual(msgspec.msgpack.decode(msgspec.msgpack.encode(stored), type=Incident).advice, ())
+
+
+def named_to_end(advice: Iterable[str]) -> set[str]:
+    return set(re.findall(r"End the process\w* of (.*?):", " ".join(advice)))
+
+
+def recorded_advice(name: str) -> list[str]:
+    """Return the texts of all advice and messages of a recording."""
+    recording = played(name)
+    bodies = [message.body for _, message in recording.messages.received]
+    return [text for sample in recording.samples for text in sample.advice] + bodies
+
+
+class HarmTests(SynchronousTestCase):
+    def blocked(self, nodes: int) -> ScriptedCluster:
+        """Return a cluster whose only shard has stopped when node 3 froze."""
+        cluster = ScriptedCluster(nodes=nodes, shards=1)
+        cluster.write(15, *cluster.talking())
+        cluster.fall_silent(3)
+        cluster.report("Suspect", [3], cluster.talking())
+        cluster.wait(20)
+        self.assertEqual(self.named(cluster), {"node 3"})
+        return cluster
+
+    def named(self, cluster: ScriptedCluster) -> set[str]:
+        return named_to_end(advice.text for each in cluster.all_incidents() for advice in each.advice)
+
+    def test_no_process_is_ended_while_another_replica_is_away_or_has_just_returned(self) -> None:
+        cluster = self.blocked(nodes=5)
+        cluster.fall_silent(4)
+        self.assertEqual(self.named(cluster), set())
+        cluster.reconnect(4)
+        cluster.wait(8)
+        self.assertEqual(self.named(cluster), set())
+        cluster.wait(62)
+        self.assertEqual(self.named(cluster), {"node 3"})
+
+    def test_no_process_is_ended_while_the_disk_of_another_replica_hangs(self) -> None:
+        cluster = self.blocked(nodes=3)
+        cluster.send(cluster.event("Lsm.DiskProbePending", 2, node=2, ms=6_000))
+        self.assertEqual(self.named(cluster), set())
+
+    def test_recorded_faults_name_a_process_only_if_its_end_helps(self) -> None:
+        named_by_recording: dict[str, set[str]] = {
+            "blocked/follower-hangs": {"node 1"},
+            "blocked/leader-leaves": {"node 0"},
+            "after/cut-follower-stops-writes": set(),
+            "flicker/flicker-1": set(),
+            "flicker/flicker-5": set(),
+            "probed/shared-storage-hangs": set(),
+            "traffic/random-302": set(),
+        }
+        for name, named in named_by_recording.items():
+            self.assertEqual(named_to_end(recorded_advice(name)), named, name)
+
+    def test_elections_beside_a_slow_disk_point_at_that_disk(self) -> None:
+        [(_, alarm)] = played("after/slow-disk-election-churn").messages.received
+        self.assertIn("What to do: Check the disk of node 1:", alarm.body)
+
+
+class RemainingDoubtTests(SynchronousTestCase):
+    def test_a_restart_that_leaves_replicas_closed_is_no_success(self) -> None:
+        recording = played("after/restart-with-unopened-shards")
+        warning = "Node 1 has not opened shards 1, 2 and 3 yet. Do not stop another node until"
+        for sample in recording.samples:
+            if 40_000 < sample.at_ms < 80_000:
+                self.assertIsNone(sample.summary.severity)
+                self.assertIn(warning, sample.summary.rest)
+        alarm, end = (message for at_ms, message in recording.messages.received if at_ms < 80_000)
+        self.assertEqual((alarm.kind, end.kind, end.closes_alert), ("failure", "info", True))
+        self.assertIn(warning, end.body)
+        self.assertNotIn("Node 1", recording.samples[-1].summary.rest)
+
+    def test_a_partition_without_writes_says_how_old_its_last_report_is(self) -> None:
+        cluster = ScriptedCluster(leaders=(1, 2))
+        cluster.partition([1, 2], [3])
+        cluster.wait(50)
+        self.assertNotIn("last report", cluster.said())
+        cluster.wait(125)
+        self.assertIn("The last report of this is 2 min old, and no writes confirm it.", cluster.said())
+        cluster.write(65, 1, 2)
+        self.assertNotIn("last report", cluster.said())
 
 
 class RuleTests(SynchronousTestCase):

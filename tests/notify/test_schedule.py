@@ -7,9 +7,10 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import ScriptedCluster
 from tests.support.notifications import FakeReceiver, ended, opened, recovered
-from vizd.incidents.incident import Headline, Impact, Incident
+from vizd.incidents.incident import Advice, Headline, Impact, Incident
 from vizd.notify.inputs import Settings, Situation
 from vizd.notify.message import Message
+from vizd.notify.notice import Notice
 from vizd.notify.pace import MAX_RETRY_AFTER_S, MAX_RETRY_S
 from vizd.notify.schedule import GIVE_UP_S, Schedule
 
@@ -179,6 +180,14 @@ class StakeTests(ScheduleCase):
         self.tick(opened("x", stopped=12))
         [better] = self.during(20, opened("x", stopped=3))
         self.assertIn("Fewer shards are affected.\n3 shards take no writes.", better.body)
+
+    def test_a_text_that_waits_for_a_lower_stake_has_the_newest_advice(self) -> None:
+        notice = Notice("x")
+        notice.update(replace(opened("x", stopped=12), advice=(Advice("End node 3.", "kill 3"),)), now_s=0)
+        notice.update(replace(opened("x", stopped=3), advice=(Advice("Start node 2."),)), now_s=1)
+        self.assertIn("12 shards", notice.lines[0])
+        self.assertEqual(notice.lines[-1], "What to do: Start node 2.")
+        self.assertNotIn("node 3", " ".join(notice.lines))
 
     def test_a_dip_of_the_verdicts_is_no_news_and_a_stop_after_a_short_recovery_only_if_it_is_long(self) -> None:
         self.tick(opened("x", stopped=12))

@@ -5,6 +5,7 @@ Such a ``Notice`` is stored, so it outlasts the incident in the log.
 
 import hashlib
 from datetime import UTC, datetime
+from itertools import takewhile
 
 import msgspec
 
@@ -15,6 +16,7 @@ from vizd.verdicts.phrases import duration_text
 
 __all__ = ["Knowledge", "Notice"]
 
+_ADVICE = "What to do: "
 _EARLIER_PROBLEM_MS = 30_000
 """An incident that is so much older than the problem in its title began with another problem."""
 
@@ -133,19 +135,16 @@ class Notice(msgspec.Struct):
         self.outage.observe(shards, now_s, lasted_s=lasted_s, is_recurring=headline.is_recurring)
         # The text has to agree with the stake, which is lowered only after a wait.
         waits_for_lower_stake = incident.open and self.outage.has_halved
-        if not waits_for_lower_stake:
+        if waits_for_lower_stake:
+            # Outdated advice can do harm.
+            self.lines = [*takewhile(lambda line: not line.startswith(_ADVICE), self.lines), *_advice_lines(incident)]
+        else:
             self.describe(incident)
 
     def describe(self, incident: Incident) -> None:
         """Take the sentences of a version of the incident."""
         self.title = incident.title
-        self.lines = _impact_lines(incident)
-        self.lines.append(_time_line(incident))
-        if incident.advice:
-            advice = incident.advice[0]
-            self.lines.append(f"What to do: {advice.text}")
-            if advice.command:
-                self.lines.append(advice.command)
+        self.lines = [*_impact_lines(incident), _time_line(incident), *_advice_lines(incident)]
 
     def end_as_lost(self, now_s: float) -> None:
         """End it, because the log does not have the incident any more."""
@@ -196,6 +195,10 @@ def _impact_lines(incident: Incident) -> list[str]:
     if impact:
         lines.append(f"Impact: {' '.join(impact)}")
     return lines
+
+
+def _advice_lines(incident: Incident) -> list[str]:
+    return [line for advice in incident.advice[:1] for line in (_ADVICE + advice.text, advice.command) if line]
 
 
 def _time_text(at_ms: int) -> str:

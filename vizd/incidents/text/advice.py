@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from vizd.incidents.incident import Advice
-from vizd.incidents.text.node_advice import LostMajorities, logs_text, node_actions, node_checks
+from vizd.incidents.text.node_advice import LostMajorities, is_safe_to_end, logs_text, node_actions, node_checks
 from vizd.incidents.text.report import iso_time
 from vizd.incidents.text.sentences import past_kind, problem_clause, with_times
 from vizd.incidents.tracking.absence import Absence
@@ -27,6 +27,7 @@ from vizd.verdicts.labels import Labels
 from vizd.verdicts.nodes.partitions import Sides
 from vizd.verdicts.phrases import MAX_LISTED
 from vizd.verdicts.status import LEFT, PARTITIONED, ShardStatus
+from vizd.verdicts.storage.disk_probes import HANGING
 
 __all__ = ["past_advice", "present_advice"]
 
@@ -55,10 +56,10 @@ def present_advice(
     missed = [absence for absence in not_looping if absence.kind != LEFT or lost.shard_count]
     outages = _outage_statuses(cluster, lasting)
     actions = [
-        *_progress_actions(cluster, outages),
+        *_ending_actions(cluster, outages),
         *node_actions(cluster, missed, sides, lost),
         *_shard_actions(cluster, outages),
-        *_storm_actions(cluster, outages),
+        *_progress_checks(cluster, outages),
     ]
 
     has_cause = bool(actions or looping_nodes) or any(problem.harms_writes_of_node for problem in lasting)
@@ -201,33 +202,39 @@ def _outage_statuses(cluster: Cluster, lasting: Sequence[Problem]) -> list[Shard
     return [cluster.statuses.shards[shard] for shard in shards if shard in cluster.statuses.shards]
 
 
-def _progress_actions(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Iterator[Advice]:
-    """Yield which processes keep shards from committing, although these have a majority."""
-    shards = cluster.shards
-    hanging: set[int] = set()
-    leaving: set[int] = set()
+def _ending_actions(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Iterator[Advice]:
+    """Yield which one process keeps shards from committing, if it is safe to end it. No other advice ends a process."""
+    members = cluster.members
+    disks = cluster.shards.disks
+    reasons: dict[int, str] = {}
     for status in statuses:
         leader = status.last_leader
-        if status.writes_reason == "stalled" and shards.evidence[status.shard].progress.is_blocked:
-            hanging.update(filter(shards.disks.hanging_since_ms, status.replicas))
-        elif (
-            status.is_stopped and status.reason == "left" and leader is not None and cluster.members.is_talking(leader)
-        ):
-            leaving.add(leader)
-    nodes_by_reason = {
-        "NoriKV waits for a follower that hangs": hanging,
-        "a leader that leaves delays the election": leaving,
-    }
-    for reason, nodes in nodes_by_reason.items():
-        if nodes:
-            action = cluster.members.labels.clause("End the [process|processes] of {node}", nodes)
-            yield Advice(f"{action}: {reason}. {_SEE_TROUBLESHOOTING}")
+        if status.writes_reason == "stalled" and cluster.shards.evidence[status.shard].progress.is_blocked:
+            for node in filter(disks.hanging_since_ms, status.replicas):
+                # A node that Swim suspects while it talks may be healthy.
+                if disks.probes.state(node) == HANGING or not members.is_talking(node):
+                    reasons[node] = "NoriKV waits for a follower that hangs"
+        elif status.is_stopped and status.reason == "left" and leader is not None and members.is_talking(leader):
+            reasons[leader] = "a leader that leaves delays the election"
+    for node in sorted(reasons):
+        if is_safe_to_end(cluster, node):
+            yield Advice(f"End the process of {members.labels[node]}: {reasons[node]}. {_SEE_TROUBLESHOOTING}")
+            return
 
 
-def _storm_actions(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Iterator[Advice]:
-    """Yield what to do if a shard elects one leader after another, and writes nothing."""
-    evidence = cluster.shards.evidence
-    if any(evidence[status.shard].progress.is_in_storm(cluster.time.now_ms) for status in statuses):
+def _progress_checks(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Iterator[Advice]:
+    """Yield what to check if the writes of shards do not get through, although these have a majority."""
+    now_ms = cluster.time.now_ms
+    probes = cluster.shards.disks.probes
+    shards = [cluster.shards.evidence[status.shard] for status in statuses]
+    electing = [shard for shard in shards if shard.progress.is_in_storm(now_ms) or shard.progress.is_churning(now_ms)]
+    blocked = [shard for shard in shards if shard.progress.is_blocked]
+    slow = {node for shard in electing + blocked for node in shard.nodes if probes.slow_since_ms(node)}
+    # A disk that hangs has the advice of its own rule.
+    if slow and HANGING not in map(probes.state, slow):
+        template = "Check the [disk|disks] of {node}[|, and what they share]: NoriKV waits for a slow replica."
+        yield Advice(cluster.members.labels.clause(template, slow))
+    elif electing and not slow:
         yield Advice(f"Check the CPU load of the replicas, and whether one has restarted. {_SEE_TROUBLESHOOTING}")
 
 

@@ -13,7 +13,7 @@ from vizd.incidents.text.advice import past_advice, present_advice
 from vizd.incidents.text.affected import AffectedShards
 from vizd.incidents.text.cause import Cause, main_absences, past_cause, present_cause
 from vizd.incidents.text.changes import current_changes, describe_change
-from vizd.incidents.text.effects import MAX_NUMBERS, effects_of, total_sentences
+from vizd.incidents.text.effects import MAX_NUMBERS, effects_of, total_sentences, unopened_clauses
 from vizd.incidents.text.node_advice import lost_majorities
 from vizd.incidents.text.steps import steps_of
 from vizd.incidents.text.titles import Text, past_text, present_text, recovery_text, recurrence_clause
@@ -249,15 +249,16 @@ def _past_parts(cluster: Cluster, record: Record, cause: Cause) -> _Parts:
     ended_ms = max(problem.to_ms or 0 for problem in (*cause.problems, *worst_problems))
     impact = impact_of(record, cluster.statuses)
     text = past_text(cluster, record, cause, impact=list(impact_clauses(impact)), ended_ms=ended_ms)
+    returned = {absence.node for absence in record.absences}
+    unopened = " ".join(map(cluster.members.labels.sentence, unopened_clauses(cluster, returned)))
     headline = Headline(
         clause=text.title,
         since_ms=text.since_ms,
         ended_ms=ended_ms,
         lasted_ms=text.lasted_ms,
         is_notable=text.is_notable,
-        has_timed_out=_lacks_recovery(cluster, record),
+        has_timed_out=bool(unopened) or _lacks_recovery(cluster, record),
     )
-    advice = past_advice(cluster, cause.rule, cause.problems, text.absences)
-    return _Parts(
-        cause=cause.rule, text=text, headline=headline, impact=impact, advice=(advice,), measured=record.peaks
-    )
+    check = past_advice(cluster, cause.rule, cause.problems, text.absences)
+    advice = (Advice(unopened), check) if unopened else (check,)
+    return _Parts(cause=cause.rule, text=text, headline=headline, impact=impact, advice=advice, measured=record.peaks)

@@ -14,9 +14,9 @@ from vizd.incidents.tracking.problem import Problem
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.nodes.partitions import Sides
 from vizd.verdicts.phrases import shard_count, shards_text
-from vizd.verdicts.status import UNREACHABLE, WritesReason
+from vizd.verdicts.status import UNREACHABLE, UNUSED_REASONS, WritesReason
 
-__all__ = ["MAX_NUMBERS", "effects_of", "total_sentences"]
+__all__ = ["MAX_NUMBERS", "effects_of", "total_sentences", "unopened_clauses"]
 
 MAX_NUMBERS = 1_000
 """A list in an incident has at most this many nodes or shards. Its sentences count all."""
@@ -140,6 +140,23 @@ def _lost_replica_effects(groups: Mapping[_ReplicaCount, _ShardGroup]) -> Iterat
             if remaining == majority:
                 template += " If one more fails, [it stops|they stop] taking writes."
             yield group.effect(template)
+
+
+def unopened_clauses(cluster: Cluster, nodes: Iterable[int]) -> Iterator[str]:
+    """Yield which shards in use some nodes have not opened since their restart, and a warning; or nothing."""
+    members = cluster.members
+    restarted = {node for node in nodes if members.is_up(node) and members[node].is_restart}
+    shards_by_node: dict[int, list[int]] = {}
+    for number, shard in cluster.shards.evidence.items() if restarted else ():
+        # This saves the counting for most shards.
+        is_open = all(members.has_open(node, replica.seen_s) for node, replica in shard.group.replicas.items())
+        if not is_open and cluster.statuses.shards[number].writes_reason not in UNUSED_REASONS:
+            for node in restarted.intersection(cluster.shards.quorums.of(shard).unopened):
+                shards_by_node.setdefault(node, []).append(number)
+    if shards_by_node:
+        shards = shards_text(set().union(*shards_by_node.values()))
+        yield members.labels.clause(f"{{node}} [has not|have not all] opened {shards} yet", shards_by_node)
+        yield "do not stop another node until requests have opened all replicas"
 
 
 # The effects that no verdict shows.

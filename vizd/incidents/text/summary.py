@@ -15,6 +15,7 @@ from functools import partial
 from vizd.eventlog.marks import INTERRUPTED
 from vizd.incidents.incident import AGE, Incident, Summary
 from vizd.incidents.text.affected import AT_RISK, STOPPED, risk_clause, stake_of
+from vizd.incidents.text.effects import unopened_clauses
 from vizd.incidents.text.topics import Topic
 from vizd.incidents.tracking.problem import RULES_BY_NAME
 from vizd.insight.finding import SEVERITIES
@@ -101,7 +102,7 @@ def _about_topics(cluster: Cluster, topics: Sequence[Topic]) -> Summary:
         clauses += _stake_clauses(statuses)
 
     sentences = [first.rest] if first.rest else []
-    sentences += map(cluster.members.labels.sentence, clauses)
+    sentences += map(cluster.members.labels.sentence, [*clauses, *unopened_clauses(cluster, statuses.nodes)])
     return Summary(
         severity=severity,
         title=first.title,
@@ -287,6 +288,7 @@ def _node_clauses(cluster: Cluster) -> Iterator[str]:
     for template, nodes in nodes_by_template.items():
         if nodes:
             yield members.labels.clause(template, nodes)
+    yield from unopened_clauses(cluster, cluster.statuses.nodes)
 
 
 # Clauses about shards.

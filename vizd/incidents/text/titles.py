@@ -144,11 +144,22 @@ def _present_absences(
     # The title is true since the last of its nodes failed. Gossip can add a mere suspicion at any time.
     failed = [absence for absence in absences if absence.kind not in (PARTITIONED, LEFT)]
     since_ms = max(absence.failed_ms for absence in failed or absences)
-    rest = [_shards_clause(cluster, absences, links, affected)]
+    rest = [_shards_clause(cluster, absences, links, affected), _report_age_clause(cluster, links)]
     # After several clauses, it would not be clear which nodes a sentence with "they" is about.
     if not _has_several_clauses(title):
         rest.insert(0, _nodes_clause(cluster, absences, affected))
     return Text(title, rest, since_ms, absences=absences, sides=sides_of(links), about_writes=affected.clause())
+
+
+def _report_age_clause(cluster: Cluster, links: Collection[Link]) -> str:
+    """Return how old the evidence of a partition is, if no writes could show its end. Swim may never report that."""
+    if not links or cluster.shards.disks.writing_nodes():
+        return ""
+    reported_ms = max(cluster.members.reports.about(node)[reporter].since_ms for reporter, node in links)
+    minutes = (cluster.time.now_ms - reported_ms) // 60_000
+    # Each change of the text is a version of the incident.
+    age_ms = (minutes if minutes < 60 else minutes - minutes % 60) * 60_000
+    return f"the last report of this is {duration_text(age_ms)} old, and no writes confirm it" if age_ms else ""
 
 
 def _nodes_clause(cluster: Cluster, absences: Sequence[Absence], affected: AffectedShards) -> str:

@@ -94,6 +94,7 @@ class NodeDead(_NodeStateRule):
     advice = Guidance(
         action=(
             "Check the [host|hosts] and the [process|processes] of {node}: [it|they] may be down, frozen or cut off."
+            "[| Look for what they share.]"
         ),
         check="Look at the [log|logs] of {node} around {since}.",
     )

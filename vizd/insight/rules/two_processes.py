@@ -28,7 +28,7 @@ class TwoProcesses(Rule):
         began="a second process tried to publish as {node}",
     )
     advice = Guidance(
-        action="Find the second process that publishes as {node}. Stop it, or give it its own node number.",
+        action="Find the second process that publishes as {node}. It may be a replica that needs its own number.",
         check="Look for the refused process in the daemon's log output around {since}.",
     )
     opens_when = (
