@@ -101,6 +101,7 @@ class NameTests(ScriptedTests):
         cluster.kill(2)
         cluster.wait(60)
         cluster.close(1, 3)
+        cluster.wait(2)
         self.assertEqual(
             cluster.said(), "[critical] Node 2 died; nodes 1 and 3 disconnected. 12 shards probably take no writes."
         )

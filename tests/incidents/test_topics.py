@@ -39,4 +39,9 @@ class SteadyTests(ScriptedTests):
         cluster = self.cluster
         cluster.write(5, 1, 2, 3, ms=300)
         cluster.close(1, 2, 3)
-        self.assertEqual(cluster.said(), "[warning] No node sends data. 12 of 12 shards probably take no writes.")
+        # A stream that is back within a second is no risk.
+        cluster.wait(2)
+        self.assertEqual(
+            cluster.said(),
+            "[warning] Nodes 1, 2 and 3 disconnected. They have not come back. 12 shards probably take no writes.",
+        )
