@@ -51,13 +51,13 @@ class ConnectingANode(SynchronousTestCase):
 
         welcome, *acks = self.publish(requests)
         self.assertEqual(welcome.WhichOneof("message"), "welcome")
-        # There are two if a window ends between the Hello and the events.
-        self.assertIn(len(acks), (1, 2))
+        # A window may end between the Hello and the events, and the end of the stream is answered too.
+        self.assertIn(len(acks), (1, 2, 3))
         self.assertEqual([(event.seq, event.field) for event in acks[0].ack.rejected], [(2, "swim.kind")])
         self.assertEqual(acks[-1].ack.stored_through, 2)
 
-        [again] = self.publish(requests)
-        self.assertEqual(again.welcome.stored_through, 2)
+        again, last = self.publish(requests)
+        self.assertEqual((again.welcome.stored_through, last.ack.stored_through), (2, 2))
         self.assertEqual([stored["event"]["type"] for stored in self.history()], ["Swim"])
 
     def test_the_reference_lists_the_fields_of_a_publisher_in_the_stats(self) -> None:

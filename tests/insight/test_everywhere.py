@@ -261,7 +261,7 @@ def _read_answers(
             rows={int(node): symbol for node, symbol in rows},
             cells={int(shard): label for shard, label in cells},
         )
-        page.shown("#all-events").click()
+        page.press("e")
         page.wait_for("events are listed", lambda: page.find("[data-part=events] .rows li"))
         found.events = page.part("events")
         return found

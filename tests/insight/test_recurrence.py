@@ -22,7 +22,7 @@ class ReportingRule:
     def __init__(self, rule: type[Rule]) -> None:
         self.cluster = ScriptedCluster(shards=1)
         self.store = FindingStore()
-        self.cases = rule(self.cluster.folds.cluster, self.store, Thresholds().values_of(rule)).cases
+        self.cases = rule(self.cluster.folds.cluster, self.store, Thresholds()).cases
 
     def hold(self, seconds: int, *, then_pause: int) -> None:
         self.cases.report_condition(SUBJECT, "It holds.")

@@ -28,6 +28,7 @@ class Traits:
     :ivar shows_outage: a problem of a node can be the result of an earlier problem of its shards.
     :ivar stops_node: a node with this problem stores no writes.
     :ivar fails_writes: if a node has this problem, writes to its shards may fail.
+    :ivar fails_some_writes: the same for a few writes, which explains no outage.
     :ivar delays_engine: if an engine has this problem, writes to it have to wait.
     :ivar delays_leader: if a node has this problem, writes to the shards that it leads may be slow.
     :ivar is_forecast: its problems have done no harm yet. So a further critical problem is news.
@@ -49,6 +50,7 @@ class Traits:
     shows_outage: bool = False
     stops_node: bool = False
     fails_writes: bool = False
+    fails_some_writes: bool = False
     delays_engine: bool = False
     delays_leader: bool = False
     is_forecast: bool = False

@@ -53,3 +53,5 @@ class SingleWriteTests(SynchronousTestCase):
                 self.cluster.answer(1, 2, writes_succeeded=1)
                 self.cluster.answer(1, node, writes_unanswered=1)
             self.assertEqual(self.cluster.rules(), rules)
+        impact = self.cluster.one().impact
+        self.assertEqual((impact.may_have_failed_writes, impact.has_failed_writes), (True, False))

@@ -89,7 +89,7 @@ def impact_of(record: Record, statuses: Statuses) -> Impact:
         at_risk_now=sum(status.at_risk for status in status_by_shard.values()),
         outages=tuple(record.outages),
         has_failed_writes=record.has_failed_writes,
-        may_have_failed_writes=any(rule.traits.fails_writes for rule in rules),
+        may_have_failed_writes=any(rule.traits.fails_writes or rule.traits.fails_some_writes for rule in rules),
         is_forecast={rule.traits.is_forecast for rule in rules if rule.severity == CRITICAL} == {True},
         stops=max(len(record.outages), record.most_stops),
     )

@@ -113,7 +113,7 @@ class _RepeatedFailureRule(NodeRule):
 
     severity = "warning"
     symbol = "limit"
-    traits = Traits(shows_outage=True, fails_writes=True)
+    traits = Traits(shows_outage=True, fails_some_writes=True)
     within_ms: ClassVar[int]
 
     def prepare_subjects(self) -> None:
