@@ -173,9 +173,9 @@ class _SpaceRule(Rule):
     )
     closes_after_ms = 10_000
     closes_when = (
-        f"For {duration_text(closes_after_ms)}, a quarter more is free than the thresholds ask for; and a quarter more"
-        " than at its start, or most of what the disk had lost before. Without a recovery: only the first has held for"
-        " 45 s if critical, else for an hour; or the node stops its probe, leaves or dies."
+        f"For {duration_text(closes_after_ms)}, a quarter more is free than the thresholds ask for, and clearly more"
+        " than at its start. If the loss only stops, it closes after 45 s (critical) or an hour (warning). It also"
+        " closes if the node stops its probe, leaves or dies."
     )
     limitations = f"{_NEEDS_PROBE} The free space does not show a quota."
     kinds = ("Lsm.DiskProbe",)
