@@ -76,10 +76,10 @@ class OrderOfServiceTests(SynchronousTestCase):
             self.take(urgency)
         self.clock.advance(0)
         names = [urgency.name for urgency in self.came]
-        self.assertEqual(names, ["ANSWER", "STATE", "START", "PAST", "REMAINING"])
+        self.assertEqual(names, ["ANSWER", "STATE", "START", "BEHIND", "PAST", "REMAINING"])
 
-    def test_dashboards_that_wait_for_a_state_share_an_iteration_for_a_limited_time(self) -> None:
-        for urgency in (Urgency.STATE, Urgency.START):
+    def test_dashboards_that_are_not_live_yet_share_an_iteration_for_a_limited_time(self) -> None:
+        for urgency in (Urgency.STATE, Urgency.START, Urgency.BEHIND):
             self.came.clear()
             self.take(urgency, 100)
             step(self.clock)

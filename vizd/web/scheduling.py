@@ -2,7 +2,7 @@
 
 ``ReadScheduler`` serves readers in turns. In a turn, one reader reads one page of the log or writes one slice of an
 answer. An iteration normally has one turn, so however many readers there are, live batches and the tick wait only for
-that. Only the dashboards that wait for a state share an iteration. The daemon is overloaded if nodes have to wait for
+that. Only the dashboards that are not live yet share an iteration. The daemon is overloaded if nodes have to wait for
 it. Then the readers get a limited share of the time.
 
 ``IterationLimit`` is simpler: it limits how many requests or TLS handshakes start in one iteration.
@@ -24,7 +24,7 @@ _logger = Logger("vizd.site")
 MAX_OVERTAKES = 7
 """After this many turns of others, an urgency with waiting readers is overdue and goes first. So none starves."""
 SLICE_S = 0.025
-"""The CPU time of an iteration for dashboards that wait for a state, as much as the live ones may take. With one
+"""The CPU time of an iteration for dashboards that are not live yet, as much as the live ones may take. With one
 short turn in each iteration, the part of a crowd that is live would leave no time for the rest."""
 OVERLOADED_SHARE = 0.15
 """Under overload, all turns but those of answers together use this share of the time."""
@@ -41,15 +41,17 @@ class Urgency(IntEnum):
     :cvar ANSWER: an HTTP answer from the folds, such as the summary.
     :cvar STATE: the state that a dashboard needs for its live stream.
     :cvar START: a new dashboard of an overloaded daemon. Those that have started are completed first.
-    :cvar PAST: whatever reads the log: a dashboard that catches up, a history, an export.
+    :cvar BEHIND: a dashboard that catches up. It never does if it gets its pages more slowly than the log grows.
+    :cvar PAST: whatever else reads the log: a history, an export.
     :cvar REMAINING: the rest of the state for a dashboard with a budget, which is live already.
     """
 
     ANSWER = 0
     STATE = 1
     START = 2
-    PAST = 3
-    REMAINING = 4
+    BEHIND = 3
+    PAST = 4
+    REMAINING = 5
 
 
 class ReadScheduler:
@@ -104,9 +106,9 @@ class ReadScheduler:
         self._schedule_next_turn()
 
     def _run_slice(self) -> None:
-        """Run one turn, or as many as dashboards wait for a state, but only for ``SLICE_S``."""
+        """Run one turn, or as many as dashboards wait to become live, but only for ``SLICE_S``."""
         until_s = self.cpu_s + SLICE_S
-        dashboard_count = len(self._waiting[Urgency.STATE]) + len(self._waiting[Urgency.START])
+        dashboard_count = sum(len(self._waiting[each]) for each in (Urgency.STATE, Urgency.START, Urgency.BEHIND))
         for _ in range(max(1, dashboard_count)):
             ready = self._ready_urgencies()
             if not ready or self.cpu_s >= until_s:

@@ -119,10 +119,11 @@ class ClientReads:
 
 
 def _urgency_of(cursor: Cursor) -> Urgency:
-    """Return ``STATE`` for a live stream that waits for the state, because it cannot go on before that is done."""
-    request = cursor.next_request()
-    if isinstance(cursor, HistoryCursor) or not isinstance(request, ScanStep):
+    if isinstance(cursor, HistoryCursor):
         return Urgency.PAST
+    request = cursor.next_request()
+    if not isinstance(request, ScanStep):
+        return Urgency.BEHIND
     if isinstance(request.scanner, RemainingState):
         return Urgency.REMAINING
     return Urgency.STATE
