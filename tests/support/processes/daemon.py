@@ -205,6 +205,13 @@ def hear_events(ws: ClientConnection, count: int) -> list[Any]:
     return events
 
 
+def send_bytes(ws: ClientConnection, data: bytes) -> None:
+    """Write to the socket of a client, which need not be a valid frame."""
+    # The client's own thread answers a close frame under this lock. With TLS, two writes at once fail.
+    with ws.protocol_mutex:
+        ws.socket.sendall(data)
+
+
 def close_of(ws: ClientConnection) -> tuple[list[Any], int, str]:
     """Return all messages until the server closes the connection, the close code and the reason."""
     heard = []

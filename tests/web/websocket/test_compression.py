@@ -9,7 +9,7 @@ from websockets.extensions.permessage_deflate import ClientPerMessageDeflateFact
 from websockets.frames import Frame, Opcode
 from websockets.sync.client import ClientConnection
 
-from tests.support.processes.daemon import close_of, hear, hear_events
+from tests.support.processes.daemon import close_of, hear, hear_events, send_bytes
 from tests.support.web.port_case import UPGRADE, PortCase, Secured, read_frame
 from vizd.web.websocket.compression import select_offer
 
@@ -22,7 +22,7 @@ def send_compressed(ws: ClientConnection, *fragments: bytes) -> None:
         frame = Frame(Opcode.CONT if index else Opcode.TEXT, fragment, fin=index == len(fragments) - 1)
         data = bytearray(frame.serialize(mask=True))
         data[0] |= 0 if index else 0x40  # The bit of a compressed message.
-        ws.socket.sendall(data)
+        send_bytes(ws, bytes(data))
 
 
 class OfferTests(SynchronousTestCase):

@@ -16,7 +16,7 @@ from websockets.frames import Frame, Opcode
 from websockets.sync.client import ClientConnection, connect
 
 from tests.support.events.decoded import fsyncs
-from tests.support.processes.daemon import TIMEOUT_S, hear
+from tests.support.processes.daemon import TIMEOUT_S, hear, send_bytes
 from tests.support.web.port_case import UPGRADE, PortCase, Secured, read_frame
 from vizd.web.websocket import protocol
 from vizd.web.websocket.protocol import MAX_CLIENT_MESSAGE_BYTES, SUBPROTOCOL
@@ -33,7 +33,7 @@ def close_of(ws: ClientConnection) -> tuple[int, str]:
 
 def send_raw(ws: ClientConnection, opcode: Opcode, data: bytes, fin: bool = True) -> None:
     """Send one frame, valid or invalid."""
-    ws.socket.sendall(Frame(opcode, data, fin).serialize(mask=True))
+    send_bytes(ws, Frame(opcode, data, fin).serialize(mask=True))
 
 
 class StreamTests(PortCase):
@@ -181,11 +181,11 @@ class LimitTests(PortCase):
 
     async def test_protocol_errors_close_with_1002(self) -> None:
         def unmasked(ws: ClientConnection) -> None:
-            ws.socket.sendall(Frame(Opcode.TEXT, b"{}").serialize(mask=False))
+            send_bytes(ws, Frame(Opcode.TEXT, b"{}").serialize(mask=False))
 
         def reserved(ws: ClientConnection) -> None:
             right = Frame(Opcode.TEXT, b"{}").serialize(mask=True)
-            ws.socket.sendall(bytes([right[0] | 0x40]) + right[1:])
+            send_bytes(ws, bytes([right[0] | 0x40]) + right[1:])
 
         def stray(ws: ClientConnection) -> None:
             send_raw(ws, Opcode.CONT, b"{}")
