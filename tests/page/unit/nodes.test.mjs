@@ -42,11 +42,8 @@ test("the raster shows the used share of a disk, also in a step without a probe"
   assert.deepEqual(bandColours([{ id: 1 }], { store: { series } }, USED_SPACE), [undefined, "hot", "hot"]);
 });
 
-test("the time until a disk is full is that of the daemon's sentence, if there is one", () => {
-  const sentences = ["The disk of node 4 may soon be full.", "3.2 GiB are free, enough for about 5 min."];
-  assert.equal(timeUntilFull({ lasts: 240 }, sentences), "about 5 min");
-  assert.equal(timeUntilFull({ lasts: 240 }, []), "about 4 min");
-  assert.equal(timeUntilFull({ lasts: NaN }, []), "no estimate");
+test("the time until a disk is full is rounded to minutes", () => {
+  assert.deepEqual([59, 250, NaN].map(timeUntilFull), ["less than a minute", "about 4 min", "no estimate"]);
 });
 
 test("under the pointer, a row has the status of that time and its age at that time", () => {

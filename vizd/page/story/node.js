@@ -1,5 +1,4 @@
 /** One node in the story, or two side by side: its requests, its disk, its storage and its incidents. */
-import { lasts } from "../data/incidents.js";
 import { mean, median } from "../data/lists.js";
 import { formatDuration, formatMs, formatPercent, formatRate, formatShards, formatSpace } from "../text/numbers.js";
 import {
@@ -77,12 +76,10 @@ class OneNode {
 
   /** The measures of the part of the window that is before `at`. */
   #drawMeasures(node, at) {
-    const { store, time, plotWidth, incidentsThen } = this.page;
+    const { store, time, plotWidth } = this.page;
     const [from] = time.range(plotWidth);
     const valuesOf = (field) => store.series.values(node.id, field, from, at);
-    const own = incidentsThen.filter((incident) => lasts(incident) && incident.nodes.join() === String(node.id));
-    const sentences = [...own.flatMap(({ title, rest }) => [title, rest]), node.fault?.text];
-    drawRows(this.disk.body, [...probeRows(node, valuesOf, sentences), ...engineRows(node, valuesOf)]);
+    drawRows(this.disk.body, [...probeRows(node, valuesOf), ...engineRows(node, valuesOf)]);
     drawRows(this.requests.body, requestRows(valuesOf));
     // The half second rounds the duration, which would otherwise be truncated.
     const span = `last ${formatDuration(at - from + 500)}`;
@@ -110,22 +107,17 @@ function freeSpaceText(freeBytes, sizeBytes) {
   return `${size.endsWith(` ${unit}`) ? number : free} of ${size} free`;
 }
 
-/**
- * The daemon renews the estimate in its sentences less often than that of the plots. So that the page has only one
- * figure, it is taken from the first of `sentences` that has one.
- */
-export function timeUntilFull({ lasts: seconds }, sentences) {
-  const [, told] = /enough for (less than a minute|about \d+ \w+(?: \d+ min)?)/.exec(sentences.join(" ")) ?? [];
-  if (told) return told;
+export function timeUntilFull(seconds) {
   if (Number.isNaN(seconds)) return "no estimate";
   return seconds < 60 ? "less than a minute" : `about ${formatDuration(Math.round(seconds / 60) * 60_000)}`;
 }
 
-function probeRows(node, valuesOf, sentences) {
+function probeRows(node, valuesOf) {
   if (!valuesOf("probe").length) return [];
   return [
     { name: "space", value: freeSpaceText(node.free, valuesOf("size").at(-1)), curve: valuesOf("free") },
-    { name: "time until full", value: timeUntilFull(node, sentences) },
+    // The daemon renews the estimate in its sentences less often.
+    { name: "time until full, newest estimate", value: timeUntilFull(node.lasts) },
     { name: "slowest probe", value: formatMs(Math.max(...valuesOf("probe"))), curve: valuesOf("probe") },
   ];
 }
