@@ -3,6 +3,7 @@
 from tests.support.events.decoded import window_event
 from tests.support.folds.folded_cluster import RuleTests
 from tests.support.watch.requests import requests_event
+from vizd.insight.rules.requests import WritesFailing
 
 
 class RequestsFailingTests(RuleTests):
@@ -139,6 +140,10 @@ class WritesFailingTests(RuleTests):
         )
         self.report(20, writes_succeeded=5, writes_unanswered=5)
         self.assertClosed()
+
+    def test_unanswered_writes_have_not_failed_whatever_their_stored_wording(self) -> None:
+        self.assertFalse(WritesFailing.shows_failed_writes({"lack": "get no answer", "check": "the disks"}))
+        self.assertTrue(WritesFailing.shows_failed_writes({"percent": "all", "outcome": "fail", "check": "the disks"}))
 
     def test_errors_count_over_minutes_if_writes_are_few(self) -> None:
         for outcome in ("writes_failed", "writes_succeeded") * 3:

@@ -159,7 +159,8 @@ class WritesFailing(Rule):
 
     @staticmethod
     def shows_failed_writes(values: Mapping[str, str]) -> bool:
-        return values != _UNANSWERED_VALUES
+        # Only writes without an outcome have this placeholder. Its text may be that of an earlier release.
+        return "lack" not in values
 
     def prepare_subjects(self) -> None:
         self._shares = _Shares(self)
