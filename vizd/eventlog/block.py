@@ -24,9 +24,10 @@ from typing import Protocol
 import msgspec
 
 from vizd.eventlog.marks import PublisherMark
-from vizd.eventlog.window import Position, Window, WindowContents, known_counts, split_events, type_mask
+from vizd.eventlog.window import Position, Window, WindowContents, known_counts, type_mask
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.facet import Facet, kinds_of_types
+from vizd.events.json_layout import EVENT_START, split_events
 
 __all__ = ["WINDOW_HEADER_BYTES", "Block", "BlockHeader", "FacetTable", "PackedEvents", "UnpackedEvents"]
 
@@ -48,8 +49,6 @@ _SEARCH_COST = 20
 """Finding one event in a text takes about as long as splitting off this many."""
 _MAX_SEARCHED_FACETS = 6
 """With more facets, one lookup for each event of a block is faster than one search for each facet."""
-_EVENT_START = b'{"ts":'
-"""Nothing else in an event looks like this, as ``split_events`` explains."""
 
 _DIGIT_ONE = ord("1")
 _DIGIT_VALUES = bytes.maketrans(b"01", bytes([0, 1]))
@@ -298,19 +297,19 @@ class UnpackedEvents:
         for wanted in event_indexes:
             # Jump to about the right place, count the events on the way, and go the rest one by one.
             estimate = start + max(0, wanted - current) * average_bytes
-            near = text.rfind(_EVENT_START, start, estimate + len(_EVENT_START))
+            near = text.rfind(EVENT_START, start, estimate + len(EVENT_START))
             if 0 < window_end - near < near - start:
                 # The end of the window is closer.
-                current = count - text.count(_EVENT_START, near, window_end)
+                current = count - text.count(EVENT_START, near, window_end)
             else:
-                current += text.count(_EVENT_START, start, near)
+                current += text.count(EVENT_START, start, near)
             start = near
             for _ in range(current, wanted):
-                start = text.find(_EVENT_START, start + 1)
+                start = text.find(EVENT_START, start + 1)
             for _ in range(wanted, current):
-                start = text.rfind(_EVENT_START, 0, start)
+                start = text.rfind(EVENT_START, 0, start)
             current = wanted
-            end = window_end if wanted == count - 1 else text.find(_EVENT_START, start + 1)
+            end = window_end if wanted == count - 1 else text.find(EVENT_START, start + 1)
             events.append(text[start : end - 1])
         return events
 

@@ -10,8 +10,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import compress
 
 from vizd.eventlog.block import Block, BlockHeader, PackedEvents, UnpackedEvents
-from vizd.eventlog.window import PageLimits, Position, Window, WindowContents, count_by_type, split_events, type_mask
+from vizd.eventlog.window import PageLimits, Position, Window, WindowContents, count_by_type, type_mask
 from vizd.events.facet import Facet, FacetMatches
+from vizd.events.json_layout import split_events
 
 __all__ = ["PageBuilder", "SealedWindow", "UnpackedCache"]
 

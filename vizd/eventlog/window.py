@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Protocol
 from vizd.eventlog.marks import PublisherMark, limit_marks, marks_of_kept_events
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facet, kind_table
+from vizd.events.json_layout import split_events
 
 __all__ = [
     "END",
@@ -30,7 +31,6 @@ __all__ = [
     "count_by_type",
     "count_kinds_by_type",
     "known_counts",
-    "split_events",
     "type_mask",
 ]
 
@@ -93,17 +93,6 @@ def count_kinds_by_type(kinds: bytes) -> list[int]:
     """
     types = kinds.translate(_TYPE_OF_KIND)
     return list(map(types.count, range(len(TYPES))))
-
-
-def split_events(text: bytes) -> list[bytes]:
-    """Split the JSON of events that are separated by commas.
-
-    Each event starts with its ts. Nothing else in an event looks like that, because quotes in strings are escaped. So
-    are line breaks, which can therefore serve as separators.
-    """
-    if not text:
-        return []
-    return text.replace(b',{"ts":', b'\n{"ts":').split(b"\n")
 
 
 # Windows and positions.

@@ -25,6 +25,7 @@ import msgspec
 from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.eventlog.window import Window
 from vizd.events.facet import kind_table
+from vizd.events.json_layout import ts_of
 from vizd.state.codec import KeyframeCodec
 from vizd.state.node_clock import NodeClock
 from vizd.state.received_counts import ReceivedCounts
@@ -50,11 +51,6 @@ _LATE_MS = 2_000
 """A measurement is late if it is further than this from the start of its window, where it is counted."""
 _CATCH_UP_MS = 500
 """The rest of a buffer, which is too new to be late, arrives within this time."""
-
-
-def _ts_of(fragment: bytes) -> int:
-    """Return the timestamp of an event, whose JSON starts with ``{"ts":``."""
-    return int(fragment[6 : fragment.find(b",")])
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,13 +137,13 @@ class NodeCoverage:
             self.clock = NodeClock(ahead_ms=mark.skew_ms)
         if not mark.events or mark.restated or end > len(is_measurement):
             return False
-        self.clock.measure(mark, mark.skew_ms, _ts_of(window.fragments[end - 1]), window.end_ms)
+        self.clock.measure(mark, mark.skew_ms, ts_of(window.fragments[end - 1]), window.end_ms)
         # Measurements keep their order, but other events can overtake them.
         first = is_measurement.find(1, end - mark.events, end)
         if first < 0:
             return False
         start_ms = window.start_ms
-        at_ms = _ts_of(window.fragments[first]) - self.clock.ahead_ms
+        at_ms = ts_of(window.fragments[first]) - self.clock.ahead_ms
         # A window is long if the daemon was paused.
         if start_ms - at_ms <= _LATE_MS and window.end_ms - start_ms <= _LATE_MS:
             self.timely_ms = start_ms

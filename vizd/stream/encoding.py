@@ -11,8 +11,8 @@ import msgpack
 import msgspec
 from zope.interface import implementer
 
-from vizd.eventlog.window import split_events
 from vizd.events.catalogue import TYPES
+from vizd.events.json_layout import split_events
 from vizd.stream.interfaces import IEncoder
 
 __all__ = ["JSON", "MESSAGEPACK"]

@@ -14,8 +14,8 @@ import msgspec
 
 from vizd.eventlog.window import Window
 from vizd.events.facet import Facet
+from vizd.events.json_layout import duration_of, fsync_tail_slice
 from vizd.state.coverage import COMPLETE, Coverage
-from vizd.state.timeline.fsync_tally import duration_slice
 from vizd.verdicts.status import TALKING, NodeStatus, ShardStatus, status_fields
 from vizd.verdicts.status_history import StatusHistory
 
@@ -103,9 +103,8 @@ class ShardStorage:
         for facet, fragment in events:
             kind, replica, duration = self._targets.get(facet) or self._add_target(facet)
             if kind == "Fsync":
-                # Most events are fsyncs, so their JSON is not decoded. The duration follows the last colon.
-                _, _, digits = fragment[duration].rpartition(b":")
-                replica.fsyncs_ms.append(int(digits))
+                # Most events are fsyncs, so their JSON is not decoded.
+                replica.fsyncs_ms.append(duration_of(fragment[duration]))
             elif kind == "L0Stall":
                 replica.stalls += 1
             elif kind == "SlotHeat":
@@ -139,7 +138,7 @@ class ShardStorage:
             kind = facet.kind.name or facet.kind.type.name
             replicas = self.replicas.setdefault(facet.shard, {})
             replica = replicas.setdefault(facet.nodes[0], replica)
-        target = self._targets[facet] = _Target(kind, replica, duration_slice(facet))
+        target = self._targets[facet] = _Target(kind, replica, fsync_tail_slice(facet))
         return target
 
 

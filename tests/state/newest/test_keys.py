@@ -13,7 +13,8 @@ from tests.support.search import given
 from vizd.events.catalogue import KINDS
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facet, Facets
-from vizd.state.newest.keys import Keys, term_of
+from vizd.events.json_layout import term_of
+from vizd.state.newest.keys import Keys
 
 _FACETS = Facets()
 

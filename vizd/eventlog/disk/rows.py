@@ -20,10 +20,11 @@ import msgspec
 
 from vizd.eventlog.block import WINDOW_HEADER_BYTES, Block, BlockHeader, FacetTable, PackedEvents
 from vizd.eventlog.disk.stored_facets import StoredFacets
-from vizd.eventlog.window import Position, Window, WindowContents, WindowDraft, split_events
+from vizd.eventlog.window import Position, Window, WindowContents, WindowDraft
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facet, Facets
+from vizd.events.json_layout import split_events
 
 __all__ = [
     "Damaged",

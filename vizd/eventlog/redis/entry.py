@@ -19,9 +19,10 @@ from twisted.logger import Logger
 
 from vizd.eventlog.block import FacetTable
 from vizd.eventlog.marks import PublisherMark, SilenceRequest
-from vizd.eventlog.window import Position, Window, WindowDraft, count_by_type, split_events
+from vizd.eventlog.window import Position, Window, WindowDraft, count_by_type
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.facet import FacetRow, Facets
+from vizd.events.json_layout import split_events
 
 __all__ = ["EntryDecoder", "StoredEntry", "pack_draft"]
 

@@ -16,8 +16,9 @@ from vizd.eventlog.marks import FORGOTTEN, PublisherMark
 from vizd.eventlog.window import START, Position, Window
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
+from vizd.events.json_layout import term_of, ts_of
 from vizd.state.newest.bounded import BoundedEntries
-from vizd.state.newest.keys import GAUGES, KEYED_CLASSES, LEADERSHIPS, TRANSITIONS, Keys, term_of, ts_of
+from vizd.state.newest.keys import GAUGES, KEYED_CLASSES, LEADERSHIPS, TRANSITIONS, Keys
 from vizd.state.newest.leadership import Leadership, ShardTerm
 from vizd.state.newest.restated import has_restated_events, without_outdated
 from vizd.state.newest.unwritten import UnwrittenEvents, max_entry_bytes

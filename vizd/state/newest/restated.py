@@ -9,8 +9,9 @@ from collections.abc import Iterable, Mapping
 
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.window import Window
+from vizd.events.json_layout import ts_of
 from vizd.state.newest.entries import EntryChain
-from vizd.state.newest.keys import LEADERSHIPS, TRANSITIONS, Keys, ts_of
+from vizd.state.newest.keys import LEADERSHIPS, TRANSITIONS, Keys
 
 __all__ = ["has_restated_events", "without_outdated"]
 

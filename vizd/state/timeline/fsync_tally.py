@@ -1,26 +1,23 @@
-"""Reads the durations of fsyncs without parsing their JSON: all of them for the timeline, single ones for other folds.
+"""Counts the durations of fsyncs for the timeline.
 
-Most events are fsyncs, so this code is hot. The fsyncs of a node follow each other in a window, and their joined text
-is split after each duration. The ends of the parts are counted as text, and converted to numbers once a second.
+Most events are fsyncs, so this code is hot. Their tails (see ``vizd.events.json_layout``) are counted as text, and
+converted to numbers once a second.
 """
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from itertools import groupby
-from operator import itemgetter
 from typing import NamedTuple
 
 from vizd.events.facet import Facet
+from vizd.events.json_layout import duration_of, fsync_tails
 from vizd.state.timeline.histogram import bin_of, middle_of
 
-__all__ = ["EXACT_MS", "FsyncCounts", "FsyncTally", "duration_slice"]
+__all__ = ["EXACT_MS", "FsyncCounts", "FsyncTally"]
 
 EXACT_MS = 32_768
 """Below this, the longest duration is reported exactly; from here on, as the middle of its bin in the histogram."""
-
-_U32_DIGITS = 10
-"""The digits of the longest possible duration."""
-_end_of = itemgetter(slice(-_U32_DIGITS, None))
 
 
 class FsyncCounts(NamedTuple):
@@ -40,7 +37,7 @@ class FsyncTally:
         """:param index_of: returns the index of a node in the timeline; ``None``: its fsyncs are not counted."""
         self._index_of = index_of
         self._durations: defaultdict[int, Counter[bytes]] = defaultdict(Counter)
-        """For the index of each node, how often each duration has occurred, by a text such as ``nc","ms":7``."""
+        """For the index of each node, how often each duration has occurred, by its tail."""
 
     def count_fsyncs(self, facets: Iterable[Facet], fragments: Sequence[bytes]) -> None:
         """Count these events, which must be fsyncs. Each run of events about the same node is split at once."""
@@ -50,9 +47,7 @@ class FsyncTally:
             end += len(list(run))
             index = self._index_of(nodes[0])
             if index is not None:
-                # Only the duration is followed by three braces. The last part is the rest of the last event.
-                parts = b"".join(fragments[start:end]).split(b"}}}")
-                self._durations[index].update(map(_end_of, parts[:-1]))
+                self._durations[index].update(fsync_tails(fragments[start:end]))
 
     def take_counts(self) -> dict[int, FsyncCounts]:
         """Return the counts by the index of their node, and start again with none."""
@@ -62,12 +57,12 @@ class FsyncTally:
 
 
 def _to_histogram(durations: Counter[bytes]) -> FsyncCounts:
-    """Return the histogram of some fsyncs.
-
-    :param durations: how often each duration has occurred, by a text that ends with it. Others are ignored.
-    """
-    texts = ((end.rpartition(b":")[-1], count) for end, count in durations.items())
-    shortest_first = sorted((int(text), count) for text, count in texts if text.isdigit())
+    """Return the histogram of some fsyncs, from how often each tail has occurred. Invalid tails are ignored."""
+    shortest_first = []
+    for tail, count in durations.items():
+        with suppress(ValueError):
+            shortest_first.append((duration_of(tail), count))
+    shortest_first.sort()
     bins: dict[int, int] = defaultdict(int)
     for ms, count in shortest_first:
         bins[bin_of(ms)] += count
@@ -75,17 +70,3 @@ def _to_histogram(durations: Counter[bytes]) -> FsyncCounts:
     if longest_ms >= EXACT_MS:
         longest_ms = middle_of(bin_of(longest_ms))
     return FsyncCounts(bins, longest_ms)
-
-
-def duration_slice(facet: Facet) -> slice:
-    """Return the slice of an fsync's JSON that ends with its duration. It is the same for all fsyncs with this facet.
-
-    The slice is long enough for any duration, so it usually starts with other text, as in ``nc","ms":7``. The duration
-    is what follows the last colon, or the whole slice if that has no colon.
-    """
-    # The duration is the last value of the event. Only the shard can follow it.
-    after_duration = "}}}}"
-    if facet.shard is not None:
-        after_duration = '}}},"shard":' + str(facet.shard) + "}"
-    end = -len(after_duration)
-    return slice(end - _U32_DIGITS, end)

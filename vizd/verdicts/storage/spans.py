@@ -13,6 +13,7 @@ import msgspec
 
 from vizd.eventlog.window import Window
 from vizd.events.facet import kind_table
+from vizd.events.json_layout import without_milliseconds
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.event_time import event_time_ms
 from vizd.verdicts.nodes.members import Members
@@ -113,8 +114,7 @@ def stall_indexes(window: Window) -> set[int]:
     indexes = window.indexes_of(_STALLS)
     if not indexes:
         return set()
-    # The JSON starts with ``{"ts":`` and 13 digits.
-    keys = [fragment[:16] + fragment[19:] for fragment in window.fragments_at(indexes)]
+    keys = without_milliseconds(window.fragments_at(indexes))
     first = dict(zip(reversed(keys), reversed(indexes), strict=True))
     last = dict(zip(keys, indexes, strict=True))
     return {*first.values(), *last.values()}
