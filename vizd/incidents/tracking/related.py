@@ -141,63 +141,76 @@ def _queries(problem: Problem, absences: Iterable[Absence]) -> Iterator[_Query]:
 
 
 def _fitting(related: Sequence[Record], problem: Problem, absences: Sequence[Absence]) -> list[Record]:
-    """Return those of the related incidents that a problem may join.
+    """Return those of the related incidents that a problem continues. For the others it is news.
 
-    An incident keeps its start, and may keep its name. So a new outage must not disappear in an old warning.
+    An incident keeps its start, and may keep its name, so news would go unnoticed in it. A current incident takes every
+    related problem. Three kinds are not current, and each has a function that lists what still continues it: a critical
+    restart loop, a critical incident that has recovered, and an old warning.
     """
-    related = [record for record in related if _can_continue(record, problem, absences)]
-    old_warnings = [record for record in related if _is_old_warning(record, problem)]
-    if problem.rule_class.severity == CRITICAL or any(record.severity == CRITICAL for record in related):
-        # The warning about a node that is away becomes critical with it, however long it has lasted.
-        getting_worse = {absence.incident for absence in absences}
-        left_out = [
-            record
-            for record in old_warnings
-            if record.id not in getting_worse and not _is_part_of_loop(record, problem)
-        ]
-    elif problem.traits.is_absence:
-        # It may be the first sign of an outage, which an old warning about something else must not name.
-        left_out = [record for record in old_warnings if not record.absences]
-    else:
-        left_out = []
-    return [record for record in related if record not in left_out]
 
-
-def _is_old_warning(record: Record, problem: Problem) -> bool:
-    """Return whether an incident is a warning that started long before a problem, or was over when that started."""
-    if record.severity == CRITICAL or problem.traits.course in courses_of(record.lasting_rules):
-        return False
-    is_long = record.from_ms < problem.from_ms - _LONG_WARNING_MS
-    was_over = record.quiet_ms is not None and record.quiet_ms < problem.from_ms
-    # The nodes of a rolling restart go away one after another, and an outage can be its next step.
-    return is_long or (was_over and not record.absences)
-
-
-def _can_continue(record: Record, problem: Problem, absences: Sequence[Absence]) -> bool:
-    """Return ``False`` if an incident is critical and only waits for its end, and the problem is another failure.
-
-    The same kind of failure continues such an incident, and so does a problem of its recovery. A restart loop can last
-    for hours, so another node or another kind of failure is news then, too.
-    """
-    if record.severity == CRITICAL and record.has_loop and problem.node is not None:
-        is_same_node = any(absence.node == problem.node for absence in record.absences)
-        is_other_alarm = problem.rule_class.severity == CRITICAL and not problem.traits.is_absence
-        return problem.traits.shows_outage or (is_same_node and (not is_other_alarm or problem.rule in record.rules))
-    if record.severity != CRITICAL or record.quiet_ms is None or record.has_worst_problem:
+    def continues(record: Record, *, becomes_critical: bool = False) -> bool:
+        if record.severity == CRITICAL and record.has_loop and problem.node is not None:
+            return _continues_loop(record, problem)
+        if record.severity == CRITICAL and record.quiet_ms is not None and not record.has_worst_problem:
+            return _continues_recovered(record, problem, absences, recovered_ms=record.quiet_ms)
+        if record.severity != CRITICAL and _is_old(record, problem):
+            return _continues_old_warning(record, problem, absences, becomes_critical=becomes_critical)
         return True
-    if problem.rule_class.severity != CRITICAL:
-        # If another warning becomes critical in time, its incident is merged with this one then.
+
+    # The incidents that a problem continues are merged. So one critical incident among them makes it all critical.
+    joins_critical = any(continues(record) for record in related if record.severity == CRITICAL)
+    becomes_critical = _is_critical(problem) or joins_critical
+    return [record for record in related if continues(record, becomes_critical=becomes_critical)]
+
+
+def _continues_loop(record: Record, problem: Problem) -> bool:
+    """A loop can last for hours. It takes signs of its outage, and what is no new alarm about one of its nodes."""
+    is_new_alarm = _is_critical(problem) and not problem.traits.is_absence and problem.rule not in record.rules
+    return problem.traits.shows_outage or (_was_away(record, problem.node) and not is_new_alarm)
+
+
+def _continues_recovered(record: Record, problem: Problem, absences: Sequence[Absence], recovered_ms: int) -> bool:
+    """It takes critical problems of its recovery or of the same kind, and of the warnings only a restart loop."""
+    if not _is_critical(problem):
         return _is_part_of_loop(record, problem)
-    is_part_of_recovery = problem.from_ms <= record.quiet_ms + NOTICED_LATE_MS
+    is_part_of_recovery = problem.from_ms <= recovered_ms + NOTICED_LATE_MS
     # Either both are about nodes that are away, or neither is. A node that was removed can't fail again.
-    of_members = [absence for absence in record.absences if not absence.has_ended_as(REMOVED)]
-    is_same_kind = bool(of_members) if absences else not record.absences
+    can_fail_again = any(not absence.has_ended_as(REMOVED) for absence in record.absences)
+    is_same_kind = can_fail_again if absences else not record.absences
     return is_part_of_recovery or is_same_kind
+
+
+def _continues_old_warning(
+    record: Record, problem: Problem, absences: Sequence[Absence], becomes_critical: bool
+) -> bool:
+    """It takes further warnings, but an outage only if that is its own node getting worse."""
+    if becomes_critical:
+        has_same_absence = any(absence.incident == record.id for absence in absences)
+        return has_same_absence or _is_part_of_loop(record, problem)
+    # A node that is away may be the first sign of an outage, which a warning about something else must not name.
+    return not problem.traits.is_absence or bool(record.absences)
+
+
+def _is_old(warning: Record, problem: Problem) -> bool:
+    """Return whether a warning started long before a problem or was over by then, and is no earlier stage of it."""
+    is_earlier_stage = problem.traits.course in courses_of(warning.lasting_rules)
+    is_long = warning.from_ms < problem.from_ms - _LONG_WARNING_MS
+    # A rolling restart is not over between two nodes, and an outage can be its next step.
+    was_over = warning.quiet_ms is not None and warning.quiet_ms < problem.from_ms and not warning.absences
+    return (is_long or was_over) and not is_earlier_stage
+
+
+def _is_critical(problem: Problem) -> bool:
+    return problem.rule_class.severity == CRITICAL
+
+
+def _was_away(record: Record, node: int | None) -> bool:
+    return any(absence.node == node for absence in record.absences)
 
 
 def _is_part_of_loop(record: Record, problem: Problem) -> bool:
     """Return whether a problem is the restart loop of a node that was away in an incident, or one more crash in it."""
     if problem.traits.explains_absence:
-        return any(absence.node == problem.node for absence in record.absences)
+        return _was_away(record, problem.node)
     is_explained = any(other.traits.explains_absence and other.node == problem.node for other in record.lasting)
     return problem.traits.is_absence and is_explained
