@@ -20,7 +20,7 @@ from twisted.python.usage import UsageError
 from vizd import __version__
 from vizd.access.reloader import Reloader
 from vizd.config.environment import service_links, unknown_variables
-from vizd.config.options import OPTIONS, Config, ConfigError, Option
+from vizd.config.options import OPTIONS, Config, Option
 from vizd.config.start_checks import directory_warnings, start_problem
 from vizd.daemon.garbage_collection import GarbageCollection
 from vizd.daemon.process_end import STOP_LIMIT_S, exit_after
@@ -108,9 +108,9 @@ class Options(UsageOptions):
         os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
         try:
             self.config = Config.read(self, os.environ, self._given)
-        except ConfigError as error:
+            require_server_names()
+        except ValueError as error:
             raise SystemExit(f"vizd: {error}") from None
-        require_server_names()
         if self["check"]:
             _report_check_and_exit(self.config)
         twistd = self.parent

@@ -1,35 +1,50 @@
-"""The daemon does not start with a library that has lost a name which it uses."""
+"""The daemon does not start with a library that has lost a name which it needs."""
 
 import os
 import subprocess
 import sys
 from pathlib import Path
 
+from apprise.plugins import jira
+from autobahn.websocket.compress import PerMessageDeflate
 from autobahn.websocket.protocol import WebSocketProtocol
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.util.private_names import require_class, require_server_names
+from vizd.notify.receivers import Receiver
+from vizd.util.private_names import require_server_names
+
+JIRA = "jira://key/"
 
 
 class PrivateNamesTests(SynchronousTestCase):
-    def test_a_missing_class_or_name_is_reported_with_its_library(self) -> None:
-        for path, name in (("twisted.web.gone.Request", "_encoder"), ("twisted.web.server.Request", "_gone")):
-            error = self.assertRaises(SystemExit, require_class, path, [name])
-            self.assertRegex(str(error), "^vizd: the installed twisted has no .*gone.* constraints.txt")
+    def remove(self, owner: object, name: str) -> None:
+        self.addCleanup(setattr, owner, name, getattr(owner, name))
+        delattr(owner, name)
 
     def test_a_hook_of_a_limit_is_required_although_it_has_no_underscore(self) -> None:
-        hook = WebSocketProtocol.onFrameBegin
-        del WebSocketProtocol.onFrameBegin
-        self.addCleanup(setattr, WebSocketProtocol, "onFrameBegin", hook)
-        error = self.assertRaises(SystemExit, require_server_names)
-        self.assertRegex(str(error), "autobahn has no .*onFrameBegin")
+        self.remove(WebSocketProtocol, "onFrameBegin")
+        error = self.assertRaises(ValueError, require_server_names)
+        self.assertRegex(str(error), "autobahn has no .*onFrameBegin.* constraints.txt")
+
+    def test_an_attribute_of_an_instance_is_required(self) -> None:
+        require_server_names()
+        self.patch(PerMessageDeflate, "__init__", lambda *arguments, **named: None)
+        error = self.assertRaises(ValueError, require_server_names)
+        self.assertIn("has no PerMessageDeflate._decompressor;", str(error))
+
+    def test_only_a_plugin_in_use_matters(self) -> None:
+        self.remove(jira, "JIRA_API_LOOKUP")
+        self.assertTrue(Receiver("pagerduty://key@key", 1, "").is_pager)
+        error = self.assertRaises(ValueError, Receiver, JIRA, 1, "")
+        self.assertIn("apprise has no apprise.plugins.jira.JIRA_API_LOOKUP;", str(error))
 
     def test_the_start_is_refused(self) -> None:
         receivers = Path(self.mktemp())
-        receivers.write_text("json://h.invalid/")
-        for module, name in (("twisted.web.server", "Request._handleStar"), ("apprise.plugins.jira", "NotifyJira")):
+        receivers.write_text(JIRA)
+        lost_names = {"twisted.web.server": "Request._handleStar", "apprise.plugins.jira": "JIRA_API_LOOKUP"}
+        for module, name in lost_names.items():
             script = f"import {module}, vizd.command; del {module}.{name}; vizd.command.main()"
-            command = [sys.executable, "-c", script, "--port=0", "--grpc-port=0", f"--notify-file={receivers}"]
+            command = [sys.executable, "-c", script, "--check", f"--notify-file={receivers}"]
             ran = subprocess.run(command, env={"PATH": os.defpath}, capture_output=True, text=True, timeout=60)
             self.assertEqual(ran.returncode, 1)
-            self.assertRegex(ran.stderr, f"has no {module}.{name}; .* constraints.txt")
+            self.assertRegex(ran.stderr, f"has no .*{name}; .* constraints.txt")

@@ -1,12 +1,11 @@
 """Loads the plugins of Apprise, and corrects them. A plugin is the object that sends to one URL.
 
-This needs attributes that Apprise does not document. Each ``Adapter`` lists them, so that the start can check them.
+This needs attributes that Apprise does not document. Each ``Adapter`` lists them, so that a new receiver is checked.
 """
 
 import re
 import sys
 from collections.abc import Mapping
-from functools import cache
 from http import HTTPStatus
 from typing import Any
 from urllib.parse import quote
@@ -15,7 +14,7 @@ import apprise
 import requests
 
 from vizd.notify.message import Message, shortened_body
-from vizd.util.private_names import require_class
+from vizd.util.private_names import require_names
 
 __all__ = ["ADAPTERS", "Pager", "adapter_of", "load_plugin"]
 
@@ -35,6 +34,10 @@ class Adapter:
     )  # fmt: skip
     priorities: Mapping[str, object] = {}
     """By the type of a message."""
+
+    def check(self, plugin: Any) -> None:
+        """Raise ``ValueError`` if the plugin has lost a name that is used here."""
+        require_names("apprise", plugin, self.attributes)
 
     def probable_mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
         """Return what is surprising about a URL that Apprise accepts; or ``None``."""
@@ -104,8 +107,12 @@ class _Opsgenie(Pager):
         """
         self._changes_priority = changes_priority
         sending = ("action", "mapping", "priority", "batch_size", "default_batch_size")
-        super().__init__("alias", urls_name, "region_name", "apikey", "redirects", *sending)
+        super().__init__("alias", "region_name", "apikey", "redirects", *sending)
         self._urls_name = urls_name
+
+    def check(self, plugin: Any) -> None:
+        super().check(plugin)
+        require_names("apprise", sys.modules[plugin.__module__], [self._urls_name])
 
     def send(self, plugin: Any, message: Message, parameters: _Parameters) -> bool:
         fixed_alias = self.fixed_key(plugin)
@@ -197,34 +204,32 @@ class _Ntfy(Adapter):
 
 
 ADAPTERS: dict[str, Adapter] = {
-    "pagerduty.NotifyPagerDuty": Pager("dedup", "action"),
-    "opsgenie.NotifyOpsgenie": _Opsgenie("OPSGENIE_API_LOOKUP", changes_priority=True),
-    "jira.NotifyJira": _Opsgenie("JIRA_API_LOOKUP", changes_priority=False),
-    "splunk.NotifySplunk": _Splunk("entity_id", "action", "routing_key"),
-    "ilert.NotifyILert": Pager("dedup", "action"),
-    "incidentio.NotifyIncidentIO": Pager("dedup", "action"),
-    "squadcast.NotifySquadcast": Pager("dedup", "action"),
-    "firehydrant.NotifyFireHydrant": Pager("dedup", "action"),
-    "opsimate.NotifyOpsiMate": Pager("dedup", "action"),
-    "goalert.NotifyGoAlert": Pager("dedup", "action"),
-    "signl4.NotifySIGNL4": Pager("external_id", "action"),
-    "pagertree.NotifyPagerTree": Pager("thirdparty", "action"),
-    "matrix.NotifyMatrix": _Matrix(),
-    "telegram.NotifyTelegram": _Telegram(),
-    "email.NotifyEmail": _Email(),
-    "ntfy.NotifyNtfy": _Ntfy(),
+    "pagerduty": Pager("dedup", "action"),
+    "opsgenie": _Opsgenie("OPSGENIE_API_LOOKUP", changes_priority=True),
+    "jira": _Opsgenie("JIRA_API_LOOKUP", changes_priority=False),
+    "splunk": _Splunk("entity_id", "action", "routing_key"),
+    "ilert": Pager("dedup", "action"),
+    "incidentio": Pager("dedup", "action"),
+    "squadcast": Pager("dedup", "action"),
+    "firehydrant": Pager("dedup", "action"),
+    "opsimate": Pager("dedup", "action"),
+    "goalert": Pager("dedup", "action"),
+    "signl4": Pager("external_id", "action"),
+    "pagertree": Pager("thirdparty", "action"),
+    "matrix": _Matrix(),
+    "tgram": _Telegram(),
+    "mailto": _Email(),
+    "ntfy": _Ntfy(),
 }
-"""By the path of the class in ``apprise.plugins``."""
-
-
-@cache
-def _adapters_by_class() -> dict[type, Adapter]:
-    return {require_class(f"apprise.plugins.{path}", each.attributes): each for path, each in ADAPTERS.items()}
+"""By one of the URL schemes of the plugin. Unlike the name of its class, these are public."""
 
 
 def adapter_of(plugin: Any) -> Adapter:
-    """Return the adapter for a plugin. Raise ``SystemExit`` if Apprise has lost a name that any adapter uses."""
-    return _adapters_by_class().get(type(plugin), Adapter())
+    """Return the adapter for a plugin. Raise ``ValueError`` if the plugin has lost a name that it uses."""
+    schemes = apprise.URLBase.schemas(plugin)
+    adapter = next((ADAPTERS[scheme] for scheme in schemes if scheme in ADAPTERS), Adapter())
+    adapter.check(plugin)
+    return adapter
 
 
 def load_plugin(url: str) -> Any:

@@ -6,71 +6,53 @@ Python would not notice that an override is never called. A limit or a notificat
 """
 
 from collections.abc import Iterable
-from dis import get_instructions
-from inspect import getmodule, isfunction
 from pkgutil import resolve_name
 
-__all__ = ["require_class", "require_server_names"]
+__all__ = ["require_names", "require_server_names"]
 
-_SERVER_NAMES = {
-    "twisted.web.http.HTTPChannel": (
-        "_log",
-        "_respondToBadRequestAndDisconnect",
-        "allContentReceived",
-        "allHeadersReceived",
-        "checkPersistence",
-        "requestDone",
-        "totalHeadersSize",
-    ),
-    "twisted.web.server.Request": (
-        "_encoder",
-        "_handleStar",
-        "gotLength",
-        "handleContentChunk",
-        "parseCookies",
-        "requestReceived",
-    ),
-    "twisted.protocols.tls.TLSMemoryBIOProtocol": ("_handshakeDone",),
-    "twisted.internet.tcp.Server": ("socket", "dataBuffer", "_tempDataBuffer"),
-    "autobahn.twisted.websocket.WebSocketServerProtocol": (
-        "_closeConnection",
-        "_fail_connection",
-        "closedByMe",
-        "current_frame",
-        "data",
-        "failedByMe",
-        "onFrameBegin",
-        "processData",
-        "sendCloseFrame",
-    ),
-    "autobahn.websocket.compress.PerMessageDeflate": ("_decompressor",),
+_CLASS_NAMES = {
+    "twisted.web.http.HTTPChannel": "_log _respondToBadRequestAndDisconnect allContentReceived allHeadersReceived"
+    " checkPersistence requestDone totalHeadersSize",
+    "twisted.web.server.Request": "_encoder _handleStar gotLength handleContentChunk parseCookies requestReceived",
+    "twisted.protocols.tls.TLSMemoryBIOProtocol": "_handshakeDone",
+    "autobahn.twisted.websocket.WebSocketServerProtocol": "_closeConnection _fail_connection onFrameBegin processData"
+    " sendCloseFrame",
 }
+"""By the path of each class, so that users of ``require_names`` need not import the server."""
+_HANDSHAKE = (
+    b"GET / HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+    b"Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Version: 13\r\n\r\n"
+)
+
+
+def require_names(library: str, owner: object, names: Iterable[str]) -> None:
+    """Raise ``ValueError`` if a module, class or object of a library lacks one of the names."""
+    owner_name = getattr(owner, "__name__", type(owner).__name__)
+    advice = f"install the version of {library} in constraints.txt: pip install -c constraints.txt ."
+    for name in names:
+        # Unlike ``hasattr``, this runs no property.
+        if name not in dir(owner):
+            raise ValueError(f"the installed {library} has no {owner_name}.{name}; {advice}")
 
 
 def require_server_names() -> None:
-    """Call ``require_class`` for the classes of Twisted and Autobahn."""
-    for path, names in _SERVER_NAMES.items():
-        require_class(path, names)
+    """Call ``require_names`` for Twisted and Autobahn."""
+    for path, names in _CLASS_NAMES.items():
+        library, _, _ = path.partition(".")
+        require_names(library, resolve_name(path), names.split())
+    require_names("autobahn", _open_websocket(), ["closedByMe", "current_frame", "data", "failedByMe"])
+    deflate_class = resolve_name("autobahn.websocket.compress.PerMessageDeflate")
+    extension = deflate_class(True, False, False, server_max_window_bits=0, client_max_window_bits=0, mem_level=0)
+    require_names("autobahn", extension, ["_decompressor"])
 
 
-def require_class(path: str, names: Iterable[str]) -> type:
-    """Return the class with this dotted path. Raise ``SystemExit`` if it is gone, or has lost one of the names."""
-    library, _, _ = path.partition(".")
-    advice = f"install the version of {library} in constraints.txt: pip install -c constraints.txt ."
-    try:
-        owner: type = resolve_name(path)
-    except (ImportError, AttributeError):
-        raise SystemExit(f"vizd: the installed {library} has no {path}; {advice}") from None
-    for name in names:
-        if not _defines(owner, name):
-            raise SystemExit(f"vizd: the installed {library} has no {path}.{name}; {advice}")
-    return owner
-
-
-def _defines(owner: type, name: str) -> bool:
-    """Return whether the class or its module has the name, or a method assigns it to an instance."""
-    if hasattr(owner, name) or hasattr(getmodule(owner), name):
-        return True
-    methods = [member for base in owner.__mro__ for member in vars(base).values() if isfunction(member)]
-    steps = (step for method in methods if name in method.__code__.co_names for step in get_instructions(method))
-    return any(step.opname == "STORE_ATTR" and step.argval == name for step in steps)
+def _open_websocket() -> object:
+    """Return a connection without a socket. Autobahn sets some attributes only after the handshake."""
+    websocket = resolve_name("autobahn.twisted.websocket")
+    protocol = websocket.WebSocketServerProtocol()
+    # No reactor and no timer: ``twistd`` has not chosen its reactor yet.
+    protocol.factory = websocket.WebSocketServerFactory(reactor=resolve_name("twisted.internet.task.Clock")())
+    protocol.factory.setProtocolOptions(openHandshakeTimeout=0)
+    protocol.makeConnection(resolve_name("twisted.internet.testing.StringTransport")())
+    protocol.dataReceived(_HANDSHAKE)
+    return protocol

@@ -7,6 +7,7 @@ from typing import Any
 from twisted.internet import reactor
 from twisted.internet.defer import Deferred
 from twisted.internet.protocol import Factory, Protocol
+from twisted.internet.tcp import Server
 from twisted.internet.testing import StringTransport
 from twisted.internet.threads import deferToThread
 from twisted.trial.unittest import SynchronousTestCase, TestCase
@@ -115,3 +116,10 @@ class OtherTransportTests(SynchronousTestCase):
         transport = StringTransport()
         direct_writer(transport)(b"data")
         self.assertEqual(transport.value(), b"data")
+
+    def test_a_tcp_transport_without_the_private_attributes_is_written_to_as_usual(self) -> None:
+        written: list[bytes] = []
+        transport: Any = Server.__new__(Server)
+        transport.write = written.append
+        direct_writer(transport)(b"frame")
+        self.assertEqual(written, [b"frame"])

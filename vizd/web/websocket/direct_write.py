@@ -4,8 +4,8 @@
 clients, this doubles the cost of a client (``python -m bench --only fanout`` measures it). The kernel accepts nearly
 all frames immediately.
 
-This module uses private attributes of Twisted's TCP transport: two buffers and the socket. TLS and other transports use
-``transport.write``.
+This module uses private attributes of Twisted's TCP transport: two buffers and the socket. TLS, other transports, and a
+Twisted without these attributes use ``transport.write``.
 """
 
 from collections.abc import Callable
@@ -27,8 +27,9 @@ def frame_writer(
         ``Frame.websocket_bytes`` for the next client.
     :param deflates: the connection has compression, and ``add_framing`` uses ``Frame.deflated_bytes`` instead.
     """
+    has_attributes = all(hasattr(transport, name) for name in ("socket", "dataBuffer", "_tempDataBuffer"))
     # Not ``isinstance``: a subclass may write in another way.
-    if type(transport) is Server and not transport.TLS:
+    if type(transport) is Server and not transport.TLS and has_attributes:
         return _DirectWriter(transport, add_framing, deflates).write
     if deflates:
         return lambda frame: transport.write(frame.deflated_bytes or add_framing(frame))
