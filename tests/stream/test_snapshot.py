@@ -1,6 +1,7 @@
 """Tests of ``vizd.stream.snapshot``, through the session that sends the state."""
 
 import json
+from functools import partial
 from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
@@ -12,6 +13,7 @@ from vizd.stream import snapshot, state_scan
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache
+from vizd.stream.head_reader import NEAR_WINDOWS
 from vizd.stream.position import parse_position, position_to_text
 from vizd.stream.snapshot import StateRequest
 
@@ -184,6 +186,28 @@ class StateFirstTests(SynchronousTestCase):
             shared.append(conversation.session.pull(0))
         self.assertIs(shared[0], shared[1])
         self.assertIsNot(shared[0], shared[2])
+
+    def test_a_client_joins_a_large_state_that_is_recent_and_still_being_sent(self) -> None:
+        for first in range(0, 6_000, 1_000):
+            self.append(*[heat(slot) for slot in range(first, first + 1_000)])
+        frames = FrameCache(self.log.epoch)
+        connect = partial(Conversation, self.log, state=StateRequest.NEWEST, projection=self.projection, frames=frames)
+        stuck = connect()
+        while stuck.feed():
+            pass
+        first_batch = stuck.hear()
+        self.append(heat(1, 0.9))
+        joined = connect()
+        self.assertIsNone(joined.wants())
+        heard = joined.hear_all()
+        self.assertEqual(heard, [first_batch, *stuck.hear_all()])
+        self.assertEqual((len(events_of(heard)), heard[-1]["position"]), (5_001, self.head))
+
+        stuck = connect()
+        for _ in range(NEAR_WINDOWS + 1):
+            self.append(heat(1))
+        last = connect().hear_all()[-1]
+        self.assertEqual((last["snapshot"], last["position"]), (True, self.head))
 
 
 class FilterWithStateTests(SynchronousTestCase):

@@ -9,6 +9,7 @@ called a *part*. ``make_batch`` joins the parts of one or more windows into a ``
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
+from weakref import WeakValueDictionary
 
 import msgspec
 
@@ -206,6 +207,8 @@ class FrameCache:
         :param epoch: the epoch of the log.
         """
         self._epoch = epoch
+        # By filter and request: the first ``Snapshot`` of the newest client, for as long as that needs it.
+        self.first_states: WeakValueDictionary[tuple[Filter, Any], Any] = WeakValueDictionary()
         self._parts = BoundedCache[tuple[Filter, int], SelectedEvents | None](self.MAX_KEPT, self.MAX_KEPT_BYTES)
         self._batches = BoundedCache[tuple[Any, ...], Frame](self.MAX_KEPT, self.MAX_KEPT_BYTES)
         self._pages = BoundedCache[tuple[Filter, str, int, bool], EncodedPage](self.MAX_KEPT, self.MAX_PAST_BYTES)

@@ -95,7 +95,7 @@ class LiveCursor:
     def start_at(self, position_text: str | None, now_ms: float) -> StreamStart:
         gap = None
         if position_text is None:
-            self._state.start(StateScope(self.state_request))
+            self._state.start_first(self.state_request)
         else:
             gap = self._resume_at(position_text)
         self._reader.record_position_sent(now_ms)

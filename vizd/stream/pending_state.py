@@ -11,13 +11,13 @@ the live events are sent up to the head, or one page of them.
 """
 
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Position
 from vizd.state.newest.view import View
 from vizd.stream.frames import FrameCache
-from vizd.stream.head_reader import HeadReader
+from vizd.stream.head_reader import NEAR_WINDOWS, HeadReader
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.snapshot import Snapshot, StateRequest
 
@@ -74,6 +74,20 @@ class PendingState:
         self.clear()
         if scope.state_request is not StateRequest.NONE:
             self.restart(scope)
+
+    def start_first(self, state_request: StateRequest) -> None:
+        """Start the state of a new client. So that a crowd scans once, it joins a recent, unfinished one."""
+        key = self._reader.filter, state_request
+        other: Any = self._frames.first_states.get(key)
+        oldest_seq = max(self._log.tail.seq, self._log.head.seq - NEAR_WINDOWS)
+        can_join = other is not None and other.shared_scan is not None and other.view.position.seq >= oldest_seq
+        if can_join:
+            self._reader.position = other.view.position
+        self.start(StateScope(state_request))
+        if self.snapshot:
+            self._frames.first_states[key] = self.snapshot
+            if can_join:
+                self.snapshot.set_view(other.view, other.shared_scan)
 
     def restart(self, scope: StateScope) -> None:
         """Start to send the state as of the client's position and filter, in place of the pending one, if any.

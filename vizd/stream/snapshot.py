@@ -11,6 +11,7 @@ The state is the newest event of each key. A view of it never changes, so the cl
 import enum
 import sys
 from collections import Counter
+from copy import copy
 from dataclasses import dataclass
 from typing import Any, Protocol
 
@@ -82,6 +83,7 @@ class Snapshot:
     """One state for one client.
 
     :ivar view: the state; ``None``: it is not available yet.
+    :ivar shared_scan: a scan that finds all events before the first is sent, so that others can use it too.
     :ivar ended: all messages were pulled.
     """
 
@@ -103,6 +105,7 @@ class Snapshot:
             the live stream resumes.
         """
         self.view: View | None = None
+        self.shared_scan: OrderedStateScan | None = None
         self.ended = False
         self._state_request = state_request
         self._changed_after_ms = changed_after_ms
@@ -122,10 +125,13 @@ class Snapshot:
             return ViewRequest(self, self._position)
         return ScanStep(self)
 
-    def set_view(self, view: View) -> None:
-        """Set the state at the position."""
+    def set_view(self, view: View, scan: OrderedStateScan | None = None) -> None:
+        """Set the state at the position, and perhaps the ``shared_scan`` of an equal snapshot."""
         self.view = view
-        self._scan = OrderedStateScan(view, self._filter, self._state_request.max_events, self._changed_after_ms)
+        if scan is None:
+            scan = OrderedStateScan(view, self._filter, self._state_request.max_events, self._changed_after_ms)
+        self._scan = scan
+        self.shared_scan = scan if scan.needs_sorting else None
 
     def scan_entries(self) -> None:
         """Do one step of the scan. It ends early once a batch is due."""
@@ -144,6 +150,9 @@ class Snapshot:
         scan = self._scan
         if scan is None or not self.is_due():
             return None
+        if scan is self.shared_scan:
+            # Taking events replaces the lists of a scan, and does not change them.
+            scan = self._scan = copy(scan)
         facets, fragments = scan.take_events(scan.count_for_batch(BATCH_EVENTS))
         self.ended = scan.is_exhausted
         # An empty state has no batch that could have its position.

@@ -132,17 +132,17 @@ class OrderedStateScan(StateScan):
     def __init__(self, view: View, event_filter: Filter, max_events: int, newer_than_ms: int | None = None) -> None:
         super().__init__(view, event_filter, max_events, newer_than_ms)
         self._max_events = max_events
-        self._is_in_order = view.max_events <= max_events
-        if self._is_in_order:
+        self.needs_sorting = view.max_events > max_events
+        if not self.needs_sorting:
             self._slices = slices_oldest_first(view, matching=self._matching)
 
     def can_take(self, count: int) -> bool:
         """Return whether the next ``count`` events were found, or all that there are."""
-        return self.is_complete or (self._is_in_order and len(self) >= count)
+        return self.is_complete or (not self.needs_sorting and len(self) >= count)
 
     def scan_in_order(self, enough: int) -> None:
         """Do one step of the scan, as ``scan_entries`` does."""
-        if self._is_in_order:
+        if not self.needs_sorting:
             self.scan_entries(enough)
             return
         # No number of events is enough, because the oldest one may be found last.
@@ -163,7 +163,6 @@ class OrderedStateScan(StateScan):
         self.facets = [self.facets[index] for index in order]
         self.fragments = [self.fragments[index] for index in order]
         self.ends_ms = [self.ends_ms[index] for index in order]
-        self._is_in_order = True
 
 
 def _class_rank(facet: Facet) -> int:
