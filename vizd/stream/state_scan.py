@@ -87,7 +87,7 @@ class StateScan:
         if self._newer_than_ms is not None:
             # ``limit.__lt__(end_ms)`` is ``limit < end_ms``.
             are_newer = list(map(self._newer_than_ms.__lt__, entries.ends_ms))
-            entries = _select(entries, are_newer)
+            entries = Slice._make(list(compress(column, are_newer)) for column in entries)
 
         count = len(entries.facets)
         if count > self._remaining_count:
@@ -167,11 +167,3 @@ class OrderedStateScan(StateScan):
 
 def _class_rank(facet: Facet) -> int:
     return KEYED_CLASSES.index(facet.kind.event_class)
-
-
-def _select(entries: Slice, are_selected: Sequence[bool]) -> Slice:
-    return Slice(
-        facets=list(compress(entries.facets, are_selected)),
-        fragments=list(compress(entries.fragments, are_selected)),
-        ends_ms=list(compress(entries.ends_ms, are_selected)),
-    )

@@ -9,6 +9,7 @@ from bisect import bisect_left, bisect_right
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from vizd.eventlog.window import Position
 from vizd.events.facet import Facet
@@ -22,8 +23,7 @@ SLICE_ENTRIES = 512
 """The default number of entries that one step reads: one chunk."""
 
 
-@dataclass(frozen=True, slots=True)
-class Slice:
+class Slice(NamedTuple):
     """Some events of the state, as columns of the same length.
 
     :ivar facets: for each event, the properties that filters test.
@@ -219,16 +219,6 @@ def slices_oldest_first(
 
 
 def _merge_by_time(slices: Sequence[Slice]) -> Slice:
-    facets: list[Facet] = []
-    fragments: list[bytes] = []
-    ends_ms: list[int] = []
-    for events in slices:
-        facets += events.facets
-        fragments += events.fragments
-        ends_ms += events.ends_ms
-    order = sorted(range(len(ends_ms)), key=ends_ms.__getitem__)
-    return Slice(
-        facets=[facets[index] for index in order],
-        fragments=[fragments[index] for index in order],
-        ends_ms=[ends_ms[index] for index in order],
-    )
+    joined = Slice._make(list(itertools.chain(*parts)) for parts in zip(*slices, strict=True))
+    order = sorted(range(len(joined.ends_ms)), key=joined.ends_ms.__getitem__)
+    return Slice._make([column[index] for index in order] for column in joined)
