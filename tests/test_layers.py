@@ -61,7 +61,8 @@ ALLOWED_PACKAGES = {
     "watch": ("client", "events", "wire"),
     "incident_file": ("client", "events", "wire", "eventlog", "state", "folds", "legacy.export"),
     "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "notify.message", "notify.receivers_file",
-            "daemon.loaded_file", "daemon.file_server", "incidents.text.report", "util.time_units"),
+            "daemon.loaded_file", "daemon.file_server", "incidents.incident", "incidents.text.report",
+            "incidents.tracking.impact", "util.time_units"),
 }  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has
 the version, are always allowed. ``daemon`` and the modules directly in ``vizd`` may import everything."""

@@ -8,9 +8,9 @@ from tests.support.events.decoded import event_json
 from tools.samples import sample
 from vizd.cli.event_text import TYPE_LABELS, event_text, subject_text, with_known_nodes
 from vizd.cli.shard_text import shard_text
-from vizd.cli.times import two_units_text
 from vizd.client.timestamps import clock
 from vizd.events.catalogue import KINDS
+from vizd.util.time_units import two_units_text
 
 
 def line(event: dict[str, Any]) -> str:

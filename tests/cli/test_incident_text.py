@@ -3,7 +3,7 @@
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.incident_maps import START_MS, incident, step
-from vizd.cli.incident_text import FollowedIncidents, detail_lines, title_line
+from vizd.cli.incident_text import DETAIL_INDENT, FollowedIncidents, detail_lines, title_line
 
 
 class TitleTests(SynchronousTestCase):
@@ -58,6 +58,13 @@ class DetailTests(SynchronousTestCase):
         )
         none = {"shards": 0, "no_writes_ms": 0, "may_have_lost_data": False}
         self.assertEqual(detail_lines(incident(steps=[], impact=none)), [])
+
+    def test_the_impact_counts_the_stops_and_may_have_fields_of_a_newer_daemon(self) -> None:
+        impact = {"shards": 1, "no_writes_ms": 27_000, "may_have_lost_data": False, "stops": 9, "unknown_field": 1}
+        self.assertEqual(
+            [line[DETAIL_INDENT:] for line in detail_lines(incident(steps=[], impact=impact))],
+            ["1 shard took no writes for 27 s in all.", "This happened at least 9 times."],
+        )
 
     def test_a_step_on_another_day_has_its_date(self) -> None:
         later = incident(steps=[step("Node 2 is back.", 86_400_000)])

@@ -7,10 +7,11 @@ too, because it is printed with the incidents.
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from vizd.cli.text import join_sentences, quantity_text
-from vizd.cli.times import DATE, TIME_OF_DAY, two_units_text
+from vizd.cli.text import join_sentences
+from vizd.cli.times import DATE, TIME_OF_DAY
 from vizd.client.incidents import Impact, Incident
 from vizd.client.timestamps import time_text
+from vizd.util.time_units import two_units_text
 
 __all__ = [
     "DETAIL_INDENT",
@@ -104,35 +105,16 @@ def _step_time(at_ms: int, day: str) -> str:
 
 
 def impact_texts(impact: Impact) -> Iterator[str]:
-    """Yield the sentences about what users of the database have noticed."""
-    stopped_count = impact["shards"]
-    if stopped_count:
-        duration = _shards_duration_text(stopped_count, impact["no_writes_ms"])
-        yield f"{quantity_text(stopped_count, 'shard')} took no writes for {duration}."
+    """Yield the sentences about what users of the database have noticed. They are those of the daemon."""
+    # These imports take 0.1 s, and most commands need none.
+    from vizd.incidents.incident import Impact as StoredImpact
+    from vizd.incidents.tracking.impact import impact_sentences
 
-    # The fields that start with ``unknown`` are about the shards at risk. Older daemons do not send them.
-    at_risk_count = impact.get("unknown_shards", 0)
-    at_risk_ms = impact.get("unknown_ms", 0)
-    if at_risk_count:
-        shards = quantity_text(at_risk_count, "shard")
-        duration = _shards_duration_text(at_risk_count, at_risk_ms)
-        if impact.get("may_have_failed_writes") or impact.get("has_failed_writes"):
-            yield f"Writes to {shards} may have failed for {duration}."
-        else:
-            yield f"{shards} probably took no writes for {duration}."
-    elif at_risk_ms:
-        # ``unknown_shards`` leaves out the shards that ``shards`` counts. So each shard at risk also took no writes.
-        yield f"Writes had probably also stopped for {two_units_text(at_risk_ms)}."
-
+    # An older daemon sends fewer fields, and a newer one perhaps more.
+    known: dict[str, Any] = {name: value for name, value in impact.items() if name in Impact.__annotations__}
+    yield from impact_sentences(StoredImpact(**known), two_units_text)
     if impact["may_have_lost_data"]:
         yield "Writes may be lost."
-
-
-def _shards_duration_text(shard_count: int, duration_ms: int) -> str:
-    """Return for how long shards were affected. For several, this is an upper bound: some may have recovered sooner."""
-    if shard_count == 1:
-        return two_units_text(duration_ms)
-    return f"up to {two_units_text(duration_ms)}"
 
 
 def silence_text(silence: Mapping[str, Any]) -> str:

@@ -14,8 +14,8 @@ from rich.text import Text
 from vizd.cli.event_text import NameOf
 from vizd.cli.table_text import UNKNOWN, count_text, ms_text, name_order, percent_text, table_lines
 from vizd.cli.text import escape_unprintable
-from vizd.cli.times import two_units_text
 from vizd.client.incidents import Incident
+from vizd.util.time_units import two_units_text
 
 __all__ = [
     "SHARD_COLUMNS",

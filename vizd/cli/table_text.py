@@ -9,7 +9,7 @@ from itertools import zip_longest
 from rich.cells import cell_len, chop_cells
 
 from vizd.cli.text import escape_unprintable
-from vizd.cli.times import two_units_text
+from vizd.util.time_units import two_units_text
 
 __all__ = [
     "UNKNOWN",

@@ -19,7 +19,6 @@ __all__ = [
     "DaemonClock",
     "Time",
     "parse_duration_ms",
-    "two_units_text",
     "with_span",
 ]
 
@@ -163,22 +162,3 @@ def with_span(text: str, from_ms: int | None, to_ms: int | None) -> str:
     if to_ms is not None:
         text += f" to {time_text(to_ms)}"
     return text
-
-
-def two_units_text(ms: float) -> str:
-    """Return a duration in its two largest units, rounded down: ``4 s``, ``25 min 10 s``, ``2 h 5 min``."""
-    total_seconds = max(0, int(ms // 1_000))
-    total_minutes, seconds = divmod(total_seconds, 60)
-    total_hours, minutes = divmod(total_minutes, 60)
-    days, hours = divmod(total_hours, 24)
-    if days:
-        return f"{days} d" + _remainder_text(hours, "h")
-    if hours:
-        return f"{hours} h" + _remainder_text(minutes, "min")
-    if minutes:
-        return f"{minutes} min" + _remainder_text(seconds, "s")
-    return f"{seconds} s"
-
-
-def _remainder_text(count: int, unit: str) -> str:
-    return f" {count} {unit}" if count else ""

@@ -1,6 +1,6 @@
 """Units of time, and durations in words."""
 
-__all__ = ["DAY_MS", "duration_text", "exact_duration_text"]
+__all__ = ["DAY_MS", "duration_text", "exact_duration_text", "two_units_text"]
 
 DAY_MS = 86_400_000
 _UNIT_S = {"s": 1, "min": 60, "h": 3_600, "d": 86_400}
@@ -11,14 +11,18 @@ _SECONDS_SHOWN_BELOW_MINUTES = 10
 
 def duration_text(duration_ms: int) -> str:
     """Return a duration such as "4 s", "1 min 20 s", "25 min" or "2 h 5 min"."""
-    seconds = max(0, duration_ms) // 1_000
-    minutes = seconds // _UNIT_S["min"]
-    if minutes == 0:
+    if duration_ms >= _SECONDS_SHOWN_BELOW_MINUTES * 60_000:
+        duration_ms -= duration_ms % 60_000
+    return two_units_text(duration_ms)
+
+
+def two_units_text(duration_ms: float) -> str:
+    """Return a duration in its two largest units, rounded down: "4 s", "25 min 10 s" or "2 h 5 min"."""
+    seconds = max(0, int(duration_ms // 1_000))
+    if seconds < _UNIT_S["min"]:
         return f"{seconds} s"
-    if minutes < _SECONDS_SHOWN_BELOW_MINUTES:
-        return _in_two_units(seconds, "min", "s")
     if seconds < _UNIT_S["h"]:
-        return f"{minutes} min"
+        return _in_two_units(seconds, "min", "s")
     if seconds < _UNIT_S["d"]:
         return _in_two_units(seconds, "h", "min")
     return _in_two_units(seconds, "d", "h")

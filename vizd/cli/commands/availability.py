@@ -9,9 +9,9 @@ from vizd.cli.lookup import resolve_span
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output, print_start_of_csv
 from vizd.cli.running import run_to_end
-from vizd.cli.times import DATE, TIME_TYPE, Time, two_units_text, with_span
+from vizd.cli.times import DATE, TIME_TYPE, Time, with_span
 from vizd.client.timestamps import time_text
-from vizd.util.time_units import DAY_MS
+from vizd.util.time_units import DAY_MS, two_units_text
 
 __all__ = ["availability"]
 

@@ -14,12 +14,12 @@ from vizd.cli.lookup import daemon_now_ms
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
-from vizd.cli.times import two_units_text
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.messages import Connected, Disconnected, FindingUpdate
 from vizd.client.subscription import Subscription
 from vizd.client.timestamps import time_text
+from vizd.util.time_units import two_units_text
 
 __all__ = ["findings"]
 

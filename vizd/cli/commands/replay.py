@@ -22,13 +22,13 @@ from vizd.cli.output import Output
 from vizd.cli.progress import UpdateProgress, progress_bar
 from vizd.cli.running import INTERRUPTED, exit_with_error
 from vizd.cli.text import file_name_text, quantity_text
-from vizd.cli.times import two_units_text
 from vizd.client.connected_nodes import ListingNotOffered, conflict_message, request_connected_nodes
 from vizd.client.credentials import Token
 from vizd.client.errors import DaemonError
 from vizd.incident_file.chunks import NotAnIncident
 from vizd.incident_file.reader import IncidentReader, Item, open_source
 from vizd.incident_file.replay import CannotReplay, Replay, ReplayResult, publishing_node
+from vizd.util.time_units import two_units_text
 
 __all__ = ["replay_file"]
 

@@ -8,7 +8,7 @@ import click
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.running import run_to_end
-from vizd.cli.times import two_units_text
+from vizd.util.time_units import two_units_text
 
 __all__ = ["stats"]
 

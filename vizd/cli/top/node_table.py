@@ -5,10 +5,10 @@ from collections.abc import Sequence
 from rich.text import Text
 
 from vizd.cli.table_text import UNKNOWN, count_text, ms_text, name_order, percent_text, rate_text, table_lines
-from vizd.cli.times import two_units_text
 from vizd.cli.top.lines import heading
 from vizd.cli.top.model import Model
 from vizd.cli.top.node_row import NodeRow
+from vizd.util.time_units import two_units_text
 
 __all__ = ["node_lines"]
 
