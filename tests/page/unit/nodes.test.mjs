@@ -6,7 +6,7 @@ import { Series } from "../../../vizd/page/data/series.js";
 import { WritePressure } from "../../../vizd/page/data/write-pressure.js";
 import { USED_SPACE, bandColours } from "../../../vizd/page/nodes/heat-image.js";
 import { rowState } from "../../../vizd/page/nodes/rows.js";
-import { timeUntilFull } from "../../../vizd/page/story/node.js";
+import { probeRows, timeUntilFull } from "../../../vizd/page/story/node.js";
 import { theme } from "../../../vizd/page/ui/theme.js";
 import { stallSpan, timeline } from "./daemon-data.mjs";
 
@@ -44,6 +44,14 @@ test("the raster shows the used share of a disk, also in a step without a probe"
 
 test("the time until a disk is full is rounded to minutes", () => {
   assert.deepEqual([59, 250, NaN].map(timeUntilFull), ["less than a minute", "about 4 min", "no estimate"]);
+});
+
+test("the time until a disk is full is left to an incident about its space", () => {
+  const node = { id: 4, free: 1e9, lasts: 240 };
+  const names = (nodes) =>
+    probeRows(node, () => [2e9], [{ cause: "disk-running-out", open: true, nodes }]).map(({ name }) => name);
+  assert.deepEqual(names([4]), ["space", "slowest probe"]);
+  assert.deepEqual(names([5]), ["space", "time until full", "slowest probe"]);
 });
 
 test("under the pointer, a row has the status of that time and its age at that time", () => {

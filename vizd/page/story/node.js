@@ -1,4 +1,5 @@
 /** One node in the story, or two side by side: its requests, its disk, its storage and its incidents. */
+import { lasts } from "../data/incidents.js";
 import { mean, median } from "../data/lists.js";
 import { formatDuration, formatMs, formatPercent, formatRate, formatShards, formatSpace } from "../text/numbers.js";
 import {
@@ -76,10 +77,10 @@ class OneNode {
 
   /** The measures of the part of the window that is before `at`. */
   #drawMeasures(node, at) {
-    const { store, time, plotWidth } = this.page;
+    const { store, time, plotWidth, incidentsThen } = this.page;
     const [from] = time.range(plotWidth);
     const valuesOf = (field) => store.series.values(node.id, field, from, at);
-    drawRows(this.disk.body, [...probeRows(node, valuesOf), ...engineRows(node, valuesOf)]);
+    drawRows(this.disk.body, [...probeRows(node, valuesOf, incidentsThen), ...engineRows(node, valuesOf)]);
     drawRows(this.requests.body, requestRows(valuesOf));
     // The half second rounds the duration, which would otherwise be truncated.
     const span = `last ${formatDuration(at - from + 500)}`;
@@ -107,17 +108,21 @@ function freeSpaceText(freeBytes, sizeBytes) {
   return `${size.endsWith(` ${unit}`) ? number : free} of ${size} free`;
 }
 
+const SPACE_RULES = ["disk-nearly-full", "disk-running-out"];
+
 export function timeUntilFull(seconds) {
   if (Number.isNaN(seconds)) return "no estimate";
   return seconds < 60 ? "less than a minute" : `about ${formatDuration(Math.round(seconds / 60) * 60_000)}`;
 }
 
-function probeRows(node, valuesOf) {
+export function probeRows(node, valuesOf, incidents) {
   if (!valuesOf("probe").length) return [];
+  // The sentence of such an incident has the estimate. It is renewed less often, so a second figure would differ.
+  const isAboutSpace = ({ cause, nodes }) => SPACE_RULES.includes(cause) && nodes.includes(node.id);
+  const hasEstimate = incidents.filter(lasts).some(isAboutSpace);
   return [
     { name: "space", value: freeSpaceText(node.free, valuesOf("size").at(-1)), curve: valuesOf("free") },
-    // The daemon renews the estimate in its sentences less often.
-    { name: "time until full, newest estimate", value: timeUntilFull(node.lasts) },
+    ...(hasEstimate ? [] : [{ name: "time until full", value: timeUntilFull(node.lasts) }]),
     { name: "slowest probe", value: formatMs(Math.max(...valuesOf("probe"))), curve: valuesOf("probe") },
   ];
 }
