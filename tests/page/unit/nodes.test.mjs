@@ -49,7 +49,9 @@ test("the time until a disk is full is rounded to minutes", () => {
 test("the time until a disk is full is left to an incident about its space", () => {
   const node = { id: 4, free: 1e9, lasts: 240 };
   const names = (nodes) =>
-    probeRows(node, () => [2e9], [{ cause: "disk-running-out", open: true, nodes }]).map(({ name }) => name);
+    probeRows(node, () => [2e9], [{ cause: "disk-running-out", open: true, nodes, steps: [{ over: false }] }]).map(
+      ({ name }) => name,
+    );
   assert.deepEqual(names([4]), ["space", "slowest probe"]);
   assert.deepEqual(names([5]), ["space", "time until full", "slowest probe"]);
 });
