@@ -84,6 +84,16 @@ class LogQueueTests(SynchronousTestCase):
         loss = "2 log lines are missing here: they could not be written (the disk is full)"
         self.assertEqual(self.written, [loss, "three", "four"])
 
+    def test_a_job_that_fails_is_reported_and_later_events_are_written(self) -> None:
+        def job() -> None:
+            raise OSError("Stale file handle")
+
+        self.queue.call_before_next_write(job)
+        self.queue.flush(TIMEOUT_S)
+        self.log.info("later")
+        self.queue.flush(TIMEOUT_S)
+        self.assertEqual(self.written, ["the log output could not be reopened or rotated: Stale file handle", "later"])
+
     def test_a_job_that_waits_is_not_added_again(self) -> None:
         def job() -> None:
             self.written.append("job")

@@ -76,7 +76,11 @@ class LogQueue:
                 jobs, self._jobs = self._jobs, set()
                 dropped_count, self._dropped_count = self._dropped_count, 0
             for job in jobs:
-                job()
+                try:
+                    job()
+                except OSError as error:
+                    # Otherwise the thread would end, and no later line would be written.
+                    events.append(_warning("the log output could not be reopened or rotated: {why}", why=str(error)))
             if events:
                 self._write_with_losses(events, dropped_count)
 
@@ -97,11 +101,14 @@ class LogQueue:
 
 
 def _loss(count: int, why: str) -> LogEvent:
+    return _warning("{count:,} log lines are missing here: {why}", count=count, why=why)
+
+
+def _warning(text: str, **values: object) -> LogEvent:
     return {
         "log_time": time.time(),
         "log_level": LogLevel.warn,
         "log_namespace": "vizd.log_output",
-        "log_format": "{count:,} log lines are missing here: {why}",
-        "count": count,
-        "why": why,
+        "log_format": text,
+        **values,
     }
