@@ -300,7 +300,8 @@ class _Root(MultiService):
             return maybeDeferred(super().stopService)
         exit_after(STOP_LIMIT_S - _LAST_LINES_S, status=0, before=self._report_unfinished_stop)
         stopped = maybeDeferred(super().stopService)
-        return stopped.addBoth(lambda _: exit_after(_NORMAL_EXIT_S, status=0, before=self.flush_log))
+        stopped.addErrback(lambda failure: _logger.failure("the stop has failed", failure))
+        return stopped.addCallback(lambda _: exit_after(_NORMAL_EXIT_S, status=0, before=self.flush_log))
 
     def flush_log(self, timeout_s: float = STOP_LIMIT_S) -> None:
         """Wait until the log output is written, for at most this time."""
