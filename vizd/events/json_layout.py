@@ -13,8 +13,18 @@ from operator import itemgetter
 from vizd.events.catalogue import Kind
 from vizd.events.facet import Facet
 
-__all__ = ["EVENT_START", "Extractor", "make_extractor", "split_events", "term_of", "ts_of", "without_milliseconds"]
-__all__ += ["duration_of", "fsync_tail_slice", "fsync_tails"]
+__all__ = [
+    "EVENT_START",
+    "Extractor",
+    "duration_of",
+    "fsync_tail_slice",
+    "fsync_tails",
+    "make_extractor",
+    "split_events",
+    "term_of",
+    "ts_of",
+    "without_milliseconds",
+]
 
 EVENT_START = b'{"ts":'
 """Each event starts with this. Nothing else in an event looks like it, because quotes in strings are escaped."""

@@ -67,12 +67,11 @@ async def _read_status(options: CommonOptions) -> tuple[Verdict, Model]:
             verdict = await _read_verdict(api, model)
             return verdict, model
     except (DaemonError, ValueError) as error:
-        return Verdict("unknown", str(error)), Model(has_stream=False)
+        why = str(error)
     except (LookupError, TypeError, AttributeError):
         # The JSON has another shape. An uncaught exception would exit with 1, which means a warning about the cluster.
-        return Verdict("unknown", f"{options.url}: the answer is not understood; is this norikv-vizd?"), Model(
-            has_stream=False
-        )
+        why = f"{options.url}: the answer is not understood; is this norikv-vizd?"
+    return Verdict("unknown", why), Model(has_stream=False)
 
 
 async def _read_model(api: Api) -> Model:
