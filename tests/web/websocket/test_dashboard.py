@@ -19,6 +19,7 @@ from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
 from vizd.web import read_slots
 from vizd.web.admission import Refused
+from vizd.web.scheduling import SLICE_S
 from vizd.web.websocket import dashboard
 
 
@@ -300,7 +301,7 @@ class FullSocketTests(SynchronousTestCase):
         server.clock.advance(0)
         self.assertEqual(again.numbers(), list(range(1, 501)))
 
-    def test_all_clients_that_catch_up_read_one_page_per_iteration_together(self) -> None:
+    def test_all_clients_that_catch_up_share_the_time_of_one_slice_in_each_iteration(self) -> None:
         server = FakeSocketServer()
         begins = FakeSocketClient(server).heard()[0]["position"]
         for _ in range(500):
@@ -309,6 +310,8 @@ class FullSocketTests(SynchronousTestCase):
         reads: list[int] = []
         read = log.read_page
         self.patch(log, "read_page", lambda position, *rest: reads.append(position.seq) or read(position, *rest))
+        # The clock of the CPU: two pages use up a slice.
+        self.patch(server.turns, "_thread_time", lambda: len(reads) * 0.6 * SLICE_S)
         # Each filter matches all events but is different, so that no client can use the pages of another.
         readers = [FakeSocketClient(server, by=Filter.of(nodes=[1, 100 + each]), position=begins) for each in range(20)]
         live = FakeSocketClient(server)
@@ -316,9 +319,9 @@ class FullSocketTests(SynchronousTestCase):
         server.append(turn=False)
         for turn in range(1, 10):
             step(server.clock)
-            self.assertEqual(len(reads), turn)
+            self.assertEqual(len(reads), 2 * turn)
         self.assertEqual(len(live.numbers()), 1, "in the first of these iterations")
-        self.assertEqual(reads, [0] * 9, "in the order of the requests")
+        self.assertEqual(reads, [0] * 18, "in the order of the requests")
         server.clock.advance(0)
         for reader in readers:
             self.assertEqual(reader.numbers(), list(range(10_001)))
