@@ -160,7 +160,7 @@ class PublishCalls:
         """The handler of ``VizIngestService.Publish``."""
         if self._is_draining:
             await context.abort(grpc.StatusCode.UNAVAILABLE, "the daemon is shutting down")
-        call = PublishCall(context, self._windows, self._turns)
+        call = PublishCall(context, self._windows, self._turns, peer=context.peer())
         self._calls.add(call)
         self._all_ended.clear()
         # ``PublishCall.end`` cancels this second task, so that the handler can still send the status.

@@ -64,9 +64,9 @@ class PublishCall:
     :ivar is_marked_waiting: the daemon has last recorded in the log that it makes the node wait.
     """
 
-    def __init__(self, context: Any, windows: WindowTimes, turns: Turns) -> None:
+    def __init__(self, context: Any, windows: WindowTimes, turns: Turns, peer: str = "") -> None:
         self.context = context
-        self.peer: str = context.peer()
+        self.peer = peer
         self.stream: Stream | None = None
         self.task: asyncio.Task[None] | None = None
         self.end_error: CallError | None = None
