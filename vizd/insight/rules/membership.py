@@ -93,8 +93,8 @@ class NodeDead(_NodeStateRule):
     wording = Wording(title="{node} died", ended="{node} died")
     advice = Guidance(
         action=(
-            "Check the [host|hosts] and the [process|processes] of {node}: [it|they] may be down, frozen or cut off."
-            "[| Look for what they share.]"
+            "Check the [host|hosts] and the [process|processes] of {node}: [it|they] may be down, frozen or cut off"
+            "[|. Look for what they share]."
         ),
         check="Look at the [log|logs] of {node} around {since}.",
     )
