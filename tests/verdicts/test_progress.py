@@ -4,6 +4,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.notified_cluster import NotifiedCluster
 from tests.support.sim.recordings import played
+from vizd.verdicts.shards.shard_evidence import Shard
 
 TROUBLESHOOTING = 'See "Writes stop although a majority is up" in docs/howto/troubleshooting.md.'
 
@@ -196,6 +197,29 @@ class ProgressTests(Case):
         self.assertEqual(self.verdict(), ("failing", True))
         report_commit(9)
         self.assertEqual(self.verdict(), ("majority", False))
+
+
+class StopTests(SynchronousTestCase):
+    def stopped_since_ms(self, trouble_ms: int, *, reports_commits: bool = True) -> int:
+        """A shard writes each second until 100 s, and is first at risk a second later."""
+        shard = Shard(seen_s=100, trouble_ms=trouble_ms)
+        shard.leadership.committed_s = 100 if reports_commits else 0
+        for now_ms in range(1_000, 101_000, 1_000):
+            shard.progress.note_write(now_ms)
+        shard.progress.note_trouble(101_000)
+        return shard.stopped_since_ms
+
+    def test_trouble_that_returns_soon_and_without_a_write_is_the_same_stop(self) -> None:
+        self.assertEqual(self.stopped_since_ms(trouble_ms=104_000), 101_000)
+
+    def test_trouble_that_returns_much_later_is_a_new_stop(self) -> None:
+        self.assertEqual(self.stopped_since_ms(trouble_ms=160_000), 160_000)
+
+    def test_missing_fsyncs_do_not_join_two_stops(self) -> None:
+        self.assertEqual(self.stopped_since_ms(trouble_ms=104_000, reports_commits=False), 104_000)
+
+    def test_a_write_ends_a_stop_even_if_the_verdict_does_not_follow(self) -> None:
+        self.assertEqual(self.stopped_since_ms(trouble_ms=95_000), 100_000)
 
 
 class OverruledReportTests(Case):

@@ -125,8 +125,7 @@ class AffectedShards:
     def longest_stop_ms(self) -> int:
         """Return the earliest time since which one of them has taken no writes, or probably none; 0 if none has."""
         shards = [self._cluster.shards.evidence[shard] for shard in (*self.stopped, *self.at_risk)]
-        # A short recovery may end before the verdict can follow, and show only as a write.
-        return min((max(shard.trouble_ms or 0, shard.progress.written_ms) for shard in shards), default=0)
+        return min((shard.stopped_since_ms for shard in shards), default=0)
 
     def clause(self) -> str:
         """Return the worst that can be said about their writes; an empty string if all take writes now."""

@@ -12,6 +12,9 @@ from vizd.verdicts.shards.replicas import Group
 
 __all__ = ["Recovery", "Shard"]
 
+_SAME_STOP_MS = 10_000
+"""Trouble that returns within this time, and without a write, is one stop. Later, the clients may have stopped."""
+
 
 class Recovery(msgspec.Struct, array_like=True):
     """A shard has a leader and a majority again after an outage, and has not yet shown that it takes writes.
@@ -62,6 +65,22 @@ class Shard(msgspec.Struct, array_like=True):
         if self.leadership.election is not None:
             nodes.add(self.leadership.election.node)
         return nodes
+
+    @property
+    def reports_commits(self) -> bool:
+        """Whether its writes are known directly. Fsyncs do not tell them from votes and empty entries."""
+        return self.leadership.committed_s > 0
+
+    @property
+    def stopped_since_ms(self) -> int:
+        """Since when a shard in trouble has taken no writes, or probably none."""
+        trouble_ms = self.trouble_ms or 0
+        progress = self.progress
+        # After an election, the verdict can be "yes" for a moment although no write follows.
+        if self.reports_commits and progress.is_used and 0 < trouble_ms - progress.first_trouble_ms <= _SAME_STOP_MS:
+            return progress.first_trouble_ms
+        # A short recovery may end before the verdict can follow, and show only as a write.
+        return max(trouble_ms, progress.written_ms)
 
     def judge_again(self, at_ms: int) -> None:
         """Ask for a new verdict at this time, unless one is already due earlier."""

@@ -229,7 +229,7 @@ class WritesJudge:
     def _falters_in_churn(self, shard: Shard) -> bool:
         """Return whether a shard elects one leader after another, and its writes are no longer steady."""
         now_ms = self._time.now_ms
-        if not (shard.progress.is_churning(now_ms) and _reports_commits(shard)):
+        if not (shard.progress.is_churning(now_ms) and shard.reports_commits):
             return False
         shard.judge_again(now_ms + WRITING_CHECK_MS)
         return shard.progress.is_faltering(now_ms)
@@ -244,7 +244,7 @@ class WritesJudge:
         if not progress.is_used:
             return None
         signs: dict[str, Callable[[int], int | None]] = {"{node} began to hang": self._disks.hanging_since_ms}
-        if _reports_commits(shard):
+        if shard.reports_commits:
             signs["{node} [was|were] cut off"] = self._cut_off_ms
             signs["the [disk|disks] of {node} became slow"] = self._disks.probes.slow_since_ms
         for clause, since_ms_of in signs.items():
@@ -387,11 +387,6 @@ class WritesJudge:
         # An election may have been lost with other events, or have happened while the daemon did not run.
         from_ms = max(from_ms, lost_ms, self._time.listening_ms)
         return from_ms + wait_ms + min(lag_ms, _MAX_ELECTION_LAG_MS)
-
-
-def _reports_commits(shard: Shard) -> bool:
-    """Return whether the writes of a shard are known directly. Fsyncs do not tell them from votes and empty entries."""
-    return shard.leadership.committed_s > 0
 
 
 def _are_needed(nodes: set[int], quorum: Quorum, leader: int) -> bool:
