@@ -34,6 +34,7 @@ EXPLAINED = {
     # 1011 is the close code of clients that this program cancels at the end.
     "nodes disconnect": r" info  publish .* disconnected after [\d,]+ events: ",
     "the scenarios, and nodes that disconnect, cause findings and incidents": r"^\S+Z \w+ +(findings|incidents) ",
+    "a scenario starts a second process of a node": r" warn  publish +refused a node .* replaced by a newer process",
     "a script guesses tokens": r" warn  \S+ +invalid tokens since the last report: \d+; last address: ",
     "the log reaches its limit in bytes": r" the log keeps [\d.]+ minutes",
 }
