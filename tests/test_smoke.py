@@ -22,6 +22,7 @@ from websockets.sync.client import connect
 
 from tests.support.certificates import Authority
 from tests.support.processes.daemon import TWISTD, Daemon, hear, hear_events
+from tests.support.web.secure_client import threaded_client_context
 from vizd.cli.main import main, vizctl
 from vizd.client.messages import Connected
 from vizd.client.tx.subscriber import TxSubscriber
@@ -64,8 +65,7 @@ class SmokeTests(TestCase):
         return ensureDeferred(watch())
 
     def test_events_go_from_grpc_to_a_websocket(self) -> None:
-        context = ssl.create_default_context(cafile=self.ca)
-        context.maximum_version = ssl.TLSVersion.TLSv1_2  # See below.
+        context = threaded_client_context(self.ca)
         with connect(f"wss{self.url.removeprefix('https')}/ws/events?types=wal&nodes=2&state=false", ssl=context) as ws:
             event, *_ = hear_events(ws, 1)
         self.assertEqual((event["node"], event["event"]["type"]), (2, "Wal"))
@@ -75,8 +75,7 @@ class SmokeTests(TestCase):
         answer = httpx.get(f"{self.url}/metrics", verify=context, trust_env=False)
         names = {family.name for family in text_string_to_metric_families(answer.text)}
         self.assertIn("norikv_vizd_clients", names)
-        # With older versions of OpenSSL the daemon sends session tickets in TLS 1.3, at which this client can hang.
-        context.maximum_version = ssl.TLSVersion.TLSv1_2
+        context = threaded_client_context(self.ca)
         with connect(f"wss{self.url.removeprefix('https')}/ws/events?json=true&state=false", ssl=context) as ws:
             ws.send("{")
             while hear(ws)["type"] != "error":

@@ -2,7 +2,6 @@
 
 import json
 import signal
-import ssl
 import threading
 from pathlib import Path
 from typing import Any
@@ -16,6 +15,7 @@ from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.grpc.channels import close_channel
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, close_of, run_to_end
+from tests.support.web.secure_client import threaded_client_context
 from vizd.config.options import OPTIONS
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, PublishResponse
 
@@ -64,7 +64,7 @@ class GuardedTests(SynchronousTestCase):
     def test_sigterm_drains_encrypted_clients_and_publishers_in_time(self) -> None:
         daemon = Daemon("--coalesce-ms", "10", *self.arguments())
         self.addCleanup(daemon.kill)
-        trusting = ssl.create_default_context(cafile=str(self.authority.path))
+        trusting = threaded_client_context(self.authority.path)
         url = f"wss://localhost:{daemon.http_port}/ws/events?json=true&state=false"
         bearer = {"Authorization": f"Bearer {TOKENS['token']}"}
         with connect(url, ssl=trusting, additional_headers=bearer, open_timeout=TIMEOUT_S) as ws:

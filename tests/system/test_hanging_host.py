@@ -21,6 +21,7 @@ from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environmen
 from tests.support.processes.shared_case import SharedCase
 from tests.support.programs import program
 from tests.support.watch.server import NodeServer
+from tests.support.web.secure_client import threaded_client_context
 from tests.support.web.webhook import Webhook
 from vizd.client.publisher import Publisher as Client
 from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent
@@ -115,7 +116,8 @@ class FileAccessTests(Case):
         credentials = grpc.ssl_channel_credentials(self.authority.path.read_bytes())
         target = f"localhost:{self.grpc_port}"
         sent_count = len(self.webhook.posts)
-        with connect(f"wss://{address}/ws/events?types=swim", ssl=trust, additional_headers=headers) as ws:
+        ws_trust = threaded_client_context(self.authority.path)
+        with connect(f"wss://{address}/ws/events?types=swim", ssl=ws_trust, additional_headers=headers) as ws:
             nodes = [Client(target, node, f"db-{node}", token=TOKEN, credentials=credentials) for node in (1, 2)]
             for each in nodes:
                 self.addCleanup(each.close, 0)

@@ -14,6 +14,7 @@ from websockets.sync.client import connect
 from tests.support.certificates import Authority
 from tests.support.processes import without_executable_memory
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, hear
+from tests.support.web.secure_client import threaded_client_context
 from vizd.client.credentials import tls_credentials
 from vizd.client.publisher import Publisher
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent
@@ -46,7 +47,7 @@ class HardenedTests(TestCase):
             asking.request("GET", "/api/stats")
             self.assertEqual(json.loads(asking.getresponse().read())["total_events_received"], 1)
         address = f"wss://localhost:{daemon.http_port}/ws/events?json=true"
-        with connect(address, ssl=context, open_timeout=TIMEOUT_S) as ws:
+        with connect(address, ssl=threaded_client_context(authority.path), open_timeout=TIMEOUT_S) as ws:
             self.assertEqual([hear(ws)["type"] for _ in range(2)], ["connected", "batch"])
         self.assertEqual(daemon.end(), 0)
         self.assertEqual([line for line in daemon.lines if "rror" in line or "Traceback" in line], [])

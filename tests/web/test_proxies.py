@@ -23,6 +23,7 @@ from tests.support.events.protobuf import event_of
 from tests.support.page.chromium import open_page
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, hear
 from tests.support.processes.reverse_proxies import EXAMPLES, HAProxy, Nginx
+from tests.support.web.secure_client import threaded_client_context
 from vizd.client.publisher import Publisher
 
 TOKEN = "Viewers-token_0123456789"
@@ -101,10 +102,11 @@ class ExampleTests(SynchronousTestCase):
 
         # A client can't choose its address.
         lies = {"X-Forwarded-For": "203.0.113.1", "Forwarded": "for=203.0.113.2"}
+        ws_context = threaded_client_context(self.authority.path)
         with (
             socket.create_connection(("127.0.0.1", http_port), TIMEOUT_S, (CLIENTS[0], 0)) as raw,
             connect(
-                f"wss://{own}/ws/events?json=true", sock=raw, ssl=context, origin=origin, additional_headers=lies
+                f"wss://{own}/ws/events?json=true", sock=raw, ssl=ws_context, origin=origin, additional_headers=lies
             ) as ws,
         ):
             self.assertEqual(hear(ws)["type"], "connected")

@@ -16,6 +16,7 @@ from tests.support.certificates import Authority
 from tests.support.events.decoded import draft, followed, fsyncs, memory_log
 from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.web.parts import stream_parts_of
+from tests.support.web.secure_client import threaded_client_context
 from vizd.web.http_channel import SPARE_CONNECTIONS
 from vizd.web.service import BACKLOG
 from vizd.web.site import Root, make_site
@@ -142,10 +143,7 @@ class Secured:
         )
 
     def client(self, query: str = "", **options: Any) -> Any:
-        # This client reads and writes one TLS connection in two threads, which OpenSSL does not support. With TLS 1.3
-        # it would read session tickets while it writes its request.
-        context = ssl.create_default_context(cafile=str(self.authority.path))
-        context.maximum_version = ssl.TLSVersion.TLSv1_2
+        context = threaded_client_context(self.authority.path)
         return super().client(query, **{"ssl": context} | options)
 
     def dial(self, receive_buffer_bytes: int | None = None) -> socket.socket:
