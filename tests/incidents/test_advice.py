@@ -164,6 +164,10 @@ class HarmTests(SynchronousTestCase):
         for name, named in named_by_recording.items():
             self.assertEqual(named_to_end(recorded_advice(name)), named, name)
 
+    def test_the_first_message_about_a_replica_that_blocks_its_shards_has_the_remedy(self) -> None:
+        (_, alarm), *_ = played("blocked/follower-hangs").messages.received
+        self.assertIn("What to do: End the process of node 1:", alarm.body)
+
     def test_elections_beside_a_slow_disk_point_at_that_disk(self) -> None:
         [(_, alarm)] = played("after/slow-disk-election-churn").messages.received
         self.assertIn("What to do: Check the disk of node 1:", alarm.body)

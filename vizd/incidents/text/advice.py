@@ -4,7 +4,7 @@ The advice about nodes that are not up comes from ``node_advice``. Most other ad
 """
 
 import shlex
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from vizd.incidents.incident import Advice
@@ -43,18 +43,24 @@ _TERMS_GUIDANCE = Guidance(
 
 
 def present_advice(
-    cluster: Cluster, lasting: Sequence[Problem], absences: Sequence[Absence], sides: Sides, lost: LostMajorities
+    cluster: Cluster,
+    lasting: Sequence[Problem],
+    absences: Sequence[Absence],
+    sides: Sides,
+    lost: LostMajorities,
+    at_risk: Collection[int] = (),
 ) -> tuple[Advice, ...]:
     """Return the advice while problems last, the most urgent first.
 
     :param sides: those of a partition; empty if there is none.
+    :param at_risk: the shards that its impact counts, even if they have no problem of their own yet.
     """
     # Nobody has to start a node that is in a restart loop: its supervisor does.
     looping_nodes = {problem.node for problem in lasting if problem.traits.explains_absence}
     not_looping = [absence for absence in absences if absence.node not in looping_nodes]
     # A node that has left in order is needed only if shards have no majority without it.
     missed = [absence for absence in not_looping if absence.kind != LEFT or lost.shard_count]
-    outages = _outage_statuses(cluster, lasting)
+    outages = _outage_statuses(cluster, lasting, at_risk)
     actions = [
         *_ending_actions(cluster, outages),
         *node_actions(cluster, missed, sides, lost),
@@ -196,9 +202,9 @@ def _node_argument(node: int, labels: Labels) -> str:
 # The advice about known faults of NoriKV.
 
 
-def _outage_statuses(cluster: Cluster, lasting: Sequence[Problem]) -> list[ShardStatus]:
+def _outage_statuses(cluster: Cluster, lasting: Sequence[Problem], at_risk: Collection[int]) -> list[ShardStatus]:
     """Return the statuses of the shards that have a problem with their writes."""
-    shards = shards_of(problem for problem in lasting if problem.traits.is_outage)
+    shards = shards_of(problem for problem in lasting if problem.traits.is_outage).union(at_risk)
     return [cluster.statuses.shards[shard] for shard in shards if shard in cluster.statuses.shards]
 
 
@@ -213,7 +219,7 @@ def _ending_actions(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Iterat
             for node in filter(disks.hanging_since_ms, status.replicas):
                 # A node that Swim suspects while it talks may be healthy.
                 if disks.probes.state(node) == HANGING or not members.is_talking(node):
-                    reasons[node] = "NoriKV waits for a follower that hangs"
+                    reasons[node] = "NoriKV waits for a replica that hangs"
         elif status.is_stopped and status.reason == "left" and leader is not None and members.is_talking(leader):
             reasons[leader] = "a leader that leaves delays the election"
     for node in sorted(reasons):

@@ -32,7 +32,7 @@ def stake_of(stopped_count: int, at_risk_count: int) -> int:
 
 
 def has_new_risks(cluster: Cluster) -> bool:
-    """Return whether time alone may have raised ``AffectedShards.count_long_at_risk`` since the previous second."""
+    """Return whether time alone may have added to ``AffectedShards.long_at_risk`` since the previous second."""
     from_ms = cluster.time.previous_second * 1_000 - SILENCE_MS
     to_ms = cluster.time.now_ms - SILENCE_MS
     evidence = cluster.shards.evidence
@@ -106,21 +106,22 @@ class AffectedShards:
         """Whether one of them takes no writes, or may take none."""
         return bool(self.stopped or self.at_risk or self.unseen or self.electing or self.recurring)
 
-    def count_long_at_risk(self, *, with_failing: bool) -> int:
-        """Return how many have been at risk for ``SILENCE_MS``, even if their rule has no finding yet.
+    def long_at_risk(self, *, with_failing: bool) -> list[int]:
+        """Return those that have been at risk for ``SILENCE_MS``, even if their rule has no finding yet.
 
-        The notification about frozen nodes then has their shards, and no second one has to follow.
+        The notification about frozen nodes then has their shards and their advice, and no second one has to follow.
 
-        :param with_failing: also count those whose writes fail, because a rule has already found the reason.
+        :param with_failing: also return those whose writes fail, because a rule has already found the reason.
         """
         latest_ms = self._cluster.time.now_ms - SILENCE_MS
         evidence = self._cluster.shards.evidence
         statuses = self._cluster.statuses.shards
-        return sum(
-            (evidence[shard].trouble_ms or 0) <= latest_ms
-            or (with_failing and statuses[shard].writes_reason == "failing")
+        return [
+            shard
             for shard in self.at_risk
-        )
+            if (evidence[shard].trouble_ms or 0) <= latest_ms
+            or (with_failing and statuses[shard].writes_reason == "failing")
+        ]
 
     def longest_stop_ms(self) -> int:
         """Return the earliest time since which one of them has taken no writes, or probably none; 0 if none has."""

@@ -148,7 +148,8 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     severity = CRITICAL if affected.stopped else worst(record.lasting_rules)
     is_urgent = severity == CRITICAL or affected.is_any_in_doubt
     hold_ms = 0 if is_urgent else _hold_ms(cause.absences)
-    at_risk_now = max(impact.at_risk_now, affected.count_long_at_risk(with_failing=impact.may_have_failed_writes))
+    long_at_risk = affected.long_at_risk(with_failing=impact.may_have_failed_writes)
+    at_risk_now = max(impact.at_risk_now, len(long_at_risk))
     headline = Headline(
         clause=text.title,
         since_ms=text.since_ms,
@@ -165,7 +166,9 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
         text=text,
         headline=headline,
         impact=replace(impact, at_risk_now=at_risk_now),
-        advice=present_advice(cluster, lasting, cause.absences, text.sides, lost_majorities(cluster, affected)),
+        advice=present_advice(
+            cluster, lasting, cause.absences, text.sides, lost_majorities(cluster, affected), long_at_risk
+        ),
         measured=current_changes(record.measured, cluster),
         effects=effects_of(cluster, affected, lasting, text.sides),
     )
