@@ -414,8 +414,8 @@ class ErrorTests(VizctlCase):
 
     def test_simulate_runs_the_simulator(self) -> None:
         target = f"127.0.0.1:{self.daemon.grpc_port}"
-        options = ("--grpc", target, "--seconds", "1", "--nodes", "2", "--rate", "100")
-        done = self.vizctl("--json", "simulate", *options, "--url", self.url)
+        options = ("--seconds", "1", "--nodes", "2", "--rate", "100")
+        done = self.vizctl("--json", "simulate", *options, "--url", self.url)  # The URL tells the gRPC port.
         self.assertGreater(json.loads(done.stdout)["acked"], 0)
         self.assertIn("node-crash", self.vizctl("simulate", "--help").stdout)
         self.assertIn("vizctl simulate: ", self.vizctl("simulate", "--nodes", "0", status=2).stderr)

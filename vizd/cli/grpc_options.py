@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "grpc_target",
+    "grpc_target_at_url",
     "grpc_credentials",
     "grpc_token",
     "operator_access",
@@ -112,20 +113,27 @@ def grpc_target(options: CommonOptions, target: str) -> str:
         raise click.UsageError(
             f"{context.info_name} does not use --url: give the gRPC port of that daemon as --grpc HOST:PORT"
         )
+    return grpc_target_at_url(options, target)
+
+
+def grpc_target_at_url(options: CommonOptions, default: str) -> str:
+    """Return the gRPC port of the daemon at ``--url``. If it is not known, warn and return ``default``."""
     try:
         return asyncio.run(_request_grpc_target(options))
     except (DaemonError, ValueError, LookupError, TypeError) as error:
         # The user may have a token only for the gRPC port, which has always been enough.
-        warning = f"--url does not tell its gRPC port ({error}); {target} is used, and may be another daemon"
+        warning = f"--url does not tell its gRPC port ({error}); {default} is used, and may be another daemon"
         click.echo(f"warning: {escape_unprintable(warning)}", err=True)
-        return target
+        return default
 
 
 async def _request_grpc_target(options: CommonOptions) -> str:
     """Return the gRPC port that the daemon at ``--url`` names.
 
-    :raises ValueError: its ports have other numbers on this machine.
+    :raises ValueError: it is on another machine, or its ports have other numbers on this one.
     """
+    if _host_in(options.url) not in _LOCAL_HOSTS:
+        raise ValueError("it names another machine, so give --grpc")
     async with options.api() as api:
         stats = await api.stats()
     url = urlsplit(api.address.url)

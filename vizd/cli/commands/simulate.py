@@ -12,7 +12,7 @@ from pathlib import Path
 
 import click
 
-from vizd.cli.grpc_options import with_force, with_publish_token
+from vizd.cli.grpc_options import grpc_target_at_url, with_force, with_publish_token
 from vizd.cli.nodes_over_http import connected_nodes_over_http
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.running import PIPE_CLOSED
@@ -72,7 +72,12 @@ def _run_simulator(options: CommonOptions, arguments: Sequence[str]) -> int:
             _print_own_options()
         raise
     options = replace(options, ca=simulation.tls_ca)
-    ask_http_port = partial(connected_nodes_over_http, options, simulation.grpc)
+    target = simulation.grpc
+    # The simulator also accepts abbreviations of ``--grpc``, and has no other option with this letter.
+    if options.has_url and not any(argument.startswith("--g") for argument in arguments):
+        target = grpc_target_at_url(options, target)
+        arguments = [*arguments, f"--grpc={target}"]
+    ask_http_port = partial(connected_nodes_over_http, options, target)
     return main(arguments, _NAME, ask_elsewhere=ask_http_port, refuses_connected=True)
 
 
