@@ -116,6 +116,9 @@ class QueryTests(SynchronousTestCase):
         self.assertEqual(query("from_ms=1&to_ms=2").range_ms(), (1, 2))
         self.assertEqual(query("from=3&from_ms=1&to_ms=2&to=4").range_ms(), (3, 4))
 
+    def test_a_name_without_a_value_is_hidden_because_it_may_be_a_token(self) -> None:
+        self.assertEqual(query("czNjcjN0=&czNjcg==&pretty=1").unknown_names, ["...", "...", "pretty"])
+
     def test_the_nearest_name_of_an_unknown_parameter_is_found(self) -> None:
         nearest = [query("").nearest_name(name) for name in ("type", "SHARD", "maxKbps")]
         self.assertEqual(nearest, ["types", "shards", "max_kbps"])

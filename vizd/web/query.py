@@ -185,8 +185,9 @@ class Query:
                 # The last value is used, so the plain name wins if a request has both.
                 self._values[_SYNONYMS[name]][:0] = values
             else:
-                # A name without a value may be a token.
-                self.unknown_names.append(name if any(values) else "...")
+                # A name without a value may be a token. One in Base64 can end with "==".
+                has_value = any(value.strip(b"=") for value in values)
+                self.unknown_names.append(name if has_value else "...")
 
     def nearest_name(self, unknown_name: str) -> str | None:
         """Return the name of the most similar declared parameter; ``None`` if there is none at all."""
