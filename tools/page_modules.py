@@ -4,7 +4,9 @@ import json
 
 from vizd.events.catalogue import REASON_TEXTS, TYPES, EventType, Kind
 from vizd.events.text_template import Part, parse_template
+from vizd.incident_file import replay
 from vizd.insight.rules import RULES
+from vizd.sim import runner
 
 __all__ = ["javascript", "symbols"]
 
@@ -23,7 +25,12 @@ def javascript() -> str:
     """Return the source of the module."""
     types = "".join(_type_entry(each) for each in TYPES)
     reasons = json.dumps(REASON_TEXTS)
-    return f"{_HEADER}export const EVENT_TYPES = {{\n{types}}};\n\nexport const REASON_TEXTS = {reasons};\n"
+    versions = json.dumps({"simulator": runner.NODE_VERSION, "replay": replay.NODE_VERSION})
+    return (
+        f"{_HEADER}export const EVENT_TYPES = {{\n{types}}};\n\n"
+        f"export const REASON_TEXTS = {reasons};\n"
+        f"export const NODE_VERSIONS = {versions};\n"
+    )
 
 
 def _type_entry(event_type: EventType) -> str:

@@ -17,6 +17,9 @@ class WatchedTests(PageTestCase):
         page.wait_for("the line is shown", lambda: page.part("headline").startswith(line))
         self.node.start()
         page.wait_for("its requests are shown", lambda: page.text("[data-node] .value") == "0/s")
+        page.wait_for("the long text of a report", lambda: "0 not leader" in page.text(".newest"))
+        cut_off = "return [...document.querySelectorAll('.newest .text')].some((e) => e.scrollWidth > e.clientWidth)"
+        self.assertFalse(page.run(cut_off))
         offered = [each.text for each in page.find("#measures button") if each.is_displayed()]
         self.assertEqual(offered, ["writes", "reads", "requests"])
         page.shown("[data-node] .name").click()

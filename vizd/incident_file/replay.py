@@ -27,7 +27,7 @@ from vizd.events.from_json import event_from_json
 from vizd.incident_file.reader import IncidentReader, is_of_watcher
 from vizd.wire.vizd_pb2 import VizEvent
 
-__all__ = ["MAX_NODES", "CannotReplay", "Replay", "ReplayResult", "publishing_node"]
+__all__ = ["MAX_NODES", "NODE_VERSION", "CannotReplay", "Replay", "ReplayResult", "publishing_node"]
 
 MAX_NODES = 1_000
 """At most so many nodes publish at the same time, since each needs a connection."""
@@ -38,7 +38,7 @@ WELCOME_TIMEOUT_S = 10.0
 _WELCOME_POLL_S = 0.01
 FLUSH_TIMEOUT_S = 30.0
 """The maximum time to wait for the last acks of a node."""
-_VERSION = "replayed"
+NODE_VERSION = "replayed"
 """What the nodes report as their version. The page shows it."""
 _TIMING = StreamTiming(linger_s=0.0, confirms=True)
 """Events are sent at once, and the daemon confirms their receipt, for which the next node waits."""
@@ -221,7 +221,7 @@ class Replay:
         create_publisher = partial(
             Publisher,
             target,
-            node_version=_VERSION,
+            node_version=NODE_VERSION,
             thread=self._thread,
             token=token,
             credentials=credentials,

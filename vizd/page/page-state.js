@@ -9,6 +9,7 @@ import { NodeLabels } from "./data/node-labels.js";
 import { Store } from "./data/store.js";
 import { answered } from "./net/api.js";
 import { formatClock } from "./text/clocks.js";
+import { NODE_VERSIONS } from "./text/event-texts.js";
 import { HOUR_MS, MINUTE_MS } from "./text/numbers.js";
 import { Time } from "./time.js";
 
@@ -25,7 +26,7 @@ const PAST_HOLDS_MS = 1_500;
 /** If a proxy blocks the stream, the daemon counts as available for this long after each HTTP answer. */
 const ANSWERED_WITHIN_MS = 4_000;
 /** By the version that the nodes of the simulator and of a replay report, what the page calls their cluster. */
-const ORIGINS = { simulated: "Simulated cluster", replayed: "Replayed recording" };
+const ORIGINS = { [NODE_VERSIONS.simulator]: "Simulated cluster", [NODE_VERSIONS.replay]: "Replayed recording" };
 
 export class PageState {
   time = new Time();
@@ -86,7 +87,7 @@ export class PageState {
 
   /** What the page says about nodes that are not real; empty if all are. */
   get originText() {
-    if (this.endedRecording) return ORIGINS.replayed;
+    if (this.endedRecording) return ORIGINS[NODE_VERSIONS.replay];
     const version = this.nodeVersions.find((each) => Object.hasOwn(ORIGINS, each));
     if (!version) return "";
     return this.nodeVersions.every((each) => each === version) ? ORIGINS[version] : `Partly ${version}`;

@@ -23,7 +23,7 @@ from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.model.encoded import EncodedEvent
 from vizd.sim.process import NodeProcess, WaitUntilCleared
 
-__all__ = ["SimulationRunner", "wall_ms"]
+__all__ = ["NODE_VERSION", "SimulationRunner", "wall_ms"]
 
 TICK_S = 0.02
 """The time between two steps. A publisher collects events for as long, so shorter ticks would deliver none sooner."""
@@ -45,7 +45,7 @@ BYTES_PER_BUFFERED_EVENT = 64
 CONNECTED_LOGGED_EVERY_S = 1.0
 """How often the number of connected nodes is checked. It is logged if it has changed."""
 
-_VERSION = "simulated"
+NODE_VERSION = "simulated"
 """What the nodes report as their version. The page shows it."""
 
 _log = logging.getLogger("vizd.sim")
@@ -88,7 +88,7 @@ class SimulationRunner:
                 target,
                 node,
                 name,
-                node_version=_VERSION,
+                node_version=NODE_VERSION,
                 thread=self._thread,
                 token=token,
                 credentials=credentials,

@@ -19,6 +19,8 @@ test("events have a short description", () => {
   assert.equal(words(steppedDown(7, 17, 2)), "Raft | Shard 7 | node 2 steps down | term 17");
   assert.equal(words(swim(5, "Confirm")), "Swim | Node 5 | confirmed dead");
   assert.equal(words(moved(17, "SnapshotStart")), "Shard | Shard 17 | snapshot started");
+  const leads = { ts: 0, node: 2, event: { type: "Watch", data: { node: 2, kind: "Leads" } }, shard: 4 };
+  assert.equal(words(leads), "Watch | Node 2, shard 4 | seen as leader");
   assert.equal(words(stall(3, 15)), "Lsm | Node 3 | L0 stall, 15 files");
   assert.equal(words(lsm(3, { kind: "FlushComplete", bytes: 64e6 })), "Lsm | Node 3 | flush done | 64 MB");
   assert.equal(words(compaction(3, 0, { kind: "Progress", pct: 62 })), "Comp | Node 3 | L0→L1 62 %");

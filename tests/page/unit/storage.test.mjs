@@ -208,5 +208,5 @@ test("under a light load, the shard that leads by chance is not hot", () => {
 test("equal input and output are shown as output, and a maximum says if it leaves out spans", () => {
   const lane = { kind: "compaction", count: 2, unfinished: 1, longest_ms: 500, in_bytes: 9_000, out_bytes: 9_000 };
   assert.deepEqual(totalTexts([lane]), [["2 compactions", "9 kB out"]]);
-  assert.equal(laneValue(lane), "2, max ended 500 ms");
+  assert.equal(laneValue(lane), "2, max ≥ 500 ms");
 });

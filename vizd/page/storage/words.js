@@ -44,7 +44,7 @@ export const counted = (count, kind) => `${formatCount(count)} ${NOUNS[kind][cou
 export const timesText = ({ from, to }) => `${formatClock(from)} to ${formatClock(to)}`;
 export const laneName = ({ kind, level }) => withLevel(NOUNS[kind][1], level);
 export const laneValue = ({ count, unfinished, longest_ms: ms }) =>
-  listed(formatCount(count), ms && `max ${unfinished ? "ended " : ""}${lengthText(ms)}`);
+  listed(formatCount(count), ms && `max ${unfinished ? "≥ " : ""}${lengthText(ms)}`);
 
 /**
  * The name of a node above its lanes, and why they may be empty. `replicas` are those of the open shard at the shown

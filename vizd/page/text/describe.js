@@ -31,6 +31,11 @@ export function describe(event, nameOf) {
     node = data.node || event.node;
     subject = atBeginning(nameOf(node, event.node));
     key = `${node}/${data.level ?? data.name ?? ""}`;
+    // A role or a commit index says nothing without its shard.
+    if (type === "Watch" && event.shard !== undefined) {
+      subject += `, shard ${event.shard}`;
+      key += event.shard;
+    }
   } else {
     // Each candidate has a row of its own; the votes for one candidate share a row.
     const candidate = kind === "VoteReq" ? data.kind.from : "";

@@ -75,3 +75,4 @@ export const EVENT_TYPES = {
 };
 
 export const REASON_TEXTS = {"MemtableSize": "memtable full", "WalAge": "WAL old", "Manual": "manual"};
+export const NODE_VERSIONS = {"simulator": "simulated", "replay": "replayed"};
