@@ -9,6 +9,7 @@ from apprise.plugins import jira
 from autobahn.websocket.compress import PerMessageDeflate
 from autobahn.websocket.protocol import WebSocketProtocol
 from twisted.trial.unittest import SynchronousTestCase
+from twisted.web import server
 
 from vizd.notify.receivers import Receiver
 from vizd.util.private_names import require_server_names
@@ -25,6 +26,11 @@ class PrivateNamesTests(SynchronousTestCase):
         self.remove(WebSocketProtocol, "onFrameBegin")
         error = self.assertRaises(ValueError, require_server_names)
         self.assertRegex(str(error), "autobahn has no .*onFrameBegin.* constraints.txt")
+
+    def test_a_class_that_is_gone_is_named(self) -> None:
+        self.remove(server, "Request")
+        error = self.assertRaises(ValueError, require_server_names)
+        self.assertRegex(str(error), "twisted has no twisted.web.server.Request; .* constraints.txt")
 
     def test_an_attribute_of_an_instance_is_required(self) -> None:
         require_server_names()

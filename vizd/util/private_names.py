@@ -7,6 +7,7 @@ Python would not notice that an override is never called. A limit or a notificat
 
 from collections.abc import Iterable
 from pkgutil import resolve_name
+from typing import Any
 
 __all__ = ["require_names", "require_server_names"]
 
@@ -28,31 +29,44 @@ _HANDSHAKE = (
 def require_names(library: str, owner: object, names: Iterable[str]) -> None:
     """Raise ``ValueError`` if a module, class or object of a library lacks one of the names."""
     owner_name = getattr(owner, "__name__", type(owner).__name__)
-    advice = f"install the version of {library} in constraints.txt: pip install -c constraints.txt ."
     for name in names:
         # Unlike ``hasattr``, this runs no property.
         if name not in dir(owner):
-            raise ValueError(f"the installed {library} has no {owner_name}.{name}; {advice}")
+            raise _missing_error(library, f"{owner_name}.{name}")
 
 
 def require_server_names() -> None:
     """Call ``require_names`` for Twisted and Autobahn."""
     for path, names in _CLASS_NAMES.items():
         library, _, _ = path.partition(".")
-        require_names(library, resolve_name(path), names.split())
+        require_names(library, _require(path), names.split())
     require_names("autobahn", _open_websocket(), ["closedByMe", "current_frame", "data", "failedByMe"])
-    deflate_class = resolve_name("autobahn.websocket.compress.PerMessageDeflate")
+    deflate_class = _require("autobahn.websocket.compress.PerMessageDeflate")
     extension = deflate_class(True, False, False, server_max_window_bits=0, client_max_window_bits=0, mem_level=0)
     require_names("autobahn", extension, ["_decompressor"])
 
 
 def _open_websocket() -> object:
     """Return a connection without a socket. Autobahn sets some attributes only after the handshake."""
-    websocket = resolve_name("autobahn.twisted.websocket")
-    protocol = websocket.WebSocketServerProtocol()
+    protocol = _require("autobahn.twisted.websocket.WebSocketServerProtocol")()
+    factory_class = _require("autobahn.twisted.websocket.WebSocketServerFactory")
     # No reactor and no timer: ``twistd`` has not chosen its reactor yet.
-    protocol.factory = websocket.WebSocketServerFactory(reactor=resolve_name("twisted.internet.task.Clock")())
+    protocol.factory = factory_class(reactor=_require("twisted.internet.task.Clock")())
     protocol.factory.setProtocolOptions(openHandshakeTimeout=0)
-    protocol.makeConnection(resolve_name("twisted.internet.testing.StringTransport")())
+    protocol.makeConnection(_require("twisted.internet.testing.StringTransport")())
     protocol.dataReceived(_HANDSHAKE)
     return protocol
+
+
+def _require(path: str) -> Any:
+    """Return the class with this dotted path. Raise ``ValueError`` if it is gone."""
+    try:
+        return resolve_name(path)
+    except (ImportError, AttributeError):
+        library, _, _ = path.partition(".")
+        raise _missing_error(library, path) from None
+
+
+def _missing_error(library: str, name: str) -> ValueError:
+    advice = f"install the version of {library} in constraints.txt: pip install -c constraints.txt ."
+    return ValueError(f"the installed {library} has no {name}; {advice}")
