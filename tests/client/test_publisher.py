@@ -131,7 +131,7 @@ print(publisher.close(60))
 """The outbox reads the generator while it has its lock. The alarm ends a child that hangs."""
 
 CLOSE_ONE_OF_TWO = """
-import gc, threading
+import asyncio, gc, threading
 from vizd.client.thread import PublisherThread
 
 def other_threads():
@@ -139,6 +139,7 @@ def other_threads():
 
 second = PublisherThread("second")
 second.start()
+second.submit(asyncio.sleep(0)).result()
 publisher.start()
 publisher.close(60)
 del publisher

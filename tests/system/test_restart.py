@@ -113,6 +113,8 @@ class RestartTests(SynchronousTestCase):
         history = self.history(restored)
         self.assertEqual(history, list(range(len(history))))
         self.assertIn(len(history), range(acked_before, acked_after + 1))
+        # Now the output is complete, and no temporary file is being written.
+        restored.end()
         self.assertFalse(restored.has_said("damaged"))
         self.assertEqual([path.read_text() for path in other_files], ["{}", "{}"])
         self.assertEqual([path for path in self.directory.rglob("*") if path.stat().st_mode & 0o077], [])
