@@ -13,6 +13,7 @@ from twisted.internet.defer import Deferred, ensureDeferred, maybeDeferred
 from twisted.logger import Logger
 
 from vizd import __version__
+from vizd.archive.directory import Directory
 from vizd.archive.service import Archive
 from vizd.coalescer import Coalescer
 from vizd.config.credentials import Credentials
@@ -57,7 +58,7 @@ if TYPE_CHECKING:
     from vizd.notify.service import Notifier
     from vizd.notify.stores import Memory
 
-__all__ = ["CannotStart", "Vizd"]
+__all__ = ["CannotStart", "Vizd", "create_incident_dir"]
 
 _logger = Logger("vizd.service")
 
@@ -68,6 +69,20 @@ stop is for closing the log."""
 
 class CannotStart(Exception):
     """A port or a directory can't be opened. The text says which one, and why."""
+
+
+def create_incident_dir(config: Config) -> None:
+    """Raise ``CannotStart`` if ``--incident-dir`` can't be written. No later failure of it ends the process."""
+    # The default directory never keeps the daemon from starting.
+    if config.incident_dir is None or config.keep_incidents_days == 0:
+        return
+    try:
+        Directory(config.incident_dir).create()
+    except OSError as error:
+        raise CannotStart(
+            f"--incident-dir: {config.incident_dir} can't be written: {error.strerror};"
+            " use a directory of the daemon's user"
+        ) from None
 
 
 def _wall_ms() -> int:
@@ -101,7 +116,7 @@ class Vizd(MultiService):
         :param supervisor: the notifier of the process; ``None``: there is no supervisor.
         :param credentials: ``None``: the files that ``config`` names are read now.
         :param memory: the notifications that earlier daemons of this process have sent; ``None``: there were none.
-        :raises CannotStart: ``--data-dir`` or ``--incident-dir`` can't be used.
+        :raises CannotStart: ``--data-dir`` can't be used.
         """
         super().__init__()
         context = Context(
@@ -135,7 +150,7 @@ class Vizd(MultiService):
         self._stream = self._create_stream_parts()
         self._staleness.listen(self._show_staleness)
         self._ingest = create_ingest(context, self._storage, self._coalescer, current_stall=lambda: self.status.stall)
-        archive = _create_archive(config, self._stream, folds, lambda: parts)
+        archive = create_archive(config, self._stream, folds, lambda: parts)
         self.status: DaemonStatus = self._create_status(expiry_warnings, archive)
         heartbeat = create_heartbeat(context, folds, self._staleness, self.status, notifier)
         metrics = _create_metrics(config, folds, self.status, notifier, heartbeat)
@@ -428,18 +443,6 @@ def _create_metrics(
     notifications = {} if notifier is None else notifier.counts
     heartbeats = {} if heartbeat is None else heartbeat.counts
     return Exposition(DaemonCollector(config, status, folds, tally, notifications, heartbeats))
-
-
-def _create_archive(
-    config: Config, stream: StreamParts, folds: Folds, all_parts: Callable[[], DaemonParts]
-) -> Archive | None:
-    try:
-        return create_archive(config, stream, folds, all_parts)
-    except OSError as error:
-        raise CannotStart(
-            f"--incident-dir: {config.incident_dir} can't be written: {error.strerror};"
-            " use a directory of the daemon's user"
-        ) from None
 
 
 def _create_adoption(context: Context) -> Service | None:

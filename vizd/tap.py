@@ -134,7 +134,7 @@ def makeService(options: Options, reactor: Any = None) -> IService:
     """Return the daemon as a service for ``twistd``.
 
     ``twistd`` drops its privileges after this call. So all modules that the daemon uses are imported here, and its
-    tokens and certificates are read.
+    page, tokens and certificates are read.
 
     :param reactor: ``None``: the global one.
     """
@@ -152,11 +152,8 @@ def makeService(options: Options, reactor: Any = None) -> IService:
     sys.excepthook = partial(_print_error_and_exit, with_trace=config.log_level == "debug", flush_log=root.flush_log)
     _log_variables()
     credentials = Credentials.read(config)
-    daemon: Service
-    if config.redis_url is None:
-        daemon = _CreatedAtStart(partial(_create_with_own_log, config, reactor, credentials))
-    else:
-        daemon = _create_with_shared_log(config, reactor, credentials)
+    create_daemon = _create_with_own_log if config.redis_url is None else _create_with_shared_log
+    daemon = _CreatedAtStart(partial(create_daemon, config, reactor, credentials))
     reloaded_files = credentials.reloaded_files()
     if reloaded_files:
         Reloader(reloaded_files, reactor).setServiceParent(root)
@@ -169,6 +166,7 @@ def makeService(options: Options, reactor: Any = None) -> IService:
 
 def _import_used_modules(config: Config) -> None:
     import_module("vizd.service")
+    import_module("vizd.web.endpoints.static_files").built_in_page()
     if config.data_dir:
         import_module("vizd.eventlog.disk.log")
     if config.demo or config.demo_file:
@@ -183,7 +181,8 @@ def _import_used_modules(config: Config) -> None:
         # httpx would import it at its first request.
         import_module("httpcore")
     if config.redis_url:
-        import_module("vizd.daemon.node_handover")
+        for name in ("daemon.node_handover", "daemon.redis_addresses", "daemon.shared_log", "notify.stores"):
+            import_module(f"vizd.{name}")
 
 
 def _log_variables() -> None:
@@ -205,11 +204,12 @@ def _has_pid_file_option(arguments: Sequence[str]) -> bool:
 
 def _create_with_own_log(config: Config, reactor: Any, credentials: "Credentials") -> "Vizd":
     """Create a daemon with its own log. To read or repair a large one can take minutes."""
-    from vizd.service import Vizd
+    from vizd.service import Vizd, create_incident_dir
 
     supervisor = SupervisorNotifier(os.environ, reactor)
     with supervisor.report_loading_from_thread():
         daemon = Vizd(config, reactor, supervisor=supervisor, credentials=credentials)
+    create_incident_dir(config)
     # Until now, a signal has ended the process immediately. Once the ports are open, it has to drain.
     stop_on_signals(reactor)
     return daemon
@@ -220,9 +220,10 @@ def _create_with_shared_log(config: Config, reactor: Any, credentials: "Credenti
     from vizd.daemon.shared_log import SharedLog, SharedLogDaemon
     from vizd.eventlog.redis.connector import Connector
     from vizd.notify.stores import Memory
-    from vizd.service import Vizd
+    from vizd.service import Vizd, create_incident_dir
 
     assert config.redis_url is not None  # noqa: S101 -- only such a daemon has a shared log
+    create_incident_dir(config)
     supervisor = SupervisorNotifier(os.environ, reactor)
     # All these daemons share it, so that a new one does not repeat the notifications of the last.
     memory = Memory()

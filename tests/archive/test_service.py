@@ -206,7 +206,11 @@ class KeepingTests(ArchiveCase):
         self.assertIn("half of --keep-incidents-mb", self.archive.disk.last_error)
 
     def test_a_directory_that_hangs_is_reported_once_in_the_log_and_the_statistics(self) -> None:
-        self.start(worker=HeldWorker())
+        worker = HeldWorker()
+        self.start(worker=worker)
+        while worker.jobs:
+            worker.jobs.pop(0)()
+        self.pass_time(1)
         self.served.clock.pump([1] * 10)
         self.assertEqual(self.archive.disk.error_count, 0)
         with logged() as lines:
@@ -214,6 +218,27 @@ class KeepingTests(ArchiveCase):
         [(_, text)] = lines
         self.assertIn(f"an operation on {self.archive.disk.directory.path} has not ended for 10 s", text)
         self.assertEqual((self.archive.disk.error_count, self.archive.disk.last_error), (1, text))
+        self.successResultOf(self.archive.stopService())
+
+    def test_a_directory_that_hangs_at_the_start_is_read_later(self) -> None:
+        self.outage(5)
+        worker = HeldWorker()
+        self.start(DAY_MS, worker=worker)
+        self.assertEqual(self.listed(), [])
+        while worker.jobs:
+            worker.jobs.pop(0)()
+        self.assertEqual(self.listed(), [("Node 2 died.", True)])
+
+    def test_a_daemon_that_stops_before_it_has_read_the_directory_does_not_wait_and_changes_no_file(self) -> None:
+        self.outage_in_a_long_incident()
+        saved = {each: each.read_bytes() for each in self.path.iterdir()}
+        self.assertIn(self.path / "availability.json.gz", saved)
+        worker = HeldWorker()
+        self.start(DAY_MS, worker=worker)
+        self.successResultOf(self.archive.stopService())
+        while worker.jobs:
+            worker.jobs.pop(0)()
+        self.assertEqual({each: each.read_bytes() for each in self.path.iterdir()}, saved)
 
     def test_a_part_stays_if_the_log_loses_its_first_windows_during_a_save(self) -> None:
         worker = HeldWorker()

@@ -36,6 +36,11 @@ def confirm_of(node: int) -> VizEvent:
     return VizEvent(ts_ms=time.time_ns() // 1_000_000, swim=SwimEvt(node=node, kind=SWIM_KIND_CONFIRM))
 
 
+def is_listening(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
 class Case(SharedCase):
     def setUp(self) -> None:
         self.place = Path(self.mktemp()).absolute()
@@ -97,9 +102,12 @@ class FileAccessTests(Case):
         tracer.wait()
 
         calls = {file.suffix[1:]: file.read_text() for file in folder.glob("calls.*")}
-        [of_grpc_thread] = (text for text in calls.values() if re.search(rf"bind\(.*htons\({self.grpc_port}\)", text))
+        # gRPC reads the resolver's configuration while a thread opens its ports. That is the start of this thread.
+        opening = re.compile(rf"bind\(.*htons\({self.grpc_port}\)")
+        of_grpc_threads = [text.rpartition("bind(")[2] for text in calls.values() if opening.search(text)]
+        self.assertEqual(len(of_grpc_threads), self.log_text.count("listening:"))
         touches = []
-        for line in (calls[str(pid)] + of_grpc_thread).splitlines():
+        for line in "".join([calls[str(pid)], *of_grpc_threads]).splitlines():
             at_s, _, call = line.partition(" ")
             found = PATH_IN_CALL.match(call)
             if found and float(at_s) > started_s and not (found[1] or found[2]).startswith("/proc"):
@@ -132,13 +140,18 @@ class FileAccessTests(Case):
             incident, *_ = http.get("/api/incidents").json()["incidents"]
             paths = [re.sub(r"\{\w+\}", incident["id"], path) for path in http.get("/api/openapi.json").json()["paths"]]
             for path in ("/", "/unknown", *paths):
-                self.assertLess(http.get(path, params={"from": 0}).status_code, 500, path)
+                # On a busy machine, /ready is 503 while a commit is slow.
+                Daemon.wait_until(lambda path=path: http.get(path, params={"from": 0}).status_code < 500)
             tokens.write_text(f"{TOKEN}-2")
             Daemon.wait_until(lambda: http.get("/api/stats").status_code == 401)
 
         if "read the log in" in self.log.read_text():
             self.server.ask("CLIENT", "KILL", "TYPE", "normal")
             self.wait_for_line("the log in Redis is available again")
+            # The process now creates a new daemon, with a new gRPC thread.
+            self.server.ask("FLUSHALL")
+            Daemon.wait_until(lambda: self.log.read_text().count("listening:") == 2)
+        self.log_text = self.log.read_text()
         self.log.unlink()
         os.kill(pid, signal.SIGHUP)
         Daemon.wait_until(self.log.exists)
@@ -218,8 +231,9 @@ import vizd.service, vizd.tap
 vizd.tap.STOP_LIMIT_S, vizd.service.DRAIN_TIMEOUT_S = 3, 2
 """
 ENDLESS_JOB = """
-import threading
+import threading, vizd.tap
 from twisted.internet import reactor
+vizd.tap._NORMAL_EXIT_S = 0.1
 reactor.callInThread(threading.Event().wait)
 """
 """Occupies a thread of the reactor's pool, as a look-up in DNS that hangs does."""
@@ -256,6 +270,8 @@ class HangingFileTests(Case):
         daemon.http_port, daemon.grpc_port = http_port, grpc_port
         node = self.client(daemon)
         daemon.wait_until(lambda: node.connected)
+        # The HTTP port opens after that of gRPC.
+        daemon.wait_until(lambda: is_listening(http_port))
         with daemon.watch() as ws:
             hear(ws)
             daemon.watch().close()
@@ -264,6 +280,6 @@ class HangingFileTests(Case):
         self.assertEqual(daemon.end(), 0)
 
     def test_a_thread_that_never_ends_does_not_keep_the_process_alive(self) -> None:
-        daemon = self.alone(prelude=SHORT_STOP + ENDLESS_JOB)
+        daemon = self.alone(prelude=ENDLESS_JOB)
         self.assertEqual(daemon.end(), 0)
         self.assertTrue(daemon.has_said("stopped"))

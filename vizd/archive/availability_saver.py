@@ -38,10 +38,10 @@ class AvailabilitySaver:
         self._copied_ms = 0
         self._saved_ms: int | None = None
 
-    def load(self) -> None:
-        """Read the saved record, and add that of the log. This blocks. A file that can't be read is reported."""
+    async def load(self) -> None:
+        """Read the saved record, and add that of the log. A file that can't be read is reported."""
         try:
-            self._add(self._disk.directory.read_availability())
+            self._add(await self._disk.run_at_start(self._disk.directory.read_availability))
         except ValueError as error:
             self._disk.report_error(str(error))
         self._copy()

@@ -72,6 +72,7 @@ class Archive(Service):
 
         self._round: Deferred[None] | None = None
         """The newest round, which may have ended."""
+        self._is_loaded = False
         self._is_standby = False
         # It has its own timer, because the log stalls too if both are on one disk.
         self._hang_check = LoopingCall(disk.report_hang)
@@ -87,14 +88,20 @@ class Archive(Service):
         """Read the directory. If it can't be used, this is reported, and each save tries again."""
         super().startService()
         self.disk.start()
-        self._set_standby(not self.disk.directory.acquire())
+        self._hang_check.start(hang_detector.CHECK_INTERVAL_S, now=False)
+        self._round = ensureDeferred(self._load())
+        self._round.addErrback(lambda failure: failure.trap(CancelledError))
+
+    async def _load(self) -> None:
+        directory = self.disk.directory
+        self._set_standby(not await self.disk.run_at_start(directory.acquire))
         if not self._is_standby:
-            self.disk.directory.writer.delete_leftover()
-        self._store.load()
-        self._availability_saver.load()
+            await self.disk.run_at_start(directory.writer.delete_leftover)
+        await self._store.load()
+        await self._availability_saver.load()
+        self._is_loaded = True
         self._saver.start_following()
         self._log.listen(self._start_due_work)
-        self._hang_check.start(hang_detector.CHECK_INTERVAL_S, now=False)
 
     def stopService(self) -> Deferred[None]:
         """Save the incidents that are not final."""
@@ -106,6 +113,11 @@ class Archive(Service):
     async def _stop(self) -> None:
         if self._round is not None:
             self._round.cancel()
+        # Before the files are read, a save would replace them with less. And to wait for a directory that hangs would
+        # keep the ports closed, if a new daemon replaces this one.
+        if not self._is_loaded or self.disk.is_hanging:
+            ensureDeferred(self.disk.stop())
+            return
         try:
             await self._run_last_round()
         finally:

@@ -73,11 +73,11 @@ class IncidentStore:
 
     # Reading.
 
-    def load(self) -> None:
-        """Fill the catalog from the directory. This blocks. What can't be read is reported."""
+    async def load(self) -> None:
+        """Fill the catalog from the directory. What can't be read is reported."""
         directory = self._disk.directory
         try:
-            self.catalog.entries, self.catalog.usage, problems = directory.read()
+            self.catalog.entries, self.catalog.usage, problems = await self._disk.run_at_start(directory.read)
         except OSError as error:
             problems = [f"the incidents in {directory.path} can't be read: {describe_error(error)}"]
         for problem in problems:

@@ -48,14 +48,10 @@ def create_archive(
 
     :param all_parts: returns what a file is written from. The archive is one of these parts, so they are created later.
     :param start_thread: returns the thread for the files; ``None``: a real one is started.
-    :raises OSError: ``--incident-dir`` can't be used.
     """
     directory = _select_directory(config)
     if directory is None:
         return None
-    # Only a directory that the user has named is checked now. The default one never keeps the daemon from starting.
-    if config.incident_dir is not None:
-        directory.create()
 
     async def write(file: BytesIO, from_ms: int, to_ms: int | None, flush: Callable[[], Awaitable[None]]) -> None:
         async def before_each_slice() -> None:

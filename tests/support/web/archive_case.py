@@ -12,6 +12,7 @@ from tests.support.events.decoded import fsyncs, window_event
 from tests.support.folds.logged_cluster import START_MS, LoggedCluster
 from tests.support.folds.windows import mark
 from tests.support.web.served_log import Served, serve_file, serve_log
+from vizd.archive import disk
 from vizd.archive.service import Archive
 from vizd.config.options import Config
 from vizd.daemon.archive import create_archive, create_opened_files
@@ -33,6 +34,7 @@ class ArchiveCase(SynchronousTestCase):
     def setUp(self) -> None:
         self.path = Path(self.mktemp())
         self.archives: list[Archive] = []
+        self.patch(disk, "START_WAIT_S", 0)  # A job is done at once, or held by the test.
         self.start()
 
     def start(self, later_ms: int = 0, history_ms: int = MINUTE_MS, worker: Any = None) -> None:
