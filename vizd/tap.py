@@ -103,9 +103,9 @@ class Options(UsageOptions):
 
     def postOptions(self) -> None:
         """Read the configuration."""
-        # gRPC is imported later, and reads this variable then. By default it writes a line to standard error for each
-        # handshake that fails, so any client could flood the output.
-        os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
+        # gRPC is imported later, and reads this variable then. Its lines bypass the queue of the log output, so a
+        # blocked standard error would stop the thread that accepts nodes.
+        os.environ.setdefault("GRPC_VERBOSITY", "NONE")
         try:
             self.config = Config.read(self, os.environ, self._given)
             require_server_names()
@@ -149,7 +149,7 @@ def makeService(options: Options, reactor: Any = None) -> IService:
         # By default its timers use the wall clock. If that were set back by an hour, none would fire for an hour.
         reactor.seconds = time.monotonic
     root = _Root(options, reactor)
-    sys.excepthook = partial(_print_error_and_exit, with_trace=config.log_level == "debug", flush_log=root.flush_log)
+    sys.excepthook = partial(_print_error_and_exit, options=options, flush_log=root.flush_log)
     _log_variables()
     credentials = Credentials.read(config)
     create_daemon = _create_with_own_log if config.redis_url is None else _create_with_shared_log
@@ -319,23 +319,24 @@ def _print_error_and_exit(
     error: BaseException,
     trace: TracebackType | None,
     *,
-    with_trace: bool,
+    options: Options,
     flush_log: Callable[[], None],
 ) -> None:
     """Print why the daemon cannot run, and exit. This is the ``sys.excepthook`` of the process.
 
     The services raise no ``SystemExit`` themselves: the parent of a background process would then go on waiting.
-
-    :param with_trace: print the traceback of an unexpected error.
     """
     from vizd.service import CannotStart
 
     if isinstance(error, CannotStart):
         reason = str(error)
-    elif with_trace:
+    elif options.config.log_level == "debug":
         reason = "".join(traceback.format_exception(kind, error, trace)).rstrip()
     else:
         reason = f"{kind.__name__}: {error}; --log-level debug shows the traceback"
+    if options.parent is not None and not options.parent.get("nodaemon"):
+        # A background process has no standard error, and twistd refers the user to the log file.
+        _logger.critical("{reason}", reason=reason)
     # The output may be blocked.
     exit_after(STOP_LIMIT_S, status=1)
     flush_log()

@@ -4,6 +4,7 @@ import asyncio
 import http.client
 import json
 import re
+import resource
 import signal
 import socket
 import subprocess
@@ -125,6 +126,27 @@ class TextTests(JournalCase):
         self.assertEqual(daemon.end(), 0)
         sources = [each.split()[2] for each in daemon.lines[:-1] if " connected " not in each]
         self.assertEqual([each for each in sources if each != "service"], ["dashboard"])
+
+    def test_grpc_writes_no_line_itself_when_the_process_has_no_descriptor_left(self) -> None:
+        """If standard error were blocked, such a line would keep all further nodes from connecting."""
+        daemon = Daemon("--log-level=debug", through=["env", "--unset=GRPC_VERBOSITY"])
+        self.addCleanup(daemon.kill)
+        _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+        limits = resource.prlimit(daemon.process.pid, resource.RLIMIT_NOFILE, (3, hard_limit))
+        with socket.create_connection(("127.0.0.1", daemon.grpc_port)):
+            line_count = len(daemon.lines)
+            daemon.wait_until(lambda: any(" activity " in line for line in daemon.lines[line_count:]))
+        resource.prlimit(daemon.process.pid, resource.RLIMIT_NOFILE, limits)
+        self.assertEqual(daemon.end(), 0)
+        self.assertEqual([line for line in daemon.lines if "descriptor limit" in line], [])
+
+    def test_a_process_in_the_background_logs_why_it_cannot_start(self) -> None:
+        path = Path(self.mktemp()).absolute()
+        twistd = [each for each in TWISTD if each != "-n"]
+        command = [*twistd, f"--logfile={path}", "vizd", f"--incident-dir={__file__}/archive"]
+        ended = subprocess.run(command, env=environment(), capture_output=True, timeout=TIMEOUT_S, check=False)
+        self.assertEqual(ended.returncode, 1)
+        Daemon.wait_until(lambda: "can't be written: Not a directory" in path.read_text())
 
     def test_only_warnings_are_written_with_level_warn(self) -> None:
         place = tempfile.TemporaryDirectory()

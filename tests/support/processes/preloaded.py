@@ -153,7 +153,7 @@ def _set_process_option(option: int, value: int) -> None:
 
 def _serve(connection: socket.socket) -> None:
     """Fork this process for each request, until the connection is closed."""
-    os.environ.setdefault("GRPC_VERBOSITY", "ERROR")  # As in ``vizd.tap``, which sets it after this import.
+    os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # As in ``vizd.tap``, which sets it after this import.
     for name in MODULES:
         importlib.import_module(name)
     importlib.import_module("vizd.web.endpoints.static_files").built_in_page()  # Half of the start of a daemon.
