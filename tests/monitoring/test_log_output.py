@@ -7,7 +7,7 @@ from twisted.python.failure import Failure
 from twisted.trial.unittest import SynchronousTestCase
 
 from vizd.monitoring.log_format import FORMATS
-from vizd.monitoring.log_output import EventFilter, Writer
+from vizd.monitoring.log_output import EventFilter, write_events
 
 LEVELS = ("debug", "info", "warn", "error", "critical")
 
@@ -50,7 +50,7 @@ class EventFilterTests(SynchronousTestCase):
 class WriterTests(SynchronousTestCase):
     def test_the_output_gets_the_level_and_the_lines(self) -> None:
         written: list[tuple[str, str]] = []
-        writer = Writer(written.extend, FORMATS["text"])
+        writer = partial(write_events, written.extend, FORMATS["text"])
         log = Logger(namespace="vizd.x", observer=lambda event: writer([event]))
         log.warn("no")
         [(level, lines)] = written

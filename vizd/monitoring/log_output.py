@@ -3,7 +3,7 @@
 1. ``EventFilter`` selects events by their level and source.
 2. ``LogRateLimiter`` limits repeated warnings and errors.
 3. ``LogQueue`` hands them to its thread.
-4. ``Writer`` formats them with ``log_format``, and writes them to one of the ``log_destinations``.
+4. ``write_events`` formats them with ``log_format``, and writes them to one of the ``log_destinations``.
 
 ``TwistedLogHandler`` adds the records of Python's ``logging``, which libraries and the client library use.
 """
@@ -23,7 +23,7 @@ from vizd.monitoring.log_format import FORMATS, level_of
 from vizd.monitoring.log_queue import LogQueue
 from vizd.monitoring.log_rate_limit import LogRateLimiter
 
-__all__ = ["EventFilter", "LogOutput", "TwistedLogHandler", "Writer"]
+__all__ = ["EventFilter", "LogOutput", "TwistedLogHandler", "write_events"]
 
 _OWN_SOURCES = ("vizd", "stdout", "stderr")
 """``--log-level`` applies to these sources. All others are never logged below ``warn``: there Twisted logs its sockets,
@@ -54,7 +54,7 @@ class LogOutput:
             self.observer = self._queue
             return
         output = select_output(twistd)
-        self._queue = LogQueue(Writer(output, FORMATS[log_format]))
+        self._queue = LogQueue(partial(write_events, output, FORMATS[log_format]))
         self._rate_limiter = LogRateLimiter(self._queue, self._call_later)
         self.observer = EventFilter(self._rate_limiter, level)
         logging.getLogger().addHandler(TwistedLogHandler())
@@ -112,15 +112,9 @@ class EventFilter:
             self._observer(event)
 
 
-class Writer:
-    """Formats events, and writes them in one step."""
-
-    def __init__(self, output: Output, format_event: Callable[[LogEvent], str]) -> None:
-        self._output = output
-        self._format_event = format_event
-
-    def __call__(self, events: Sequence[LogEvent]) -> None:
-        self._output([Entry(level_of(event).name, self._format_event(event)) for event in events])
+def write_events(output: Output, format_event: Callable[[LogEvent], str], events: Sequence[LogEvent]) -> None:
+    """Format events, and write them in one step."""
+    output([Entry(level_of(event).name, format_event(event)) for event in events])
 
 
 class TwistedLogHandler(logging.Handler):
