@@ -218,6 +218,9 @@ class Vizd(MultiService):
 
     def _show_staleness(self) -> None:
         """Tell the clients that the daemon has become stale, or that it stores again."""
+        if self._has_recording_ended():
+            # No window follows, so the changes of the last second would never be sent.
+            self._storage.folds.incidents.flush()
         staleness = self._staleness.current
         self._present.stale = None if staleness is None else staleness.fields()
         # While the daemon is stale, no new window wakes the clients.

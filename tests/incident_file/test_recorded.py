@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.support.paths import NODE_CRASH
-from tests.support.processes.daemon import Daemon, run_to_end
+from tests.support.processes.daemon import Daemon, hear, run_to_end
 from tests.support.processes.incident_files import ReplayCase, events_in, exported
 from vizd.wire.vizd_pb2 import VizEvent
 
@@ -43,6 +43,7 @@ class DemoFileTests(ReplayCase):
 
         source = self.daemon()
         publish(source, 1)
+        publish(source, 3)  # This change waits for the next update of the summary when the file ends.
         file = Path(self.mktemp()).absolute()
         file.write_bytes(exported(source).read())
         daemon = self.daemon("--demo-file", str(file))
@@ -53,6 +54,9 @@ class DemoFileTests(ReplayCase):
         daemon.wait_until(lambda: "stale" in summary())
         self.assertEqual((summary()["title"], summary()["severity"]), ("The recording has ended.", None))
         self.assertEqual({node["connected"] for node in daemon.get("/api/coverage")[1]["nodes"]}, {True})
+        with daemon.watch("?json=true&incidents=true&state=false") as ws:
+            streamed = next(message for message in iter(lambda: hear(ws), None) if message["type"] == "summary")
+        self.assertEqual((streamed["nodes"]["total"], streamed["also"]), (2, summary()["also"]))
 
         publish(daemon, 2)
         daemon.wait_until(lambda: "stale" not in summary())
