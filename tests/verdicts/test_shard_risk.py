@@ -47,6 +47,16 @@ class WholeClusterTests(ScriptedTests):
         self.assertEqual(cluster.all_incidents(), [])
         self.assertNotIn("risk", {period.state for period in cluster.folds.availability.record.periods})
 
+    def test_a_risk_goes_on_while_closed_streams_may_come_back(self) -> None:
+        cluster = with_swim(self.cluster)
+        cluster.write(15, 1, 2, 3)
+        cluster.write(7, 1)
+        self.assertEqual(cluster.reasons(), {"stalled": 12})
+        cluster.close(1, 2, 3)
+        for _ in range(6):
+            self.assertEqual((at_risk(cluster), cluster.incidents.summary().severity), (12, "warning"))
+            cluster.wait(0.5)
+
     def test_a_node_that_ends_after_each_start_is_critical_although_it_is_never_away_for_long(self) -> None:
         cluster = ScriptedCluster(1)
         severities = []

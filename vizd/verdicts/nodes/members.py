@@ -131,6 +131,11 @@ class Members:
         member = self.evidence.get(node)
         return member is not None and member.is_away
 
+    def may_reconnect(self, node: int) -> bool:
+        """Return whether the stream of a node has closed only a moment ago."""
+        member = self.evidence.get(node)
+        return member is not None and member.may_reconnect
+
     def is_watched(self, node: int) -> bool:
         """Return whether a watcher publishes for a node."""
         member = self.evidence.get(node)

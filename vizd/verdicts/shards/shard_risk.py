@@ -58,6 +58,10 @@ class RiskJudge:
         if reason in ("leader-unseen", "majority-unseen"):
             if shard.progress.is_blocked and any(map(self._disks.hanging_since_ms, quorum.voters)):
                 return True
+            # The wait for closed streams delays a new risk, and does not end one.
+            if shard.trouble_ms is not None and any(map(self._members.may_reconnect, quorum.voters)):
+                shard.judge_again(self._time.now_ms + WRITING_CHECK_MS)
+                return True
             return self._lacks_probable_majority(shard, quorum) or self._continues_outage(shard, quorum, leader)
         # An election is no risk by itself, and does not end one.
         if reason == "electing":
