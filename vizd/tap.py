@@ -39,8 +39,8 @@ __all__ = ["Options", "makeService"]
 _logger = Logger("vizd.twistd_command")
 
 _VARIABLES = [option.variable for option in OPTIONS]
-_LAST_LINES_S = 0.25
-"""The end of ``STOP_LIMIT_S`` is kept for writing the last log lines."""
+_LAST_LINES_S = 0.5
+"""The end of ``STOP_LIMIT_S`` is kept for writing the last log lines, and for the exit."""
 _NORMAL_EXIT_S = 3.0
 """When all services have stopped, ``twistd`` and Python get this time to end the process. They need a tenth of it."""
 
@@ -311,7 +311,7 @@ class _Root(MultiService):
 
     def _report_unfinished_stop(self) -> None:
         _logger.error("the stop has not finished in {seconds:g} s: the process ends now", seconds=STOP_LIMIT_S)
-        self.flush_log(_LAST_LINES_S)
+        self.flush_log(_LAST_LINES_S / 2)
 
 
 def _print_error_and_exit(
