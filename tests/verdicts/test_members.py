@@ -136,6 +136,16 @@ class VerdictTests(ScriptedTests):
             self.cluster.said(), "[warning] Node 2 disconnected. It has not come back. All shards take writes."
         )
 
+    def test_a_node_with_a_closed_stream_is_not_dead_while_one_side_of_a_partition_reaches_it(self) -> None:
+        for cut_off in ([5], [4, 5]):
+            cluster = ScriptedCluster(nodes=5)
+            others = [node for node in cluster.nodes if node not in cut_off]
+            cluster.partition(others, cut_off, kinds=["Suspect"])
+            cluster.close(1)
+            cluster.wait(1)
+            cluster.report("Confirm", others, cut_off)
+            self.assertEqual(cluster.verdicts()[1], "not-reporting", cut_off)
+
     def test_a_partition_that_continues_after_a_node_is_back_is_found_again(self) -> None:
         self.cluster.fall_silent(2)
         self.cluster.report("Confirm", [2], [1, 3])

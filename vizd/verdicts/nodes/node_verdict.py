@@ -139,16 +139,22 @@ class NodeJudge:
     def _reported_states(self, node: int) -> set[str]:
         """Return ``SUSPECT``, ``CONFIRMED``, both or none, from the reports about a node that count."""
         member = self._members[node]
+        is_missed_by_all = member.stream == CLOSED and bool(self._isolated) and self._is_missed_by_all(node)
         states = set()
         for report in self._reports.about(node).values():
             reporter = self._members.get(report.reporter)
             is_talking = reporter is not None and reporter.stream == TALKING
-            # An isolated node suspects all others, so its reports do not show that one of them is down. But one that
-            # follows the end of a stream does: the reporter may only seem isolated by reports that were not withdrawn.
-            follows_end = member.stream == CLOSED and report.since_ms > member.stream_ms
-            if is_talking and (follows_end or report.reporter not in self._isolated):
+            # An isolated node suspects all others, so its reports do not show that one of them is down. A new one does
+            # if no side reaches the node: the reporter may only seem isolated, by reports that were never withdrawn.
+            is_shared = is_missed_by_all and report.since_ms > member.stream_ms
+            if is_talking and (is_shared or report.reporter not in self._isolated):
                 states.add(report.state)
         return states
+
+    def _is_missed_by_all(self, node: int) -> bool:
+        """Return whether each talking node reports a node, or has confirmed it before and so no longer probes it."""
+        talking = {other for other, member in self._members.items() if member.stream == TALKING and member.reports_swim}
+        return talking <= {*self._reports.about(node), *self._members[node].confirmed_ms}
 
     def _verdict(self, node: int, member: Member, reported: set[str]) -> str:
         """Return the first verdict that applies to a member. ``reported`` is the result of ``_reported_states``."""
