@@ -271,6 +271,56 @@ class OverruledReportTests(Case):
         self.assertEqual(self.cluster.verdicts()[2], "dead")
 
 
+class ProxyReloadTests(Case):
+    """All streams close for half a second, while the cluster has another problem."""
+
+    def reload_proxy(self) -> None:
+        self.cluster.close(1, 2, 3)
+        self.cluster.wait(0.5)
+        self.cluster.reconnect(1, 2, 3)
+
+    def test_a_node_that_is_cut_off_does_not_die(self) -> None:
+        self.apply(5, 1, 2, 3)
+        self.cluster.partition([3], [1, 2])
+        self.apply(15, 1, 2)
+        self.cluster.close(3)
+        self.cluster.wait(0.5)
+        self.assertEqual(self.cluster.verdicts()[3], "not-reporting")
+        self.cluster.reconnect(3)
+        self.apply(15, 1, 2)
+        self.assertEqual((self.cluster.verdicts()[3], self.cluster.received), ("partitioned", []))
+
+    def test_a_node_that_is_cut_off_and_does_not_come_back_is_dead(self) -> None:
+        self.cluster.partition([3], [1, 2])
+        self.cluster.close(3)
+        self.cluster.wait(2)
+        self.assertEqual(self.cluster.verdicts()[3], "dead")
+
+    def test_writes_that_a_partition_has_stopped_are_not_back(self) -> None:
+        self.apply(15, 1, 2, 3)
+        self.cluster.wait(2)
+        self.cluster.partition([3], [1, 2])
+        self.cluster.wait(30)
+        self.reload_proxy()
+        for _ in range(30):
+            self.assertEqual((self.cluster.verdicts()[3], self.verdict()), ("partitioned", ("stalled", True)))
+            self.cluster.wait(1)
+        self.assertEqual(self.cluster.kinds(), ["failure"])
+
+    def test_a_node_that_has_left_is_not_back(self) -> None:
+        self.cluster.report("Leave", [3], [3])
+        self.reload_proxy()
+        self.assertEqual(self.cluster.verdicts()[3], "left")
+
+    def test_it_does_not_name_an_outage(self) -> None:
+        self.apply(15, 1, 2, 3)
+        self.elect(2, 3)
+        self.reload_proxy()
+        self.elect(*range(4, 15))
+        self.assertEqual(self.cluster.kinds(), ["failure"])
+        self.assertNotIn("odes 1, 2 and 3", self.cluster.one().title)
+
+
 class RecordedTests(SynchronousTestCase):
     """NoriKV with a majority that commits nothing."""
 

@@ -35,7 +35,7 @@ class Cause(NamedTuple):
 
 
 def main_absences(absences: Sequence[Absence], now_ms: int) -> list[Absence]:
-    """Return the absences without the suspicions that ended soon, compared with the longest absence.
+    """Return the absences without reconnects, and without suspicions that ended soon compared with the longest one.
 
     In a partition, gossip makes nodes suspect others that are well.
     """
@@ -44,7 +44,7 @@ def main_absences(absences: Sequence[Absence], now_ms: int) -> list[Absence]:
     main = []
     for absence, length_ms in zip(absences, lengths_ms, strict=True):
         is_short_suspicion = absence.end is not None and length_ms < least_ms and absence.was_only_partitioned
-        if not is_short_suspicion:
+        if not is_short_suspicion and not absence.is_reconnect:
             main.append(absence)
     return main
 

@@ -15,6 +15,7 @@ import msgspec
 from vizd.eventlog.marks import CLOSED
 from vizd.eventlog.window import Position
 from vizd.incidents.spans import Span
+from vizd.verdicts.nodes.node_timeouts import RELOAD_MS
 from vizd.verdicts.nodes.partitions import Link
 from vizd.verdicts.status import PARTITIONED
 
@@ -131,6 +132,12 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     def is_restart(self) -> bool:
         """Whether a new process of the node has connected within seconds."""
         return self.end is not None and self.end.kind == NEW_PROCESS and self.end.at_ms - self.since_ms <= _RESTART_MS
+
+    @property
+    def is_reconnect(self) -> bool:
+        """Whether only its stream was closed, for a moment. The reload of a proxy causes this."""
+        is_back_at_once = self.end is not None and self.end.kind == BACK and self.end.at_ms - self.since_ms <= RELOAD_MS
+        return is_back_at_once and self.milestone_by_kind.keys() == {CLOSED}
 
     @property
     def was_only_partitioned(self) -> bool:

@@ -12,11 +12,11 @@ from vizd.verdicts.nodes.members import Members
 from vizd.verdicts.nodes.node_evidence import Member
 from vizd.verdicts.status import TALKING
 
-__all__ = ["NodeTimeouts"]
+__all__ = ["RELOAD_MS", "NodeTimeouts"]
 
 _RECONNECT_MS = 10_000
 """The time for a node to connect again after the daemon has ended its stream: twice the longest delay of publishers."""
-_RELOAD_MS = 1_000
+RELOAD_MS = 1_000
 """The time for a node to connect again after a proxy has closed its stream."""
 _HEALING_MS = 6_000
 """When a confirmed node is back, the reports of Swim contradict each other for up to this time."""
@@ -75,7 +75,7 @@ class NodeTimeouts:
             member.is_unproven = False
             member.missed_by = frozenset()
             self._members.reconsider_node(node)
-        if member.may_reconnect and now_ms - member.stream_ms >= _RELOAD_MS:
+        if member.may_reconnect and now_ms - member.stream_ms >= RELOAD_MS:
             member.may_reconnect = False
             self._members.reconsider_node(node)
         if member.is_dead or not member.stays_closed(now_ms):

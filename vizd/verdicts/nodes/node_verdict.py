@@ -148,7 +148,9 @@ class NodeJudge:
             # if no side reaches the node: the reporter may only seem isolated, by reports that were never withdrawn.
             is_shared = is_missed_by_all and report.since_ms > member.stream_ms
             if is_talking and (is_shared or report.reporter not in self._isolated):
-                states.add(report.state)
+                # If the node went on talking after a confirmation, it may be a proxy that has closed its stream.
+                is_in_doubt = member.may_reconnect and not member.is_behind and report.since_ms < member.stream_ms
+                states.add(SUSPECT if is_in_doubt else report.state)
         return states
 
     def _is_missed_by_all(self, node: int) -> bool:

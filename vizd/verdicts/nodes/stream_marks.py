@@ -121,12 +121,17 @@ class StreamMarks:
     def _process_return(self, node: int, member: Member) -> None:
         """Process that a node is talking, and was not before."""
         members = self._members
-        reports = members.reports.about(node).values()
-        is_confirmed = any(report.state == CONFIRMED for report in reports)
-        if is_confirmed and member.stream in (SILENT, CLOSED):
-            member.healed_ms = self._time.now_ms
+        stream_before = member.stream
+        is_back_at_once = member.may_reconnect
         members.set_stream(node, TALKING)
         member.is_dead = False
+        # The reload of a proxy heals no partition, and brings back no node that has left.
+        if is_back_at_once:
+            return
+        reports = members.reports.about(node).values()
+        is_confirmed = any(report.state == CONFIRMED for report in reports)
+        if is_confirmed and stream_before in (SILENT, CLOSED):
+            member.healed_ms = self._time.now_ms
         member.left_ms = None
         # A watched reporter does not always withdraw its report, so the return of the reported node overrules it.
         overruled = [report for report in reports if members.is_watched(report.reporter)]

@@ -259,7 +259,9 @@ class WritesJudge:
         status = self._statuses.nodes.get(node)
         if status is None or status.verdict != PARTITIONED:
             return None
-        return status.since_ms - _SWIM_DELAY_MS
+        # The status starts again with each stream of the node, but the reports stay.
+        reported_ms = [report.since_ms for report in self._members.reports.about(node).values()]
+        return min([status.since_ms, *reported_ms]) - _SWIM_DELAY_MS
 
     def _have_writes_ended(self, shard: Shard, quorum: Quorum, leader: int, blocking: tuple[int, ...]) -> bool:
         """Return whether the writes of a shard have ended, and if so note that these replicas block them."""
