@@ -140,6 +140,8 @@ class NodeJudge:
         """Return ``SUSPECT``, ``CONFIRMED``, both or none, from the reports about a node that count."""
         member = self._members[node]
         is_missed_by_all = member.stream == CLOSED and bool(self._isolated) and self._is_missed_by_all(node)
+        # Its own reports show that the node ran while it was missed. So a proxy may have closed its stream.
+        may_be_cut_off = member.may_reconnect and bool(self._reports.by(node))
         states = set()
         for report in self._reports.about(node).values():
             reporter = self._members.get(report.reporter)
@@ -148,8 +150,7 @@ class NodeJudge:
             # if no side reaches the node: the reporter may only seem isolated, by reports that were never withdrawn.
             is_shared = is_missed_by_all and report.since_ms > member.stream_ms
             if is_talking and (is_shared or report.reporter not in self._isolated):
-                # If the node went on talking after a confirmation, it may be a proxy that has closed its stream.
-                is_in_doubt = member.may_reconnect and not member.is_behind and report.since_ms < member.stream_ms
+                is_in_doubt = may_be_cut_off and report.since_ms < member.stream_ms
                 states.add(SUSPECT if is_in_doubt else report.state)
         return states
 
