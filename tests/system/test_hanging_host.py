@@ -140,8 +140,11 @@ class FileAccessTests(Case):
             incident, *_ = http.get("/api/incidents").json()["incidents"]
             paths = [re.sub(r"\{\w+\}", incident["id"], path) for path in http.get("/api/openapi.json").json()["paths"]]
             for path in ("/", "/unknown", *paths):
-                # On a busy machine, /ready is 503 while a commit is slow.
-                Daemon.wait_until(lambda path=path: http.get(path, params={"from": 0}).status_code < 500)
+                if path == "/ready":
+                    # On a busy machine, it is 503 while a commit is slow.
+                    Daemon.wait_until(lambda: http.get("/ready").status_code == 200)
+                else:
+                    self.assertLess(http.get(path, params={"from": 0}).status_code, 500, path)
             tokens.write_text(f"{TOKEN}-2")
             Daemon.wait_until(lambda: http.get("/api/stats").status_code == 401)
 
