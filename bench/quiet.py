@@ -112,7 +112,7 @@ def cpu_row(rounds: int, seconds: float, settle_s: float = SETTLE_S) -> Row:
             daemon_shares.append((cpu_s(running.pid) - daemon_before_s) / elapsed_s)
             handler_shares.append((handler.cpu_s - handler_before_s) / elapsed_s)
     ours, theirs = median(daemon_shares), median(handler_shares)
-    return Row("quiet", f"{ours:.1%} of a core", f"{theirs:.1%}", ours / theirs)
+    return Row("quiet", f"{ours:.1%} of a core", f"{theirs:.1%}", ours / theirs, by_round=tuple(daemon_shares))
 
 
 def _daemon_mib() -> float:

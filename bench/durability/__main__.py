@@ -44,9 +44,9 @@ def _of_killed(found: Killed) -> str:
 def _of_writing(found: Writing) -> Iterator[str]:
     memory_us, disk_us = median(found.memory_us), median(found.disk_us)
     p50_ms, p99_ms = found.commit_p50_p99_ms
-    yield f"| CPU of a window of 500 events | {memory_us:,.0f} us | {disk_us:,.0f} us |"
-    yield f"| a commit, p50 | | {p50_ms:.1f} ms |"
-    yield f"| a commit, p99 | | {p99_ms:.1f} ms |"
+    yield f"| CPU time to store a window of 500 events | {memory_us:,.0f} us | {disk_us:,.0f} us |"
+    yield f"| duration of a commit, p50 | | {p50_ms:.1f} ms |"
+    yield f"| duration of a commit, p99 | | {p99_ms:.1f} ms |"
 
 
 def main(arguments: Sequence[str] | None = None) -> int:

@@ -25,9 +25,9 @@ def late_with(seconds: float, directory: Path) -> Iterator[str]:
     late_in_memory, lag_in_memory = _measure(seconds, directory)
     late_on_disk, lag_on_disk = _measure(seconds, directory, f"--data-dir={directory / 'beside'}")
     rows = (
-        ("the reactor's lag, p99", lag_in_memory.p99, lag_on_disk.p99),
-        ("lateness of a window, p50", late_in_memory.p50, late_on_disk.p50),
-        ("lateness of a window, p99", late_in_memory.p99, late_on_disk.p99),
+        ("time by which a window exceeds 50 ms, p99", lag_in_memory.p99, lag_on_disk.p99),
+        ("delay of a batch, p50", late_in_memory.p50, late_on_disk.p50),
+        ("delay of a batch, p99", late_in_memory.p99, late_on_disk.p99),
     )
     for name, in_memory_ms, on_disk_ms in rows:
         yield f"| at {RATE:,} events/s: {name} | {in_memory_ms:.1f} ms | {on_disk_ms:.1f} ms |"

@@ -121,7 +121,7 @@ def _catch_up_text(rate: int) -> str:
                 result = f"the last is live after {time.monotonic() - began_s:.0f} s"
                 break
         crowd.leave()
-    return f"if all connect at once at {rate:,} events/s, {result}"
+    return f"at {rate:,} events/s, if all connect at once: {result}"
 
 
 def _captured(port: int) -> bytes:
@@ -151,7 +151,7 @@ def row(tell: Callable[[str], None]) -> Row:
         found.append(served := _serve(rate))
         tell(f"  {served}")
         if served.late.p99 <= BEYOND_MS and not served.faults:
-            note = f"at {rate:,} events/s, p99 is {served.late.p99:.0f} ms, with {served.cpu_share:.0%} of the core"
+            note = f"at {rate:,} events/s: p99 of {served.late.p99:.0f} ms, and {served.cpu_share:.0%} of the core"
             break
     note += f"; {_catch_up_text(RATES[-1])}"
     p99_ms, raw_ms = found[0].late.p99, _raw_p99_ms(found[-1].frame)

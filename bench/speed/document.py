@@ -4,7 +4,10 @@ The manual has the figures and their ratios, but not the targets. ``python -m be
 """
 
 import re
+import textwrap
 from collections.abc import Iterable, Iterator, Sequence
+from statistics import median
+from typing import NamedTuple
 
 from bench.speed.record import Record
 from bench.speed.table import TARGETS, Row
@@ -13,20 +16,98 @@ __all__ = ["BEGIN", "END", "results_text", "with_figures", "with_generated"]
 
 BEGIN = "<!-- generated: written by python -m bench -->"
 END = "<!-- end of the generated part -->"
-_SECTIONS = {
-    "Sending": ("fanout", "compression", "dashboards", "joining"),
-    "Receiving": ("ingest", "quiet", "failures"),
-    "In a flood": ("flood",),
-    "Memory": ("memory",),
-    "Reading the past": ("history", "past", "playback", "day"),
-    "Pictures of the storage": ("storage",),
-}
-"""The headings of the manual, each with how the names of its measurements begin."""
-_IN_README = {
-    "saturated": r"(?<=events of 1,024 shards at )[\d,]+/s",
-    "quiet": r"(?<=the daemon uses )[\d.]+% of a core",
-}
-"""Where the README has the figure of a row."""
+
+
+class _Section(NamedTuple):
+    """A section of the results.
+
+    :ivar groups: how the names of its measurements begin.
+    :ivar setup: the paragraph before its tables, which explains their labels.
+    """
+
+    heading: str
+    groups: tuple[str, ...]
+    setup: str
+
+
+_SECTIONS = (
+    _Section(
+        "Sending",
+        ("fanout", "compression"),
+        "Each server sends 20 JSON messages of 10 KB a second to 1,000 clients without a filter or a budget. The"
+        " CPU time is that with 1,000 clients minus that with one, divided by the additional messages. The reference"
+        " servers repeat one uncompressed message of the daemon. The *raw send loop* is a Python loop that calls `send`"
+        " once for each client. Centrifugo is fed over HTTP, and uses its unidirectional WebSocket.",
+    ),
+    _Section(
+        "Many dashboards",
+        ("dashboards", "joining"),
+        "In the first row, the nodes send the real mix. In the other rows, a simulated cluster of 1,024 shards sends"
+        " 2,000 events/s. Each client then has one of 20 filters of 50 shards, and needs the state of these shards"
+        " before it is live.",
+    ),
+    _Section(
+        "Receiving",
+        ("ingest", "quiet"),
+        "The *minimal gRPC server* parses and acks the same messages as the daemon, and stores nothing. The 3 nodes"
+        " are simulated; the other rows use the real mix.",
+    ),
+    _Section(
+        "Large failures",
+        ("failures",),
+        "These rows time only the computation of the state, the verdicts and the incidents, for 1,024 shards. The"
+        " partition splits the cluster into halves. In the second row, one of three nodes is dead, and another one is"
+        " restarted every 8 s. That row checks that the cost does not grow with the number of restarts.",
+    ),
+    _Section(
+        "In a flood",
+        ("flood",),
+        "In a *flood*, ten nodes send the real mix as fast as the daemon accepts it. Two further nodes use the Python"
+        " publisher, and report ten elections a second each. The *quiet node* sends nothing else. The *busy node* also"
+        " sends 25,000 fsync events a second, so the daemon makes it wait. The delay of an election is the time from"
+        " the node to a client. The dashboards connect before the flood, and its seconds 7 to 13 are measured.",
+    ),
+    _Section(
+        "Memory",
+        ("memory",),
+        "RSS is the resident memory of the process. The log also keeps its own estimate of its size, and compares"
+        " that with `--buffer-mb`.",
+    ),
+    _Section(
+        "Reading the past",
+        ("history", "past", "playback", "day"),
+        "*90 s on disk* is a log with 10,000 events/s of the real mix. Its reference, *decompress and search*, unpacks"
+        " the JSON of all events with zstd and counts those of one shard. *A day on disk* repeats one minute with"
+        " 1,000 events/s of the real mix; its files are in the page cache. The other rows use the simulator.",
+    ),
+    _Section(
+        "Storage data of the nodes",
+        ("storage",),
+        "[`/api/storage`](http.md#storage) has the fsyncs and the *spans* of the nodes, such as flushes and"
+        " compactions, and a heat map of the shards. Here, 30 nodes send 10,000 events/s of the real mix, with 35 spans"
+        " a second; a tenth of the events count operations. The reference, an hour of `/api/history`, is 60 times the"
+        " measured time for one minute. After a large failure, the first request for a heat map takes longer.",
+    ),
+)
+_LINE_LENGTH = 120
+_NAMED_VERSIONS = ("Python ", "norikv-vizd ")
+"""The versions that the manual names. The record has those of the libraries, too."""
+
+
+class _Headline(NamedTuple):
+    """How the README writes the figure of a row.
+
+    :ivar digits: the figure is rounded to this many decimal places; -3 is to thousands.
+    :ivar number: for ``str.format``.
+    """
+
+    digits: int
+    number: str
+    unit: str
+
+
+_HEADLINES = {"saturated": _Headline(-3, "{:,.0f}", "events/s"), "quiet": _Headline(3, "{:.1%}", "of a core")}
+"""By the key of the row. The README has each between ``<!--KEY-->`` and ``<!--end-->``."""
 
 
 def with_generated(document: str, text: str) -> str:
@@ -44,20 +125,41 @@ def with_generated(document: str, text: str) -> str:
 def with_figures(readme: str, record: Record) -> str:
     """Return the README with the figures of this record."""
     for key, row in _rows_by_key(record).items():
-        if key in _IN_README:
-            readme = re.sub(_IN_README[key], row.measured, readme)
+        if key in _HEADLINES:
+            text = _headline_text(_HEADLINES[key], row.by_round)
+            readme = re.sub(f"(?<=<!--{key}-->).*?(?=<!--end-->)", text, readme)
     return readme
 
 
+def _headline_text(headline: _Headline, values: Sequence[float]) -> str:
+    """Return the rounded median of the values of the rounds, and their range."""
+
+    def rounded(value: float) -> str:
+        return headline.number.format(round(value, headline.digits))
+
+    figure = f"about {rounded(median(values))} {headline.unit}"
+    if len(values) == 1:
+        return f"{figure} (one round)"
+    return f"{figure} (median of {len(values)} rounds, from {rounded(min(values))} to {rounded(max(values))})"
+
+
 def results_text(record: Record) -> str:
-    """Return the generated part of the page: when and where each row was measured, and tables by subject."""
+    """Return the generated part of the page: the machine, and for each subject its setup, tables and commands."""
     by_key = _rows_by_key(record)
-    paragraphs = ["\n".join(_circumstances(record))]
-    for heading, groups in _SECTIONS.items():
+    machines = dict.fromkeys(measured.machine for measured in record.values())
+    paragraphs = [f"Machine: {machine}." for machine in machines if len(machines) == 1]
+    for heading, groups, setup in _SECTIONS:
         rows = [by_key[key] for key, target in TARGETS.items() if key in by_key and target.group.startswith(groups)]
-        if rows:
-            paragraphs += [f"### {heading}", *_tables(rows)]
+        if not rows:
+            continue
+        of_section = {name: measured for name, measured in record.items() if name.startswith(groups)}
+        runs = _runs(of_section, with_machine=len(machines) > 1)
+        paragraphs += [f"### {heading}", _wrapped(setup), *_tables(rows), *runs]
     return "\n\n".join(paragraphs) + "\n"
+
+
+def _wrapped(paragraph: str) -> str:
+    return textwrap.fill(paragraph, _LINE_LENGTH, break_long_words=False, break_on_hyphens=False)
 
 
 def _tables(rows: Sequence[Row]) -> Iterator[str]:
@@ -76,16 +178,17 @@ def _tables(rows: Sequence[Row]) -> Iterator[str]:
 def _servers_table(rows: Sequence[Row]) -> str:
     """Return a table of rows that compare one figure of the daemon with several references."""
     lines = [("**norikv-vizd**", rows[0].measured, "", "")]
+    lines += [(name, value, "", "") for row in rows for name, value in row.details]
     lines += [(row.target.reference, row.reference, _ratio_text(row), _notes(row)) for row in rows]
-    return _table(("server", rows[0].target.what, "the daemon's ratio to it", "notes"), lines)
+    return _table(("server", rows[0].target.what, "norikv-vizd divided by this server", "notes"), lines)
 
 
 def _floods_table(rows: Sequence[Row]) -> str:
     """Return a table with a column for each number of dashboards."""
     crowds = [row.target.what.removeprefix("in a flood, ").partition(":")[0] for row in rows]
     lines = [(name, *(dict(row.details)[name] for row in rows)) for name, _ in rows[0].details]
-    lines.append(("an election reaches a dashboard, p95", *(row.measured for row in rows)))
-    lines.append(("the same before the flood", *(row.reference for row in rows)))
+    lines.append(("p95 delay of the quiet node's elections", *(row.measured for row in rows)))
+    lines.append(("p95 delay of the quiet node's elections before the flood", *(row.reference for row in rows)))
     if any(row.faults for row in rows):
         lines.append(("notes", *("; ".join(row.faults) for row in rows)))
     return _table(("", *crowds), lines)
@@ -107,7 +210,7 @@ def _rows_by_key(record: Record) -> dict[str, Row]:
 
 
 def _notes(row: Row) -> str:
-    return "; ".join(filter(None, (row.note, *row.faults)))
+    return "; ".join(filter(None, (row.range_text, row.note, *row.faults)))
 
 
 def _cells(row: Row) -> tuple[str, ...]:
@@ -118,10 +221,13 @@ def _cells(row: Row) -> tuple[str, ...]:
     return row.target.what, row.measured, reference, _ratio_text(row), _notes(row)
 
 
-def _circumstances(record: Record) -> Iterator[str]:
-    """Yield one item for each combination of date, rounds, machine and versions."""
+def _runs(record: Record, *, with_machine: bool) -> Iterator[str]:
+    """Yield a sentence with the command for each combination of date, rounds, machine and versions."""
     together: dict[tuple[str, int, str, str], list[str]] = {}
     for name, measured in record.items():
-        together.setdefault((measured.when, measured.rounds, measured.machine, measured.versions), []).append(name)
+        named = [version for version in measured.versions.split(", ") if version.startswith(_NAMED_VERSIONS)]
+        together.setdefault((measured.when, measured.rounds, measured.machine, ", ".join(named)), []).append(name)
     for (when, rounds, machine, versions), names in together.items():
-        yield f"- Measured on {when} with `--rounds {rounds}`: {', '.join(names)}. {machine}. {versions}."
+        command = f"python -m bench --rounds {rounds} --only {' '.join(names)}"
+        setting = f"{versions}, {machine}" if with_machine else versions
+        yield f"Measured with `{command}` on {when} ({setting})."

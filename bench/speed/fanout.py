@@ -229,18 +229,16 @@ def rows(fanout: Fanout, checked: Checked) -> list[Row]:
         if name not in fanout.costs:
             found.append(Row(f"frame-{key}-1000", f"{our_us:.1f} us", "-", None, fanout.missing.get(name, ""), faults))
             continue
-        packed = ""
+        details: tuple[tuple[str, str], ...] = ()
         if key == "raw" and PACKED in fanout.costs:
             packed_kb = median(fanout.costs[PACKED].frame_bytes) / 1024
-            packed = f"the daemon with MessagePack, {packed_kb:.1f} KB: {fanout.us(PACKED):.1f} us"
+            details = ((f"norikv-vizd with MessagePack ({packed_kb:.1f} KB)", f"{fanout.us(PACKED):.1f} us"),)
         us = fanout.us(name)
-        found.append(Row(f"frame-{key}-1000", f"{our_us:.1f} us", f"{us:.1f} us", our_us / us, packed, faults))
+        row = Row(f"frame-{key}-1000", f"{our_us:.1f} us", f"{us:.1f} us", our_us / us, faults=faults, details=details)
+        found.append(row)
     ours, theirs = fanout.costs[DAEMON], fanout.costs[RAW]
     p99_ms, raw_p99_ms = median(ours.p99_ms), median(theirs.p99_ms)
-    note = (
-        f"p50: {median(ours.p50_ms):.1f} and {median(theirs.p50_ms):.1f} ms; {len(faults)} violations in"
-        f" {checked.messages:,} messages of the checked clients, with {checked.clients} clients in total"
-    )
+    note = f"p50: {median(ours.p50_ms):.1f} ms; reference: {median(theirs.p50_ms):.1f} ms"
     found.append(Row("delivery", f"{p99_ms:.1f} ms", f"{raw_p99_ms:.1f} ms", p99_ms / raw_p99_ms, note, faults))
     return found
 
@@ -255,6 +253,7 @@ def compression_rows(rounds: int, seconds: float, tell: Callable[[str], None]) -
     our_us, plain_us = (fanout.us(name) for name in names)
     our_bytes, plain_bytes = (median(fanout.costs[name].frame_bytes) for name in names)
     return [
-        Row("deflate-cpu", f"{our_us:.1f} us", f"{plain_us:.1f} us", our_us / plain_us),
+        # The time without compression is a row of its own, from another run. So this row has only the ratio.
+        Row("deflate-cpu", f"{our_us / plain_us:.0%}", "100%", our_us / plain_us),
         Row("deflate-bytes", f"{our_bytes:,.0f} B", f"{plain_bytes:,.0f} B", our_bytes / plain_bytes),
     ]

@@ -117,10 +117,10 @@ def rows(reading: Reading) -> list[Row]:
         Row(
             "history-read", f"{reading.events / all_s / 1e6:.2f} M events/s",
             f"{reading.events / alone_s / 1e6:.2f} M events/s", reading.ratio,
-            f"in process, {reading.events:,} events; longest page {reading.longest_page_ms:.1f} ms",
+            f"{reading.events:,} events; the longest step blocks the daemon for {reading.longest_page_ms:.1f} ms",
         ),
         Row(
-            "one-type", f"{RARE}: {median(reading.types[RARE]) * 1000:.1f} ms", f"{all_s * 1000:.0f} ms",
-            reading.times_faster(RARE), f"{reading.found[RARE]:,} events; the others: {types}",
+            "one-type", f"{all_s * 1000:.0f} ms", f"{median(reading.types[RARE]) * 1000:.1f} ms",
+            reading.times_faster(RARE), f"{reading.found[RARE]:,} events pass; ratios for the other types: {types}",
         ),
     ]  # fmt: skip

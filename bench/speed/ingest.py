@@ -209,6 +209,8 @@ def saturated_row(found: Saturated) -> Row:
     faults = list(found.faults)
     if windows_per_s < LEAST_WINDOWS_PER_S:
         faults.append(f"{windows_per_s:.1f} windows/s instead of 20")
-    ours, theirs = (median(each.events_per_s for each in flows) for flows in (found.daemon, found.handler))
-    note = f"window length p99 {median(each.p99 for each in found.lengths_ms):.0f} ms"
-    return Row("saturated", f"{ours:,.0f}/s", f"{theirs:,.0f}/s", found.ratio, note, tuple(faults))
+    rates = tuple(each.events_per_s for each in found.daemon)
+    theirs = median(each.events_per_s for each in found.handler)
+    note = f"p99 of the length of a window: {median(each.p99 for each in found.lengths_ms):.0f} ms"
+    measured = f"{median(rates):,.0f}/s"
+    return Row("saturated", measured, f"{theirs:,.0f}/s", found.ratio, note, tuple(faults), by_round=rates)

@@ -95,6 +95,6 @@ def rows(tell: Callable[[str], None]) -> Iterator[Row]:
             reference = _join(running, crowd, ["json=true&state=false"] * count)
             measured = _join(running, crowd, [_filtered_query(at) + budget for at in range(count)])
             tell(f"  {count} dashboards: {measured}, reference: {reference}")
-            note = f"CPU time: {measured.cpu_s:.1f} s against {reference.cpu_s:.1f} s"
+            note = f"CPU time: {measured.cpu_s:.1f} s; reference: {reference.cpu_s:.1f} s"
             ratio = measured.seconds / reference.seconds
             yield Row(key, f"{measured.seconds:.1f} s", f"{reference.seconds:.1f} s", ratio, note)

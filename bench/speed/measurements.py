@@ -47,6 +47,7 @@ class Extent:
 
 def _fanout(extent: Extent, tell: Tell) -> Iterator[Row]:
     checked = check(CHECKED_CLIENTS, CHECKED_S)
+    tell(f"  {len(checked.violations)} violations in {checked.messages:,} messages, with {checked.clients} clients")
     with fanout.serving(peers=extent.peers) as servers:
         measured = fanout.measure(servers, extent.rounds, extent.seconds, tell)
     yield from fanout.rows(measured, checked)

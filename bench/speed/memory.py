@@ -70,12 +70,12 @@ def row(buffered: list[Buffered]) -> Row:
     """Return the row of the table for the first log. Its details have all logs."""
     first = buffered[0]
     dicts = in_fresh_process(_dict_bytes, DICTS)
-    details = [("one event as Python dicts", f"{dicts:,.0f} B")]
+    details = [("for comparison: RSS of one event as Python dicts", f"{dicts:,.0f} B")]
     for each in buffered:
         events = f"{'real mix' if each.is_real_mix else 'simulator'} at {each.rate:,} events/s"
         if each is not first:
-            details.append((f"{events}: RSS per event", f"{each.rss:.1f} B"))
-        details.append((f"{events}: counted for `--buffer-mb`", f"{each.own:.1f} B"))
+            details.append((f"{events}: RSS per stored event", f"{each.rss:.1f} B"))
+        details.append((f"{events}: bytes per event that count towards `--buffer-mb`", f"{each.own:.1f} B"))
     ratio = first.rss / RUST_STRUCT_BYTES
     note = f"simulator at {first.rate:,} events/s"
     return Row("memory", f"{first.rss:.1f} B", f"{RUST_STRUCT_BYTES} B", ratio, note, details=tuple(details))

@@ -192,11 +192,11 @@ def flood_row(crowd: str) -> Row:
     }
     details = (
         ("accepted events per second", f"{after.events_per_s(before):,.0f}"),
-        ("time between ticks", f"{tick_ms:.0f} ms"),
-        ("answer of `/api/cluster`", f"{answer_ms:,.0f} ms"),
-        ("slowest election behind its node's fsyncs", f"{backed_up_ms:,} ms"),
-        ("live again after the flood", f"{recovery_s:.1f} s"),
-        ("highest memory", f"{peak_mib:.0f} MiB"),
+        ("mean time between two windows", f"{tick_ms:.0f} ms"),
+        ("response time of `/api/cluster`", f"{answer_ms:,.0f} ms"),
+        ("longest delay of the busy node's elections", f"{backed_up_ms:,} ms"),
+        ("time after the flood until all dashboards are live", f"{recovery_s:.1f} s"),
+        ("peak RSS", f"{peak_mib:.0f} MiB"),
     )
     return Row(
         key=f"flood-{crowd}",
@@ -237,6 +237,6 @@ def curve_row(rounds: int, tell: Callable[[str], None]) -> Row:
         measured=f"{lowest:,}/s",
         reference=f"{peak:,}/s",
         ratio=lowest / peak,
-        note=f"a tick every {median(ticks_ms):.0f} ms, at worst every {max(ticks_ms):.0f} ms",
+        note=f"time between two windows: {median(ticks_ms):.0f} ms, and {max(ticks_ms):.0f} ms at the worst rate",
         points=tuple(zip(OFFERED_RATES, accepted, strict=True)),
     )

@@ -143,5 +143,5 @@ def rows(found: Beside) -> list[Row]:
     idle, beside = f"{median(found.idle_ms):.1f} ms", f"{median(found.beside_ms):.1f} ms"
     return [
         Row("past-memory", f"{added:+.1f} MiB", f"{ADDED_MIB} MiB", added / ADDED_MIB, note),
-        Row("past-lateness", beside, idle, found.ratio, f"{LIVE_CLIENTS} clients that receive all events"),
+        Row("past-lateness", beside, idle, found.ratio, f"{LIVE_CLIENTS} live clients without a filter"),
     ]

@@ -203,12 +203,12 @@ def measure(rounds: int, tell: Callable[[str], None]) -> Iterator[Row]:
         used_s, history_s = map(median, zip(*pairs, strict=True))
         size_kb = sum(len(serve_log(log, folds).get(target).body) for target in targets) / 1_000
         ratio = used_s / history_s
-        yield Row(key, f"{used_s * 1_000:.0f} ms", f"{history_s:.1f} s", ratio, f"1/{1 / ratio:.0f}; {size_kb:.0f} kB")
+        yield Row(key, f"{used_s * 1_000:.0f} ms", f"{history_s:.1f} s", ratio, f"the answer has {size_kb:.0f} kB")
 
     storage = folds.storage
     size_mib = _memory_bytes(storage) / MIB
     is_truncated = storage.history.packed.complete_from_ms or storage.activity.packed.complete_from_ms
     faults = ("the hour does not fit",) if is_truncated else ()
     spans_mib = sum(chunk.size_bytes for chunk in storage.history.packed.chunks) / MIB
-    note = f"{spans_mib:.1f} MiB for {_SPANS_PER_S * _MINUTES * 60:,} spans"
+    note = f"of this, {spans_mib:.1f} MiB for {_SPANS_PER_S * _MINUTES * 60:,} spans"
     yield Row("storage-memory", f"{size_mib:.1f} MiB", f"{LIMIT_MIB} MiB", size_mib / LIMIT_MIB, note, faults)

@@ -34,8 +34,8 @@ class DocumentTests(SynchronousTestCase):
 
     def test_a_row_has_its_reference_and_its_ratio_but_no_target(self) -> None:
         text = results_text(RECORD)
-        self.assertIn("| 9 us | gRPC handler that drops: 3 us | 3.00 | so |", text)
-        self.assertIn("| 2.7 s | 4 minutes: 1.35 s | 2.00 |  |", text)
+        self.assertIn("| 9 us | minimal gRPC server: 3 us | 3.00 | so |", text)
+        self.assertIn("| 2.7 s | 4 minutes on disk: 1.35 s | 2.00 |  |", text)
         self.assertNotRegex(text, r"target|\bmet\b|≤")
 
     def test_a_limit_is_not_shown_as_a_reference(self) -> None:
@@ -53,8 +53,20 @@ class DocumentTests(SynchronousTestCase):
         self.assertIn(results_text(stored), (ROOT / "docs/reference/performance.md").read_text())
         readme = (ROOT / "README.md").read_text()
         self.assertEqual(with_figures(readme, stored), readme)
-        for row in (Row("saturated", "1,234/s", "", 1.0), Row("quiet", "99.9% of a core", "", 1.0)):
-            self.assertIn(row.measured, with_figures(readme, {"any": Measured("", "", "", 0, [row])}))
+
+    def test_the_readme_has_the_rounded_median_and_the_range_of_the_rounds(self) -> None:
+        rows = [
+            Row("saturated", "", "", 1.0, by_round=(1_234.0, 9_876.0, 4_400.0)),
+            Row("quiet", "", "", 1.0, by_round=(0.999,)),
+        ]
+        readme = with_figures((ROOT / "README.md").read_text(), {"any": Measured("", "", "", 0, rows)})
+        self.assertIn("about 4,000 events/s (median of 3 rounds, from 1,000 to 10,000)", readme)
+        self.assertIn("about 99.9% of a core (one round)", readme)
+
+    def test_a_row_has_the_range_of_its_rounds(self) -> None:
+        row = Row("saturated", "4,400/s", "9,000/s", 0.49, by_round=(1_234.0, 9_876.0, 4_400.0))
+        for text in (str(row), results_text({"ingest": Measured("", "", "", 0, [row])})):
+            self.assertIn("range of 3 rounds: 1,234/s to 9,876/s", text)
 
     def test_the_manual_has_each_figure_once_and_in_a_cell_of_its_own(self) -> None:
         rows = [Row(f"frame-{name}-1000", "14 us", "20 us", 0.7) for name in ("raw", "ws")]
@@ -74,10 +86,17 @@ class DocumentTests(SynchronousTestCase):
         picture = draw_curve([(50_000, 50_000), (100_000, 50_000)])
         self.assertIn('points="80,270 345,30 610,30"', picture)
 
-    def test_dates_and_machines_are_listed(self) -> None:
+    def test_each_section_has_its_command_and_date(self) -> None:
         text = results_text(RECORD)
-        self.assertIn("Measured on 2026-01-02 with `--rounds 3`: ingest. a machine. Python 3.11.", text)
-        self.assertIn("Measured on 2026-01-03 with `--rounds 3`: day.", text)
+        self.assertEqual(text.count("a machine"), 1)
+        self.assertIn("Measured with `python -m bench --rounds 3 --only ingest` on 2026-01-02 (Python 3.11).", text)
+        self.assertIn("Measured with `python -m bench --rounds 3 --only day` on 2026-01-03 (Python 3.11).", text)
+
+    def test_each_run_names_its_machine_if_there_are_several(self) -> None:
+        other = Measured("2026-01-04", "another", "Python 3.11", 1.0, [Row("quiet", "4%", "2%", 2.0)])
+        text = results_text(RECORD | {"quiet": other})
+        self.assertIn("on 2026-01-02 (Python 3.11, a machine).", text)
+        self.assertIn("on 2026-01-04 (Python 3.11, another).", text)
 
     def test_the_record_is_the_same_after_writing_and_reading(self) -> None:
         path = Path(self.mktemp()) / "measured.json"
