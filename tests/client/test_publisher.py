@@ -130,6 +130,18 @@ print(publisher.close(60))
 """
 """The outbox reads the generator while it has its lock. The alarm ends a child that hangs."""
 
+FORK_AFTER_CLOSE = """
+import signal
+
+first = Publisher(sys.argv[1], 2, "node-2")
+first.start()
+while not first.connected:
+    os.sched_yield()
+first.close(60)
+os.register_at_fork(after_in_child=lambda: signal.alarm(30))
+fork_and_publish(2)
+"""
+
 CLOSE_ONE_OF_TWO = """
 import asyncio, gc, threading
 from vizd.client.thread import PublisherThread
@@ -178,6 +190,9 @@ class ForkTests(PeerTestCase):
         count_threads = "os.wait() if os.fork() else print(len(os.listdir('/proc/self/task')), flush=True)"
         steps = f"publisher.start(); publisher.flush(60); {count_threads}; os._exit(0)"
         self.assertEqual(self.run_program(steps), (["1"], [1]))
+
+    def test_a_child_can_publish_directly_after_its_parent_has_closed_a_publisher(self) -> None:
+        self.assertEqual(self.run_program(FORK_AFTER_CLOSE), (["True"], [1, 2]))
 
     def test_a_child_can_emit_and_close_although_another_thread_was_emitting(self) -> None:
         self.assertEqual(self.run_program(FORK_DURING_EMIT), (["False", "True"], [1, 2]))

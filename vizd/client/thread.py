@@ -16,8 +16,26 @@ __all__ = ["PublisherThread"]
 LINGER_S = 1.0
 """How long the event loop stays open after ``stop`` has returned. gRPC still reports the ends of cancelled calls to it
 then. On a closed loop, that would raise an error in the queue that all gRPC calls of the process share."""
+_MAX_FORK_DELAY_S = 10.0
+"""A fork waits at most this long for a stopped thread. It needs ``LINGER_S``, and then gRPC ends its own threads."""
 
 _T = TypeVar("_T")
+
+_lingering_threads: set[threading.Thread] = set()
+"""The threads that are stopped, but whose event loop is still open."""
+
+
+def _join_lingering_threads() -> None:
+    """Wait until these threads have released the poller of gRPC. A child that inherits it crashes when it publishes."""
+    for thread in list(_lingering_threads):
+        if thread is not threading.current_thread():
+            thread.join(_MAX_FORK_DELAY_S)
+        _lingering_threads.discard(thread)
+
+
+# Windows has no fork.
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(before=_join_lingering_threads)
 
 
 class PublisherThread:
@@ -107,10 +125,12 @@ class PublisherThread:
             self._cancel_tasks()
             self._loop.run_until_complete(self._loop.shutdown_asyncgens())
         finally:
+            _lingering_threads.add(threading.current_thread())
             self._ended.set()
             self._loop.run_until_complete(asyncio.sleep(LINGER_S))
             self._loop.close()
             grpc.aio.shutdown_grpc_aio()
+            _lingering_threads.discard(threading.current_thread())
 
     def _cancel_tasks(self) -> None:
         """Cancel the remaining tasks, and run the event loop until they have ended."""
