@@ -8,6 +8,8 @@ from pathlib import Path
 from apprise.plugins import jira
 from autobahn.websocket.compress import PerMessageDeflate
 from autobahn.websocket.protocol import WebSocketProtocol
+from twisted.internet.defer import DeferredLock, DeferredQueue, DeferredSemaphore
+from twisted.internet.task import LoopingCall
 from twisted.trial.unittest import SynchronousTestCase
 from twisted.web import server
 
@@ -37,6 +39,18 @@ class PrivateNamesTests(SynchronousTestCase):
         self.patch(PerMessageDeflate, "__init__", lambda *arguments, **named: None)
         error = self.assertRaises(ValueError, require_server_names)
         self.assertIn("has no PerMessageDeflate._decompressor;", str(error))
+
+    def test_the_start_time_of_a_looping_call_is_required(self) -> None:
+        self.remove(LoopingCall, "starttime")
+        error = self.assertRaises(ValueError, require_server_names)
+        self.assertIn("twisted has no LoopingCall.starttime;", str(error))
+
+    def test_the_waiters_of_semaphores_locks_and_queues_are_required(self) -> None:
+        for queue_class in (DeferredSemaphore, DeferredLock, DeferredQueue):
+            patch = self.patch(queue_class, "__init__", lambda *arguments: None)
+            error = self.assertRaises(ValueError, require_server_names)
+            patch.restore()
+            self.assertIn(f"twisted has no {queue_class.__name__}.waiting;", str(error))
 
     def test_only_a_plugin_in_use_matters(self) -> None:
         self.remove(jira, "JIRA_API_LOOKUP")

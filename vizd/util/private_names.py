@@ -13,8 +13,9 @@ __all__ = ["require_names", "require_server_names"]
 
 _CLASS_NAMES = {
     "twisted.web.http.HTTPChannel": "_log _respondToBadRequestAndDisconnect allContentReceived allHeadersReceived"
-    " checkPersistence requestDone totalHeadersSize",
+    " checkPersistence persistent requestDone totalHeadersSize",
     "twisted.web.server.Request": "_encoder _handleStar gotLength handleContentChunk parseCookies requestReceived",
+    "twisted.internet.task.LoopingCall": "starttime",
     "twisted.protocols.tls.TLSMemoryBIOProtocol": "_handshakeDone",
     "autobahn.twisted.websocket.WebSocketServerProtocol": "_closeConnection _fail_connection onFrameBegin processData"
     " sendCloseFrame",
@@ -40,6 +41,9 @@ def require_server_names() -> None:
     for path, names in _CLASS_NAMES.items():
         library, _, _ = path.partition(".")
         require_names(library, _require(path), names.split())
+    defer = _require("twisted.internet.defer")
+    for queue in (defer.DeferredSemaphore(1), defer.DeferredLock(), defer.DeferredQueue()):
+        require_names("twisted", queue, ["waiting"])
     require_names("autobahn", _open_websocket(), ["closedByMe", "current_frame", "data", "failedByMe"])
     deflate_class = _require("autobahn.websocket.compress.PerMessageDeflate")
     extension = deflate_class(True, False, False, server_max_window_bits=0, client_max_window_bits=0, mem_level=0)
@@ -59,7 +63,7 @@ def _open_websocket() -> object:
 
 
 def _require(path: str) -> Any:
-    """Return the class with this dotted path. Raise ``ValueError`` if it is gone."""
+    """Return the class or module with this dotted path. Raise ``ValueError`` if it is gone."""
     try:
         return resolve_name(path)
     except (ImportError, AttributeError):
