@@ -6,6 +6,7 @@ executable, and a hardened service may not have any.
 """
 
 import ipaddress
+import os
 import re
 import ssl
 from collections.abc import Callable, Sequence
@@ -73,9 +74,11 @@ def read_machine_authorities() -> list[X509]:
     """Return the certificates that the machine trusts. As in OpenSSL, what can't be read is left out."""
     paths = ssl.get_default_verify_paths()
     files = [Path(paths.cafile)] if paths.cafile else []
-    if paths.capath:
+    # Not ``paths.capath``, which is ``None`` if the variable has a list of directories.
+    directories = os.environ.get(paths.openssl_capath_env, paths.openssl_capath).split(os.pathsep)
+    for directory in filter(None, directories):
         # OpenSSL uses only the files that are named after a hash, such as 4042bcee.0.
-        files += Path(paths.capath).glob("*.[0-9]")
+        files += Path(directory).glob("*.[0-9]")
     blocks: set[bytes] = set()
     for file in files:
         with suppress(OSError):
