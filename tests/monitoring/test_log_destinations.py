@@ -65,6 +65,14 @@ class FileTests(SynchronousTestCase):
         self.file.rotate_or_reopen()
         self.assertEqual(self.path.stat().st_mode & 0o777, 0o640)
 
+    def test_a_file_that_logrotate_has_created_keeps_its_mode(self) -> None:
+        self.path.chmod(0o644)
+        self.path.rename(self.path.with_name("moved"))
+        self.path.touch()
+        self.path.chmod(0o640)
+        self.file.reopen_if_moved()
+        self.assertEqual(self.path.stat().st_mode & 0o777, 0o640)
+
     def test_the_moved_file_stays_in_use_until_a_new_one_can_be_opened(self) -> None:
         moved = self.path.with_name("moved")
         self.path.rename(moved)

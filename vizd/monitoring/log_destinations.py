@@ -88,6 +88,7 @@ class LogFile:
                 self._handler.stream = None
                 self._handler.delay = True
                 self._handler.doRollover()
+            is_new = not self._path.exists()
             new_file = self._path.open("a")
         except OSError as error:
             # Not again at the next line: each attempt may delete the oldest of the rotated files.
@@ -100,9 +101,10 @@ class LogFile:
                 user=os.geteuid(),
             )
             return
-        # A file that another user has created keeps its mode.
-        with suppress(OSError):
-            os.fchmod(new_file.fileno(), stat.S_IMODE(status.st_mode))
+        # A file that logrotate has created keeps its mode.
+        if is_new:
+            with suppress(OSError):
+                os.fchmod(new_file.fileno(), stat.S_IMODE(status.st_mode))
         with suppress(OSError):
             self._file.close()
         self._file = new_file
