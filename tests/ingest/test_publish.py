@@ -5,11 +5,13 @@ import socket
 import time
 
 from grpc import StatusCode
+from twisted.logger import LogLevel
 
 from tests.support.grpc.server import NOW_MS, PATIENCE_S, Node, RawNode, ServerTests, fsync, said
 from tests.support.log_lines import logged
 from vizd import __version__
 from vizd.eventlog.marks import PublisherId
+from vizd.events.watchers import WATCHER
 from vizd.ingest import publish
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, VizEvent
 
@@ -31,6 +33,20 @@ class Greeting(ServerTests):
         node.send(2)
         node.stored_through(42)
         self.assertEqual([mark.lost for mark in self.daemon.marks], [0, 0])
+
+    def test_a_watcher_that_has_to_wait_is_no_warning_but_a_node_with_a_taken_number_is(self) -> None:
+        self.connected(node=1, node_name="watcher", incarnation=WATCHER | 1)
+        self.connected(node=2, node_name="db-2")
+        with logged() as lines:
+            for hello in (
+                {"node": 1, "node_name": "watcher", "incarnation": WATCHER | 2},
+                {"node": 2, "node_name": "other"},
+            ):
+                refused = self.node()
+                refused.say_hello(**hello)
+                self.assertEqual(refused.ended()[0], StatusCode.ALREADY_EXISTS)
+        [warning] = [text for level, text in lines if level is LogLevel.warn]
+        self.assertIn("node 2 is connected as 'db-2'", warning)
 
     def test_a_connect_is_marked_before_the_events_of_the_node(self) -> None:
         node = self.connected(next_seq=4)
@@ -139,6 +155,14 @@ class Storing(ServerTests):
         self.assertEqual(sum(ack.rejected_count for ack in node.acks), 0)
         self.assertEqual(self.daemon.fragments, [said(1)])
         self.assertEqual(self.daemon.marks[-1].unknown, 2)
+
+    def test_the_first_unknown_event_of_a_node_is_a_warning_that_says_to_upgrade(self) -> None:
+        node = self.connected(node=7, node_name="db-7")
+        with logged() as lines:
+            node.stored_through(node.send([UNKNOWN, UNKNOWN]))
+            node.stored_through(node.send([UNKNOWN]))
+        [warning] = [text for level, text in lines if level is LogLevel.warn]
+        self.assertRegex(warning, r"^db-7 \(node 7\) sends events .* dropped: upgrade norikv-vizd$")
 
     def test_a_message_that_is_neither_hello_nor_events_is_ignored(self) -> None:
         node = self.connected()

@@ -23,7 +23,7 @@ from vizd.ingest.ownership import NodeClaims
 from vizd.ingest.publish_call import PublishCall, WindowTimes
 from vizd.ingest.receiver import EventReceiver
 from vizd.ingest.refused_publishers import RefusedPublishers
-from vizd.ingest.registry import IdentityTaken, Registry, Stream
+from vizd.ingest.registry import IdentityTaken, Registry, Stream, WatcherHasToWait
 from vizd.ingest.turns import Turns
 from vizd.util.listening_time import ListeningTime
 from vizd.wire.vizd_pb2 import Hello, PublishRequest
@@ -174,7 +174,8 @@ class PublishCalls:
             ending = _CONNECTION_LOST
             raise
         except CallError as error:
-            if call.stream is None:
+            # A watcher that waits asks again every few seconds, and logs its wait itself.
+            if call.stream is None and not isinstance(error, WatcherHasToWait):
                 _logger.warn("refused a node at {peer}: {why}", peer=call.peer, why=str(error))
             ending = _Ending.by_daemon(error)
             await self._abort(call, error)

@@ -9,6 +9,8 @@ import asyncio
 import time
 from collections.abc import Callable, Iterator
 
+from twisted.logger import Logger
+
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.window_builder import ReceivedMessage
 from vizd.events.decode import Decoded, Decoder
@@ -23,6 +25,8 @@ from vizd.ingest.turns import PIECE_EVENTS, Turns
 from vizd.wire.vizd_pb2 import Events
 
 __all__ = ["EventReceiver"]
+
+_logger = Logger("vizd.publish")
 
 MAX_MESSAGE_EVENTS = 10_000
 """An empty event has two bytes, so the size of a message alone would not limit the work for it."""
@@ -174,6 +178,13 @@ class EventReceiver:
         decoded = decoder.decode_message(piece, duplicates, self._now_ms())
         for rejection in decoded.rejections:
             call.add_rejection(piece.first_seq + duplicates + rejection.index, rejection.field, rejection.reason)
+        if decoded.unknown and not known.unknown:
+            _logger.warn(
+                "{name} (node {node}) sends events with a type, kind or reason that this version does not know,"
+                " and they are dropped: upgrade norikv-vizd",
+                name=known.publisher.name,
+                node=known.publisher.node,
+            )
         self._registry.add_event_counts(known, len(decoded.fragments), len(decoded.rejections), decoded.unknown)
         return decoded
 

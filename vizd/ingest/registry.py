@@ -28,6 +28,7 @@ __all__ = [
     "Registry",
     "Stream",
     "Totals",
+    "WatcherHasToWait",
     "check_number_is_free",
 ]
 
@@ -57,6 +58,10 @@ class IdentityTaken(CallError):
         self.mark = PublisherMark(publisher, first_seq=1, last_seq=0, refused=True)
 
 
+class WatcherHasToWait(CallError):
+    """Another stream has the number of a watcher's stream. That is normal for the watcher of a standby daemon."""
+
+
 def check_number_is_free(publisher: PublisherId, connected: PublisherId) -> None:
     """Check that a publisher may replace the one that is connected with its node number.
 
@@ -64,10 +69,11 @@ def check_number_is_free(publisher: PublisherId, connected: PublisherId) -> None
     earlier stream.
 
     :raises IdentityTaken: the number is connected under another name.
-    :raises CallError: the publisher is a watcher, and has to wait.
+    :raises WatcherHasToWait: the publisher is another watcher.
     """
     if publisher.is_of_watcher and publisher != connected:
-        raise CallError("ALREADY_EXISTS", f"{connected.name!r} is connected: a watcher has to wait until it has ended")
+        details = f"{connected.name!r} is connected: a watcher has to wait until it has ended"
+        raise WatcherHasToWait("ALREADY_EXISTS", details)
     if publisher.name != connected.name and not connected.is_of_watcher:
         raise IdentityTaken(
             "ALREADY_EXISTS",
