@@ -5,6 +5,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.web.memory_http import LOCAL, Answer, Browser, Transport
 from tests.support.web.parts import some_parts
+from vizd.access.hosts import parse_origin
 from vizd.web.admission import Admission, Refused
 from vizd.web.base_endpoint import Endpoint
 from vizd.web.endpoints.monitoring import HealthEndpoint, StatsEndpoint
@@ -66,6 +67,12 @@ class HeaderTests(SynchronousTestCase):
             self.assertNotIn("strict-transport-security", answer.headers, "there is no TLS")
         self.flushLoggedErrors(KeyError)
 
+    def test_the_page_is_served_behind_a_proxy_that_always_sets_upgrade(self) -> None:
+        upgrade = {"Upgrade": "websocket", "Connection": "upgrade"}
+        self.assertEqual(self.get("/", **upgrade).status, 200)
+        handshake = self.get("/", **upgrade, Sec_WebSocket_Key="A" * 22 + "==")
+        self.assertEqual((handshake.status, handshake.json["error"]["code"]), (400, "upgrade"))
+
     def assert_has_common_headers(self, answer: Answer) -> None:
         expected = self.get("/health").headers
         for name in ("content-type", "content-length", "date", "vary"):
@@ -109,3 +116,24 @@ class HeaderTests(SynchronousTestCase):
 
     def test_answers_are_not_cached(self) -> None:
         self.assertEqual(self.get("/api/stats").headers["cache-control"], "no-store")
+
+
+class CredentialsTests(SynchronousTestCase):
+    """``fetch`` with ``credentials: "include"``."""
+
+    def allowed(self, admission: Admission, origin: str) -> list[str | None]:
+        """Return the header of a preflight and of a request."""
+        root = Root(admission)
+        root.add_endpoint("/api/stats", StatsEndpoint(some_parts(admission, stats=dict)))
+        browser = Browser(root, Clock())
+        browser.ask("/api/stats", "OPTIONS", Origin=origin)
+        answers = [browser.heard(), browser.get("/api/stats", Origin=origin)]
+        return [answer.headers.get("access-control-allow-credentials") for answer in answers]
+
+    def test_only_a_listed_origin_may_send_credentials(self) -> None:
+        admission = Admission(origins=frozenset([parse_origin("https://dash.example")]))
+        self.assertEqual(self.allowed(admission, "https://dash.example"), ["true", "true"])
+        self.assertEqual(self.allowed(admission, "https://other.example"), [None, None])
+
+    def test_the_pages_that_are_allowed_by_default_may_not(self) -> None:
+        self.assertEqual(self.allowed(Admission(), "http://localhost:3000"), [None, None])

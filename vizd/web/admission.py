@@ -193,6 +193,10 @@ class Admission:
             " origin to --allowed-origins",
         )
 
+    def lists_origin(self, origin: str) -> bool:
+        """Return whether ``origins`` names an origin that ``check_origin`` has allowed."""
+        return self.origins is not None and parse_origin(origin) in self.origins
+
     def _is_own_origin(self, origin: Origin, host_header: str, peer: str) -> bool:
         """Return whether ``origin`` is that of the daemon's own page: it has the host and port of the request."""
         try:

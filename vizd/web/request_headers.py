@@ -32,8 +32,9 @@ def list_header(request: Request, name: str) -> list[str]:
 
 
 def is_websocket(request: Request) -> bool:
-    """Return whether a request asks for a WebSocket."""
-    return "websocket" in list_header(request, "upgrade")
+    """Return whether a request is the handshake of a WebSocket."""
+    # ``Upgrade`` alone does not show it, because some proxies set that header on all requests.
+    return "websocket" in list_header(request, "upgrade") and header(request, "sec-websocket-key") is not None
 
 
 def parse_weights(values: Sequence[bytes]) -> dict[bytes, float]:

@@ -20,7 +20,7 @@ from vizd.web.admission import Refused
 from vizd.web.api_endpoint import ApiEndpoint
 from vizd.web.base_endpoint import uses_tls
 from vizd.web.query import FILTER, Query, flag, invalid_value, number
-from vizd.web.request_headers import header, headers, is_websocket, list_header
+from vizd.web.request_headers import header, headers, list_header
 from vizd.web.stream_parts import StreamParts
 from vizd.web.websocket.options import ConnectionOptions
 from vizd.web.websocket.protocol import Upgrader
@@ -139,8 +139,8 @@ def _websocket_url(request: Request, client: Client) -> str:
 
 def _check_upgrade(request: Request, client: Client) -> None:
     """Refuse an invalid upgrade with a JSON error, before Autobahn refuses it in its own format."""
-    is_upgrade = request.method == b"GET" and is_websocket(request) and "upgrade" in list_header(request, "connection")
-    if not is_upgrade:
+    is_upgrade = "websocket" in list_header(request, "upgrade") and "upgrade" in list_header(request, "connection")
+    if request.method != b"GET" or not is_upgrade:
         url = _websocket_url(request, client)
         raise Refused(
             400, "upgrade", f"this is a WebSocket: connect to {url}; a proxy in between must support WebSocket"
