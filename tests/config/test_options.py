@@ -107,7 +107,10 @@ CASES: dict[str, Case] = {
     "coalesce-ms": Case(default=50, valid={"10": 10, "1000": 1000}, invalid=["9", "1001", "50ms"]),
     "allowed-origins": Case(
         default=None,
-        valid={"https://a.example, http://b:81": frozenset({("https", "a.example", 443), ("http", "b", 81)})},
+        valid={
+            "https://a.example, http://b:81": frozenset({("https", "a.example", 443), ("http", "b", 81)}),
+            "https://a.example/, http://b:81/": frozenset({("https", "a.example", 443), ("http", "b", 81)}),
+        },
         invalid=["a.example", "*", "https://a/b", "ws://a", "https://a https://b"],
     ),
     "allowed-hosts": Case(
@@ -264,6 +267,53 @@ class ConfigTests(SynchronousTestCase):
         self.assertEqual((config.token_file, config.publish_token_file), (TOKENS, TOKENS))
         config = Config.read({"publish-token-file": str(TOKENS)}, {})
         self.assertEqual((config.token_file, config.publish_token_file), (None, TOKENS))
+
+
+class OriginTests(SynchronousTestCase):
+    def test_the_error_about_an_origin_with_a_path_names_the_path(self) -> None:
+        error = self.assertRaises(ConfigError, Config.read, {"allowed-origins": "https://a.example/app"}, {})
+        self.assertIn("has a path: use only scheme://host[:port]", str(error))
+
+
+class QuoteTests(SynchronousTestCase):
+    """Variables in quotes, as ``docker run --env-file`` passes them."""
+
+    def test_a_directory_or_a_name_keeps_its_quotes_with_a_warning(self) -> None:
+        for variable in ("VIZD_DATA_DIR", "VIZD_DEFAULT_DATA_DIR", "VIZD_INCIDENT_DIR", "VIZD_CLUSTER_NAME"):
+            for text in ('"/data"', "'/data'"):
+                [warning] = Config.read({}, {variable: text}).warnings()
+                self.assertRegex(warning, f"^{variable}: its quotes .* remove them$")
+        self.assertEqual(Config.read({}, {"VIZD_DATA_DIR": '"data"'}).data_dir, Path('"data"').absolute())
+
+    def test_every_other_variable_names_the_quotes_in_its_error(self) -> None:
+        for option in OPTIONS:
+            if not option.name.endswith(("-dir", "-name")):
+                text = next(iter(CASES[option.name].valid), "file")
+                error = self.assertRaises(ConfigError, Config.read, {}, {option.variable: f'"{text}"'})
+                self.assertRegex(str(error), f"^{option.variable}: .*its quotes .* remove them$")
+
+    def test_a_variable_that_an_option_overrides_is_no_warning(self) -> None:
+        self.assertEqual(Config.read({"data-dir": "data"}, {"VIZD_DATA_DIR": '"/data"'}).warnings(), [])
+
+
+class RustLogTests(SynchronousTestCase):
+    def test_only_a_level_for_this_daemon_counts(self) -> None:
+        for text, level in {
+            "norikv_vizd=debug": "debug",
+            "warn, norikv_vizd=TRACE,h2=error": "debug",
+            '"norikv_vizd=warn"': "warn",
+            "norikv_vizd": "debug",
+            "norikv_vizd=debug,norikv_vizd=off": "error",
+            "norikv_vizd=loud": "info",
+            "debug": "info",
+            "norikv_server=debug,norikv_vizd_client=debug": "info",
+        }.items():
+            self.assertEqual(Config.read({}, {"RUST_LOG": text}).log_level, level, text)
+
+    def test_the_option_and_its_variable_take_precedence(self) -> None:
+        rust = {"RUST_LOG": "norikv_vizd=debug"}
+        self.assertEqual(Config.read({"log-level": "info"}, rust).log_level, "info")
+        self.assertEqual(Config.read({}, rust | {"VIZD_LOG_LEVEL": "info"}).log_level, "info")
 
 
 class WarningTests(SynchronousTestCase):

@@ -54,6 +54,8 @@ def parse_origin(text: str) -> Origin:
     scheme = scheme.lower()
     if not separator or not _SCHEME.fullmatch(scheme):
         raise ValueError(f"{_quote(text)} is not a valid origin: use http(s)://host[:port], or the scheme of an app")
+    if "/" in authority:
+        raise ValueError(f"{_quote(text)} has a path: use only scheme://host[:port]")
     host, port = parse_host_and_port(authority)
     return Origin(scheme, host, port or DEFAULT_PORTS.get(scheme, 0))
 

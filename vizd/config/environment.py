@@ -10,7 +10,7 @@ import difflib
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
-__all__ = ["is_service_link", "service_links", "unknown_variables", "variable_text"]
+__all__ = ["is_quoted", "is_service_link", "rust_log_level", "service_links", "unknown_variables", "variable_text"]
 
 _PREFIX = "VIZD_"
 _SERVICE_LINK = re.compile(r"(tcp|udp|sctp)://\S+", re.IGNORECASE)
@@ -28,6 +28,10 @@ _REPLACEMENTS = {
     "VIZD_DEMO": "use the option --demo",
 }
 """What replaces the variables of NoriKV's own ``norikv-vizd``, and others that a user may expect."""
+_RUST_CRATE = "norikv_vizd"
+"""The name of NoriKV's own ``norikv-vizd`` in ``RUST_LOG``."""
+_RUST_LEVELS = {"trace": "debug", "debug": "debug", "info": "info", "warn": "warn", "error": "error", "off": "error"}
+"""The nearest ``--log-level`` for each level of ``RUST_LOG``."""
 
 
 def variable_text(environment: Mapping[str, str], name: str) -> str | None:
@@ -36,6 +40,25 @@ def variable_text(environment: Mapping[str, str], name: str) -> str | None:
     if not text or is_service_link(text):
         return None
     return text
+
+
+def is_quoted(text: str) -> bool:
+    """Return whether a value begins and ends with the same kind of quote."""
+    return len(text) >= 2 and text[0] == text[-1] and text[0] in "\"'"
+
+
+def rust_log_level(environment: Mapping[str, str]) -> str | None:
+    """Return the ``--log-level`` that ``RUST_LOG`` asks for, as in ``info,norikv_vizd=debug``; ``None`` if none.
+
+    A level without the name of this daemon is ignored, because it is probably meant for the nodes.
+    """
+    level = None
+    for directive in environment.get("RUST_LOG", "").strip("\"'").split(","):
+        crate, _, name = directive.strip().partition("=")
+        if crate == _RUST_CRATE:
+            # A crate without a level logs everything.
+            level = _RUST_LEVELS.get(name.lower() or "trace", level)
+    return level
 
 
 def is_service_link(text: str) -> bool:

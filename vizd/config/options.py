@@ -14,7 +14,7 @@ from typing import Any
 from vizd.access.forwarded import Network, parse_network
 from vizd.access.hosts import Origin, parse_host, parse_origin
 from vizd.config import parsers
-from vizd.config.environment import variable_text
+from vizd.config.environment import is_quoted, rust_log_level, variable_text
 from vizd.eventlog.redis.url import RedisAddress, parse_address
 from vizd.insight.thresholds import Thresholds
 from vizd.watch.address import NodeAddress, parse_addresses
@@ -23,6 +23,7 @@ __all__ = ["OPTIONS", "Config", "ConfigError", "Option", "has_ipv6_loopback"]
 
 _MAX_SHOWN_CHARS = 200
 """An error message repeats this much of an invalid value."""
+_QUOTES_ADVICE = "its quotes count as part of the value, as with docker run --env-file: remove them"
 _Given = Mapping[str, Sequence[str]]
 
 
@@ -78,7 +79,8 @@ class Option:
             return self.parse(text.strip())
         except ValueError as error:
             shown = "its value" if self.is_secret else repr(text[:_MAX_SHOWN_CHARS])
-            raise ConfigError(f"{source}: {shown} is wrong: {error}") from None
+            advice = f"; {_QUOTES_ADVICE}" if is_quoted(text) else ""
+            raise ConfigError(f"{source}: {shown} is wrong: {error}{advice}") from None
 
 
 OPTIONS = (
@@ -160,7 +162,8 @@ OPTIONS = (
     Option("coalesce-ms", parsers.whole_number(10, 1000), default="50", help="length of a window, in milliseconds"),
     Option(
         "allowed-origins",
-        parsers.list_of(parse_origin),
+        # The address bar of a browser adds a slash.
+        parsers.list_of(lambda text: parse_origin(text.removesuffix("/"))),
         help="origins of other sites whose pages may connect, separated by commas"
         " [default: pages of this machine, on any port]",
     ),
@@ -290,6 +293,7 @@ class Config:
     :ivar data_dir: ``--data-dir``, or ``--default-data-dir`` where that applies.
     :ivar demo: the flag ``--demo``, which has no variable.
     :ivar notify_file: each of the files, in order.
+    :ivar reading_warnings: about how the values were given, which the values themselves do not show.
     """
 
     port: int
@@ -333,7 +337,7 @@ class Config:
     public_url: str | None
     demo_file: Path | None
     demo: bool = False
-    repetition_warnings: tuple[str, ...] = ()
+    reading_warnings: tuple[str, ...] = ()
 
     @property
     def buffer_ms(self) -> int:
@@ -361,10 +365,13 @@ class Config:
         :param given: all texts of each option, in order. ``options`` has only the last one.
         :raises ConfigError: a value is invalid, or values can't be combined.
         """
+        rust_level = rust_log_level(environment)
+        if rust_level is not None and variable_text(environment, "VIZD_LOG_LEVEL") is None:
+            environment = {**environment, "VIZD_LOG_LEVEL": rust_level}
         values = {option.attribute: option.read(options, environment) for option in OPTIONS}
-        warnings = _add_repetitions(values, given or {})
+        warnings = (*_add_repetitions(values, given or {}), *_quote_warnings(options, environment))
         _fill_in_defaults(values, environment)
-        config = cls(**values, demo=bool(options.get("demo")), repetition_warnings=warnings)
+        config = cls(**values, demo=bool(options.get("demo")), reading_warnings=warnings)
         _check_ports(config)
         _check_storage(config)
         _check_tls(config)
@@ -374,7 +381,7 @@ class Config:
     def warnings(self) -> list[str]:
         """Return a line for each setting that is valid but probably not intended."""
         return [
-            *self.repetition_warnings,
+            *self.reading_warnings,
             *_access_warnings(self),
             *_token_warnings(self),
             *_certificate_warnings(self),
@@ -407,6 +414,15 @@ def _add_repetitions(values: dict[str, Any], given: _Given) -> tuple[str, ...]:
             # It is no error, because release 1.0.0 starts with such a command line.
             warnings.append(f"only the last --{option.name} counts, because an earlier one is wrong: {error}")
     return tuple(warnings)
+
+
+def _quote_warnings(options: Mapping[str, Any], environment: Mapping[str, str]) -> Iterator[str]:
+    """Yield a warning for each variable that is valid although it is in quotes, such as a path."""
+    for option in OPTIONS:
+        text = variable_text(environment, option.variable)
+        if options.get(option.name) is None and text is not None and is_quoted(text):
+            # The quotes are not removed: a log may already be stored under the name that has them.
+            yield f"{option.variable}: {_QUOTES_ADVICE}"
 
 
 # Defaults that can't be written as a text, or that depend on other options.

@@ -36,7 +36,7 @@ TWISTD = [sys.executable, "-c", RUN_TWISTD, *TWISTD_OPTIONS]
 
 def environment(**extra: str) -> dict[str, str]:
     """Return the environment of this process, without variables that configure a daemon."""
-    return {name: text for name, text in os.environ.items() if not name.startswith("VIZD_")} | extra
+    return {name: text for name, text in os.environ.items() if not name.startswith(("VIZD_", "RUST_LOG"))} | extra
 
 
 def run_to_end(*options: str, **extra: str) -> subprocess.CompletedProcess[str]:
