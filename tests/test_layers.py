@@ -40,7 +40,7 @@ ALLOWED_PACKAGES = {
                      "util.time_units"),
     "legacy": ("eventlog.window", "state", "verdicts", "insight", "incidents", "client", "incident_file.chunks",
                "incident_file.content", "incident_file.writer", "notify.message", "notify.notice", "notify.stake"),
-    "stream": ("events", "messages", "eventlog", "state", "util.bounded"),
+    "stream": ("events", "messages", "eventlog", "state", "util.bounded", "util.time_units"),
     "schema": ("events", "messages", "state", "verdicts", "insight", "storage", "stream"),
     "access": ("util",),
     "ingest": ("access", "events", "wire", "eventlog.marks", "eventlog.window", "eventlog.window_builder",

@@ -136,6 +136,17 @@ class DaemonTests(VizctlCase):
                 "the time to 2020-09-13T12:26:40.000Z is outside the daemon's history, which is from", messages
             )
 
+    def test_kinds_exclusions_and_a_range_that_begins_before_the_log(self) -> None:
+        self.send(1, "db-1", 1)
+        self.send(2, "db-2", 2).send([VizEvent(swim=SwimEvt(node=2, kind=SWIM_KIND_CONFIRM))])
+        self.daemon.wait_until(lambda: self.daemon.get("/api/history")[1]["total_events"] == 3)
+        options = ("--types", "-swim.confirm", "--nodes", "not:db-1", "--from", "1600000000.5")
+        result = self.vizctl("--url", self.url, "--json", "history", *options)
+        [event, _totals] = map(json.loads, result.stdout.splitlines())
+        self.assertEqual((event["node"], event["event"]["type"]), (2, "Wal"))
+        self.assertRegex(result.stderr, r"log begins at 20\S+Z: it knows nothing before that")
+        self.assertIn("use Lsm.L0Stall", self.trouble("history", "--types", "L0Stall", status=2))
+
     def test_a_quiet_follower_ends_when_its_reader_has_gone(self) -> None:
         for command in ("tail", "incidents --follow", "findings --follow"):
             reading, writing = os.pipe()

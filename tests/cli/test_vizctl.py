@@ -118,7 +118,7 @@ class OutputTests(VizctlCase):
         self.assertEqual((len(events), rest["truncated"]), (3, False))
         *events, totals = self.items("history")
         self.assertEqual([each["ts"] % 10 for each in events], [1, 2, 3])
-        self.assertEqual(totals, {"total_events": 3, "next_from": None})
+        self.assertEqual(totals, {"total_events": 3, "next_from": None, "log_from_ms": totals["log_from_ms"]})
         after = self.vizctl("history", "--json", "--url", self.url)
         self.assertEqual((len(after.stdout.splitlines()), after.stderr), (4, ""))
 

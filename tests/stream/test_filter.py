@@ -4,14 +4,13 @@ import gc
 import json
 from typing import Any
 
-from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import window, window_event
 from tests.support.search import given
 from tests.support.stream.reference_filter import EVENTS, LIMITS, expected
 from vizd.events.catalogue import KINDS
-from vizd.stream.filter import MAX_ID, Filter, ids_from_text
+from vizd.stream.filter import Filter
 from vizd.stream.frames import select_events
 
 
@@ -29,7 +28,7 @@ class FilterTests(SynchronousTestCase):
 
     def test_all_events_pass_a_filter_without_limits(self) -> None:
         events = [window_event(str(kind), ts=number + 1) for number, kind in enumerate(KINDS)]
-        for by in (Filter(), Filter.of(), Filter.of([], [], [])):
+        for by in (Filter.of(), Filter.of([], [], [])):
             self.assertTrue(by.matches_all)
             self.assertEqual(passed(by, *events), [True] * len(events))
 
@@ -51,6 +50,28 @@ class FilterTests(SynchronousTestCase):
                 Filter.of(["raft", name])
             self.assertIn(repr(name), str(raised.exception))
             self.assertIn("Wal, Compaction, Lsm, Raft, Swim, Shard, Cache, SlotHeat", str(raised.exception))
+
+    def test_a_kind_selects_a_part_of_its_type_and_an_exclusion_always_wins(self) -> None:
+        events = [window_event(name) for name in ("Wal.Fsync", "Wal.SegmentGc", "Lsm.L0Stall", "Lsm.FlushStart")]
+        for names, right in (
+            (["lsm.l0STALL"], [False, False, True, False]),
+            (["-Wal.Fsync"], [False, True, True, True]),
+            (["Wal", "-Wal.Fsync"], [False, True, False, False]),
+            (["-Wal.Fsync", "Wal"], [False, True, False, False]),
+            (["-Wal"], [False, False, True, True]),
+            (["-Wal", "Wal.Fsync"], [False] * 4),
+        ):
+            self.assertEqual(passed(Filter.of(names), *events), right, names)
+
+    def test_nodes_and_shards_can_be_left_out(self) -> None:
+        events = [window_event("Wal.Fsync", node=node, owner=shard) for node, shard in ((1, 0), (2, 7), (2, None))]
+        self.assertEqual(passed(Filter.of(nodes=["not:1"]), *events), [False, True, True])
+        self.assertEqual(passed(Filter.of(shards=["not:0"]), *events), [False, True, True])
+
+    def test_a_window_without_a_passing_kind_is_not_read(self) -> None:
+        by = Filter.of(["Lsm.L0Stall"])
+        windows = [window([window_event(name)]) for name in ("Lsm.FlushStart", "Lsm.L0Stall")]
+        self.assertEqual([by.may_match(each) for each in windows], [False, True])
 
     def test_a_node_is_the_subject_and_not_the_publisher(self) -> None:
         by = Filter.of(nodes=[7])
@@ -131,9 +152,11 @@ class FilterTests(SynchronousTestCase):
             self.assertLessEqual(len(by.matches), 8)
 
     def test_a_filter_describes_its_limits(self) -> None:
-        self.assertEqual(Filter().stats_fields(), {})
+        self.assertEqual(Filter.of().stats_fields(), {})
         told = Filter.of(["swim", "heat", "wal"], [3, 1]).stats_fields()
         self.assertEqual(told, {"types": ["Wal", "Swim", "SlotHeat"], "nodes": [1, 3]})
+        told = Filter.of(["-wal.fsync", "wal", "lsm.l0stall"], ["not:3"]).stats_fields()
+        self.assertEqual(told, {"types": ["Wal", "Lsm.L0Stall", "-Wal.Fsync"], "excluded_nodes": [3]})
 
     @given(EVENTS, LIMITS)
     def test_it_lets_the_same_events_pass_as_the_simple_reference(
@@ -151,31 +174,3 @@ class FilterTests(SynchronousTestCase):
 
 
 _TYPE_NAMES = ("Wal", "Compaction", "Lsm", "Raft", "Swim", "Shard", "Cache", "SlotHeat", "Requests", "Watch")
-
-
-class IdsFromTextTests(SynchronousTestCase):
-    """Ids in a query."""
-
-    def test_ids_are_separated_by_commas(self) -> None:
-        self.assertEqual(ids_from_text("nodes", "1,2,3"), [1, 2, 3])
-        self.assertEqual(ids_from_text("nodes", " 1 , 02,"), [1, 2])
-        self.assertEqual(ids_from_text("nodes", f"0,{MAX_ID}"), [0, MAX_ID])
-
-    def test_an_empty_text_has_no_ids(self) -> None:
-        self.assertEqual([ids_from_text("nodes", text) for text in ("", " ", ",", " , ")], [[]] * 4)
-
-    def test_the_error_names_an_invalid_id(self) -> None:
-        wrong = ("x", "-1", "1.0", "1;2", "\u0661", "²", "0x1", "1e3", "+1", str(MAX_ID + 1), "9" * 5_000)
-        for text in (*wrong, "000000000004294967296", "0" * 5_000 + "1" * 11):
-            with self.assertRaises(ValueError) as raised:
-                ids_from_text("shards", f"1,{text},2")
-            self.assertTrue(str(raised.exception).startswith(f"shards: {text[:40]!r} is not"), str(raised.exception))
-
-    @given(st.text())
-    def test_any_text_gives_ids_or_an_error_that_names_the_parameter(self, text: str) -> None:
-        try:
-            ids = ids_from_text("nodes", text)
-        except ValueError as why:
-            self.assertTrue(str(why).startswith("nodes: "))
-        else:
-            self.assertTrue(all(0 <= each <= MAX_ID for each in ids))

@@ -85,7 +85,15 @@ class HistoryTests(TestCase):
         self.assertEqual(starts(said), [1_000, 1_100, 1_300, 1_400, 1_600, 1_700, 1_900])
         self.assertEqual(
             said[-1],
-            {"type": "history_end", "from_ms": 0, "to_ms": END, "batches": 7, "events": 14, "cancelled": False},
+            {
+                "type": "history_end",
+                "from_ms": 0,
+                "to_ms": END,
+                "batches": 7,
+                "events": 14,
+                "cancelled": False,
+                "log_from_ms": 1_000,
+            },
         )
         self.assertEqual([each["type"] for each in said[:-1]], ["batch"] * 7)
         self.assertTrue(all(each["history"] is True and "position" not in each for each in said[:-1]))
@@ -199,7 +207,16 @@ class HistoryTests(TestCase):
         reading.say()
         end = json.loads(reading.history.end(cancelled=True).payload)
         self.assertEqual(
-            end, {"type": "history_end", "from_ms": 5, "to_ms": 10_000, "batches": 1, "events": 2, "cancelled": True}
+            end,
+            {
+                "type": "history_end",
+                "from_ms": 5,
+                "to_ms": 10_000,
+                "batches": 1,
+                "events": 2,
+                "cancelled": True,
+                "log_from_ms": 1_000,
+            },
         )
         self.assertEqual(
             (reading.say(), reading.history.next_request(), reading.history.due_in_ms(reading.now_ms)), (None,) * 3

@@ -40,7 +40,7 @@ BATCH_EVENTS = 3
 COUNTS = ("wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat", "requests", "watch")
 LIMITS = st.fixed_dictionaries({
     "nodes": st.lists(st.integers(1, 4), max_size=2),
-    "types": st.lists(st.sampled_from(["wal", "Raft", "heat"]), max_size=1),
+    "types": st.lists(st.sampled_from(["wal", "Raft", "heat", "-Wal.Fsync", "raft.leaderelected"]), max_size=1),
     "shards": st.lists(st.integers(0, 3), max_size=2),
 })  # fmt: skip
 
@@ -58,6 +58,7 @@ class ExpectedHistory:
     speed: float | None
     limits: dict[str, Any]
     wanted: list[int]
+    log_from_ms: int
     began: tuple[int, float] | None = None
     batches: int = 0
     events: int = 0
@@ -249,7 +250,7 @@ class AnyClient(RuleBasedStateMachine):
     def tell(self, **fields: Any) -> None:
         before = self.cursor
         if self.is_binary:
-            self.client.session.receive(msgpack.packb(fields), True, 5)
+            self.client.session.receive(msgpack.packb(fields), True, 1_234)
         else:
             self.client.tell(**fields)
         assert self.cursor == before or self.replies or fields["type"] == "resume"
@@ -439,7 +440,8 @@ class AnyClient(RuleBasedStateMachine):
             for window, _ in self.matching(oldest.seq, len(self.windows), self.limits)
             if from_ms <= window.start_ms < to_ms
         ]
-        self.past = ExpectedHistory(from_ms, to_ms, speed, self.limits, in_range)
+        log_from_ms = self.windows[oldest.seq].start_ms if self.windows else 1_234  # The time of ``tell``.
+        self.past = ExpectedHistory(from_ms, to_ms, speed, self.limits, in_range, log_from_ms)
         self.past_gaps.clear()
         self.past_got: list[Any] = []
         self.past_state: tuple[int, dict[str, Any]] | None = None
@@ -466,7 +468,7 @@ class AnyClient(RuleBasedStateMachine):
     def history_end(self, *, cancelled: bool) -> dict[str, Any]:
         past = self.past
         assert past is not None
-        return {"type": "history_end", "from_ms": past.from_ms, "to_ms": past.to_ms,
+        return {"type": "history_end", "from_ms": past.from_ms, "to_ms": past.to_ms, "log_from_ms": past.log_from_ms,
                 "batches": past.batches, "events": past.events, "cancelled": cancelled}  # fmt: skip
 
     # Other readers, and the time.

@@ -73,6 +73,18 @@ class WellFormedTests(SynchronousTestCase):
         self.assertEqual((message.from_ms, message.to_ms), (1765000000000, 1765000000001))
         self.assertIsInstance(message.from_ms, int)
 
+    def test_a_fraction_of_a_millisecond_is_dropped(self) -> None:
+        sent = {"type": "history", "from_ms": 1765000000000.5, "to_ms": 1765000000001.9}
+        self.assert_reads(sent, HistoryMessage(1765000000000, 1765000000001))
+
+    def test_a_time_with_ten_digits_is_in_seconds(self) -> None:
+        sent = {"type": "history", "from_ms": 1765000000, "to_ms": 1765000001.123}
+        self.assert_reads(sent, HistoryMessage(1765000000000, 1765000001123))
+
+    def test_a_range_that_only_the_conversion_of_seconds_reverses_is_empty(self) -> None:
+        sent = {"type": "history", "from_ms": 1765000000, "to_ms": 10**10}
+        self.assert_reads(sent, HistoryMessage(1765000000000, 1765000000000))
+
     def test_unknown_keys_are_ignored(self) -> None:
         self.assert_reads({"type": "ping", "id": 7, "nodes": "x"}, PingMessage())
         self.assert_reads({"id": {"a": [1]}, "type": "filter", "later": True}, FilterMessage())
@@ -102,6 +114,7 @@ WRONG_MAPS: list[tuple[Any, str, str]] = [
     ({"type": "filter", "nodes": [2**32]}, "invalid", "nodes"),
     ({"type": "filter", "nodes": [2**64 - 1]}, "invalid", "nodes"),
     ({"type": "filter", "nodes": [1.5]}, "invalid", "nodes"),
+    ({"type": "filter", "nodes": ["not:x"]}, "invalid", "nodes"),
     ({"type": "filter", "nodes": ["1"]}, "invalid", "nodes"),
     ({"type": "filter", "nodes": [True]}, "invalid", "nodes"),
     ({"type": "filter", "nodes": [None]}, "invalid", "nodes"),
@@ -117,7 +130,7 @@ WRONG_MAPS: list[tuple[Any, str, str]] = [
     ({"type": "history", "from_ms": None, "to_ms": 1}, "invalid", "from_ms"),
     ({"type": "history", "from_ms": "1", "to_ms": 2}, "invalid", "from_ms"),
     ({"type": "history", "from_ms": True, "to_ms": 2}, "invalid", "from_ms"),
-    ({"type": "history", "from_ms": 1.5, "to_ms": 2}, "invalid", "from_ms"),
+    ({"type": "history", "from_ms": -0.5, "to_ms": 2}, "invalid", "from_ms"),
     ({"type": "history", "from_ms": -1, "to_ms": 2}, "invalid", "from_ms"),
     ({"type": "history", "from_ms": 1, "to_ms": 1e30}, "invalid", "to_ms"),
     ({"type": "history", "from_ms": 3, "to_ms": 2}, "invalid", "from_ms 3 is after to_ms 2"),

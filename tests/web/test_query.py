@@ -39,8 +39,25 @@ class QueryTests(SynchronousTestCase):
         self.assertIsNone(read(query("to=1"), "from"))
 
     def test_an_invalid_time_is_named(self) -> None:
-        for value in ("", "x", "-1", "1.5", "1e3", "18446744073709551616", "9" * 5_000, "%D9%A1", "%FF", "0x10", "+"):
+        for value in (
+            "",
+            "x",
+            "-1",
+            "1.",
+            "1e99",
+            "nan",
+            "18446744073709551616",
+            "9" * 5_000,
+            "%D9%A1",
+            "%FF",
+            "0x10",
+            "+",
+        ):
             self.assert_wrong(f"from={value}", "from")
+
+    def test_a_time_may_have_a_fraction_or_an_exponent(self) -> None:
+        for value in ("1765000000123.9", "1765000000.123", "1765000000.1239", "1.765000000123E12"):
+            self.assertEqual(read(query(f"from={value}"), "from"), 1_765_000_000_123)
 
     def test_a_count_is_at_least_1(self) -> None:
         self.assertEqual(read(query("limit=1"), "limit"), 1)
@@ -89,6 +106,7 @@ class QueryTests(SynchronousTestCase):
     def test_a_filter_has_three_lists(self) -> None:
         self.assertIs(query("").filter(), Filter.of())
         self.assertIs(query("nodes=&types=&shards=").filter(), Filter.of())
+        self.assertIs(query("nodes=%201%20,%2002,&shards=%20,").filter(), Filter.of(nodes=[1, 2]))
         self.assertIs(
             query("types=raft,%20HEAT&nodes=1,2&shards=3").filter(), Filter.of(["Raft", "SlotHeat"], [1, 2], [3])
         )

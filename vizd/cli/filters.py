@@ -10,12 +10,13 @@ from typing import Any, NamedTuple
 import click
 from click.shell_completion import CompletionItem
 
-from vizd.cli.lookup import MAX_ID, distinct_labels, read_labels, read_node_names
+from vizd.cli.lookup import distinct_labels, read_labels, read_node_names
 from vizd.cli.options import Command
 from vizd.cli.output import Output
 from vizd.cli.text import without_isolates
 from vizd.client.api import Api
-from vizd.events.catalogue import TYPES, TYPES_BY_NAME
+from vizd.events.catalogue import KINDS, TYPES
+from vizd.events.selection import ID_EXCLUSION, KIND_EXCLUSION, MAX_ID, IdSelection, KindSelection
 
 __all__ = ["FilterOptions", "resolve_filter", "with_filter_options"]
 
@@ -23,8 +24,8 @@ _NUMBERED_NODE = re.compile(r"(?:node[ -]?)?0*([0-9]{1,10})")
 """``2``, ``node 2`` or ``node-02``. The group is the number without leading zeros."""
 _NUMBERED_SHARD = re.compile(r"(?:s|shard[ -]?)?0*([0-9]{1,10})")
 """``2``, ``s2`` or ``shard 2``. The group is the number without leading zeros."""
-_TYPES_BY_WORD = TYPES_BY_NAME | {event_type.label.lower(): event_type for event_type in TYPES}
-"""The event types by the words that a user can type, in lower case: their names, and their labels in the output."""
+_TYPES_BY_LABEL = {event_type.label.lower(): event_type for event_type in TYPES}
+"""A user can also type the label that a type has in the output."""
 _MAX_LISTED_NODES = 8
 """A message about an unknown node lists at most this many known ones."""
 
@@ -33,13 +34,13 @@ class FilterOptions(NamedTuple):
     """The values of the filter options. An empty list matches all events.
 
     :ivar nodes: as they were typed: numbers, names or labels. ``resolve_filter`` turns them into numbers.
-    :ivar types: the names of event types, such as ``Raft``.
-    :ivar shards: the numbers of shards.
+    :ivar types: the names of types and kinds, such as ``Raft`` or ``-Wal.Fsync``.
+    :ivar shards: the numbers of shards, and exclusions such as ``not:7``.
     """
 
     nodes: Sequence[str]
     types: Sequence[str]
-    shards: Sequence[int]
+    shards: Sequence[int | str]
 
     @property
     def is_empty(self) -> bool:
@@ -77,25 +78,34 @@ class _Nodes(_List):
 
 
 class _Shards(_List):
-    def convert_item(self, text: str) -> int:
-        shard = _parse_id(_NUMBERED_SHARD, text)
+    def convert_item(self, text: str) -> int | str:
+        shard = _parse_id(_NUMBERED_SHARD, text.removeprefix(ID_EXCLUSION))
         if shard is None:
             raise ValueError(f"{text!r} is not a shard: use numbers such as 2 or s2, with commas between them")
-        return shard
+        return _keep_exclusion(text, shard)
 
 
 class _Types(_List):
     def convert_item(self, text: str) -> str:
-        if text.lower() not in _TYPES_BY_WORD:
-            names = ", ".join(event_type.name for event_type in TYPES)
-            raise ValueError(f"{text!r} is not an event type: use {names}, with commas between them")
-        return _TYPES_BY_WORD[text.lower()].name
+        word = text.removeprefix(KIND_EXCLUSION)
+        if event_type := _TYPES_BY_LABEL.get(word.lower()):
+            text = text.replace(word, event_type.name)
+        [name] = KindSelection.parse([text]).names()
+        return name
 
     def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
         """Complete the last item of the list, for the Tab key of a shell."""
         earlier_items, comma, prefix = incomplete.rpartition(",")
-        names = [event_type.name.lower() for event_type in TYPES]
+        sign = KIND_EXCLUSION if prefix.startswith(KIND_EXCLUSION) else ""
+        # Kinds are offered after the dot. Before it, they would hide the few types.
+        choices = map(str, KINDS) if "." in prefix else (event_type.name for event_type in TYPES)
+        names = [sign + choice.lower() for choice in choices]
         return [CompletionItem(f"{earlier_items}{comma}{name}") for name in names if name.startswith(prefix.lower())]
+
+
+def _keep_exclusion(word: str, number: int) -> int | str:
+    """Return the number that a word stands for, or its exclusion if the word is one."""
+    return f"{ID_EXCLUSION}{number}" if word.startswith(ID_EXCLUSION) else number
 
 
 def _parse_id(pattern: re.Pattern[str], text: str) -> int | None:
@@ -114,16 +124,28 @@ def with_filter_options(command: Command) -> Command:
         type=_Nodes(),
         multiple=True,
         metavar="NODE,..",
-        help="only events about these nodes, by name or number",
+        help="only events about these nodes, by name or number; not:3 leaves out 3",
     )
-    @click.option("--types", type=_Types(), multiple=True, metavar="TYPE,..", help="event types, such as raft,swim")
-    @click.option("--shards", type=_Shards(), multiple=True, metavar="N,..", help="only events of these shards")
+    @click.option(
+        "--types",
+        type=_Types(),
+        multiple=True,
+        metavar="TYPE,..",
+        help="types or kinds, such as raft,Lsm.L0Stall; -Wal.Fsync leaves that out",
+    )
+    @click.option(
+        "--shards",
+        type=_Shards(),
+        multiple=True,
+        metavar="N,..",
+        help="only events of these shards; not:7 leaves out 7",
+    )
     @functools.wraps(command)
     def run_with_filter(
         *arguments: Any,
         nodes: Sequence[list[str]],
         types: Sequence[list[str]],
-        shards: Sequence[list[int]],
+        shards: Sequence[list[int | str]],
         **values: Any,
     ) -> Any:
         # An option can be repeated. Each use of it has given one list, and these are joined.
@@ -144,11 +166,12 @@ async def resolve_filter(output: Output, api: Api, filter_options: FilterOptions
     :param output: receives a warning for each number of a node or shard that the daemon does not know.
     :raises click.UsageError: no node has one of the names.
     """
-    nodes: list[int] = []
+    nodes: list[int | str] = []
     if filter_options.nodes:
         nodes = await _resolve_nodes(output, api, filter_options.nodes)
-    if filter_options.shards:
-        await _warn_about_unknown_shards(output, api, filter_options.shards)
+    included_shards = IdSelection.parse(filter_options.shards).included
+    if included_shards:
+        await _warn_about_unknown_shards(output, api, sorted(included_shards))
     return {"nodes": nodes, "types": filter_options.types, "shards": filter_options.shards}
 
 
@@ -164,19 +187,20 @@ async def _warn_about_unknown_shards(output: Output, api: Api, shards: Sequence[
         output.print_warning(f"--shards: the daemon knows no shard {numbers}")
 
 
-async def _resolve_nodes(output: Output, api: Api, words: Sequence[str]) -> list[int]:
+async def _resolve_nodes(output: Output, api: Api, words: Sequence[str]) -> list[int | str]:
     """Return the numbers of the nodes that a user has typed."""
     names = await read_node_names(api)
     labels = distinct_labels(names, await read_labels(api))
     nodes = []
-    for word in words:
+    for typed in words:
+        word = typed.removeprefix(ID_EXCLUSION)
         matches = _matching_nodes(word, names, labels)
         if not matches:
             raise click.UsageError(_unknown_node_text(word, labels))
         # An unknown number is only worth a warning, because its node can connect later.
         if any(node not in labels for node in matches):
             output.print_warning(_unknown_node_text(word, labels))
-        nodes += matches
+        nodes += [_keep_exclusion(typed, node) for node in matches]
     return nodes
 
 

@@ -12,9 +12,9 @@ from vizd.cli.output import Output
 from vizd.cli.times import Time
 from vizd.client.api import Api
 from vizd.client.timestamps import time_text
+from vizd.events.selection import MAX_ID
 
 __all__ = [
-    "MAX_ID",
     "daemon_now_ms",
     "distinct_labels",
     "load_node_names",
@@ -25,8 +25,6 @@ __all__ = [
     "resolve_time",
 ]
 
-MAX_ID = 2**32 - 1
-"""The highest number of a node or a shard."""
 _MAX_NAME_LENGTH = 24
 """A node with a longer name is printed with its label, as in the daemon's sentences."""
 

@@ -201,6 +201,13 @@ class Output:
             warning = f"{requested} is outside the daemon's history, which is"
             self.print_warning(with_span(warning, outside["stored_from_ms"], outside["stored_to_ms"]))
 
+    def warn_if_before_log(self, totals: Mapping[str, Any], from_ms: int | None) -> None:
+        """Warn if a range begins before the daemon's log. A ``from_ms`` of 0 asks for whatever the log has."""
+        # An older daemon does not say where its log begins.
+        log_from_ms = totals.get("log_from_ms", 0)
+        if from_ms and from_ms < log_from_ms:
+            self.print_warning(f"the daemon's log begins at {time_text(log_from_ms)}: it knows nothing before that")
+
     def print_disconnected(self, message: Disconnected) -> None:
         """Report a lost connection."""
         self.print_message(f"{message.reason}; reconnecting in {message.retry_s:.1f} s")

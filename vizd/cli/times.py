@@ -9,7 +9,7 @@ import click
 
 from vizd.client.messages import Connected
 from vizd.client.timestamps import MAX_MS, time_text
-from vizd.util.time_units import DAY_MS
+from vizd.util.time_units import DAY_MS, parse_unix_time, unix_time_ms
 
 __all__ = [
     "DATE",
@@ -28,8 +28,6 @@ TIME_OF_DAY = slice(11, 19)
 
 UNITS_MS = {"ms": 1, "s": 1_000, "sec": 1_000, "m": 60_000, "min": 60_000, "h": 3_600_000, "d": DAY_MS, "w": 7 * DAY_MS}
 """The milliseconds in each unit that a user can type."""
-_UNIX_TIME_FORM = re.compile(r"[0-9]{1,100}")
-"""The number of digits is limited, because ``int`` refuses very long texts."""
 _DURATION_PART = re.compile(r"(\d{1,20}(?:\.\d+)?) ?(ms|sec|min|[smhdw]) ?", re.IGNORECASE | re.ASCII)
 """A number with its unit. ``1h30m`` has two parts, and so has ``1 h 30 min``, which ``vizctl`` prints."""
 _AGO_PREFIX = re.compile(r"\A(now ?)?- ?", re.IGNORECASE)
@@ -38,8 +36,6 @@ _UTC_SUFFIX = re.compile(r" ?UTC(?: on (?P<date>[\d-]{10}))?\Z", re.IGNORECASE)
 """The end of the times in incidents and notifications."""
 _OF_DAY_FORM = re.compile(r"(?P<hours>[01]?\d|2[0-3]):(?P<minutes>[0-5]\d)(?::(?P<seconds>[0-5]\d(?:\.\d+)?))?Z?")
 """Such as ``18:51`` or ``18:51:07.5Z``."""
-_UNIX_SECONDS = range(10**9, 10**10)
-"""A Unix time in this range is read as seconds, which gives the years 2001 to 2286. Milliseconds would give 1970."""
 _MAX_QUOTE_LENGTH = 60
 """An error message quotes at most this many characters of an invalid time."""
 
@@ -134,10 +130,11 @@ def _parse_time(text: str) -> Time:
     """
     if text.lower() == "now":
         return Time("ago", 0)
-    if _UNIX_TIME_FORM.fullmatch(text) and (number := int(text)) <= MAX_MS:
+    number = parse_unix_time(text)
+    if number is not None and number <= MAX_MS:
         # A small number is a Unix time too, as in ``--from 0``. So 1851 and 20260131 are in January 1970. A user who
         # meant 18:51 or a date sees that year in the time range that ``history`` and ``incidents`` print.
-        return Time("fixed", number * 1_000 if number in _UNIX_SECONDS else number)
+        return Time("fixed", unix_time_ms(number))
     ago_ms = parse_duration_ms(_AGO_PREFIX.sub("", text))
     if ago_ms is not None:
         return Time("ago", ago_ms)

@@ -90,9 +90,9 @@ class Api:
         self,
         *,
         at_ms: int | None = None,
-        nodes: Iterable[int] = (),
+        nodes: Iterable[int | str] = (),
         types: Iterable[str] = (),
-        shards: Iterable[int] = (),
+        shards: Iterable[int | str] = (),
     ) -> dict[str, Any]:
         """Return ``/api/state``: the newest event of each key.
 
@@ -226,10 +226,11 @@ class Api:
         *,
         from_ms: int | None = None,
         to_ms: int | None = None,
-        nodes: Iterable[int] = (),
+        nodes: Iterable[int | str] = (),
         types: Iterable[str] = (),
-        shards: Iterable[int] = (),
+        shards: Iterable[int | str] = (),
         limit: int | None = None,
+        last: int | None = None,
     ) -> AsyncGenerator[dict[str, Any], None]:
         """Yield the items of ``/api/history`` as they arrive, so the answer can be larger than the memory.
 
@@ -240,9 +241,12 @@ class Api:
         without totals is incomplete and raises ``DaemonError``.
 
         :param limit: stop after the window that reaches this number of events. ``next_from`` then tells where to go on.
+        :param last: only the newest windows that together have this number of events. The totals then have ``next_to``:
+            the ``to_ms`` for older events, or ``None``. A daemon before 1.4 ignores this, and sends the whole range.
         """
         path = "/api/history"
-        parameters = {"from": from_ms, "to": to_ms, "limit": limit, **_filter_parameters(nodes, types, shards)}
+        filter_parameters = _filter_parameters(nodes, types, shards)
+        parameters = {"from": from_ms, "to": to_ms, "limit": limit, "last": last, **filter_parameters}
         is_complete = False
         async with aclosing(self._http.get_items(path, parameters)) as items:
             async for item in items:
@@ -284,7 +288,9 @@ def _shows_lack_of_reports(error: DaemonError) -> bool:
     return lists_paths and "{id}/report" not in str(error)
 
 
-def _filter_parameters(nodes: Iterable[int] = (), types: Iterable[str] = (), shards: Iterable[int] = ()) -> Parameters:
+def _filter_parameters(
+    nodes: Iterable[int | str] = (), types: Iterable[str] = (), shards: Iterable[int | str] = ()
+) -> Parameters:
     """Return the parameters for those lists that are not empty."""
     parameters = {}
     for name, values in (("nodes", nodes), ("types", types), ("shards", shards)):

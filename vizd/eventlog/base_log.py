@@ -17,8 +17,9 @@ from typing import Literal
 from vizd.eventlog.block import BlockHeader
 from vizd.eventlog.interfaces import Trimmed
 from vizd.eventlog.keyframe import BEGINNING, Keyframe
+from vizd.eventlog.pages import SCANNED_PER_BLOCK
 from vizd.eventlog.segment import Segment, SegmentBoundaries
-from vizd.eventlog.window import START, Gap, Position, Window, WindowDraft
+from vizd.eventlog.window import START, Gap, PageLimits, Position, Window, WindowContents, WindowDraft
 
 __all__ = ["BaseLog", "Retention"]
 
@@ -48,6 +49,10 @@ less than a millisecond.
 """
 MIN_SEGMENTS = 32
 """A segment is full at 1/MIN_SEGMENTS of the limit in bytes, so that a small log is trimmed in small steps."""
+MAX_SKIPPED_BLOCKS = PageLimits().scanned // SCANNED_PER_BLOCK
+"""Blocks that ``stretch_before`` checks in one call: as many as a page does."""
+
+_seq_of = attrgetter("seq")
 
 
 @dataclass(frozen=True, slots=True)
@@ -448,6 +453,26 @@ class BaseLog:
                 break
             position = window.position
         return position
+
+    def stretch_before(
+        self, position: Position, start: Position, wanted: Callable[[WindowContents], bool]
+    ) -> tuple[Position, Position]:
+        start = max(start, self.oldest, key=_seq_of)
+        if position.seq > self.tail.seq:
+            earlier_plain = position.seq - self.tail.seq - BLOCK_WINDOWS
+            before = self._plain[earlier_plain - 1].position if earlier_plain > 0 else self.tail
+            return max(before, start, key=_seq_of), position
+        # A file can lack windows between two blocks, so this searches for where blocks begin.
+        block_count = bisect_left(self._headers, position.seq, key=lambda header: header.before.seq)
+        headers = self._headers[max(0, block_count - MAX_SKIPPED_BLOCKS) : block_count]
+        before = start
+        for header in reversed(headers):
+            before = max(header.before, start, key=_seq_of)
+            if wanted(header.everything):
+                return before, min(header.after, position, key=_seq_of)
+            if before is start:
+                break
+        return before, before
 
     def _skip_trimmed(self, position: Position, stop: Position) -> tuple[Gap | None, Position]:
         """Return the trimmed part of the range from ``position`` to ``stop``, if any, and the position after it."""

@@ -24,9 +24,9 @@ from typing import Protocol
 import msgspec
 
 from vizd.eventlog.marks import PublisherMark
-from vizd.eventlog.window import Position, Window, WindowContents, known_counts, type_mask
+from vizd.eventlog.window import Position, Window, WindowContents, kind_mask_of, known_counts, type_mask
 from vizd.eventlog.zstd import compress, decompress
-from vizd.events.facet import Facet, kinds_of_types
+from vizd.events.facet import Facet, kind_mask_of_types, kinds_of_types
 from vizd.events.json_layout import EVENT_START, split_events
 
 __all__ = ["WINDOW_HEADER_BYTES", "Block", "BlockHeader", "FacetTable", "PackedEvents", "UnpackedEvents"]
@@ -42,7 +42,7 @@ _BLOCK_OVERHEAD_BYTES = 2_500
 """The size of the Python objects of a block, without their data: measured as about 2,300."""
 _FACET_BYTES = 400
 """The size of a facet and its entries in a ``FacetTable``."""
-_SUMMARY_BYTES = 100
+_SUMMARY_BYTES = 140
 """The size of a ``FacetSummary`` without its mask."""
 
 _SEARCH_COST = 20
@@ -61,7 +61,9 @@ _decode_window_marks = msgspec.msgpack.Decoder(list[PublisherMark]).decode
 
 
 class BlockHeader:
-    """What is known about consecutive windows without decompressing them. Immutable.
+    """What is known about consecutive windows without decompressing them.
+
+    It is immutable, except that the log on disk adds the kinds to ``everything`` and ``common`` when it learns them.
 
     :ivar before: the position before the first window.
     :ivar after: the position after the last window.
@@ -73,8 +75,8 @@ class BlockHeader:
     :ivar ends: ``end_ms`` of each window.
     :ivar counts_by_type: the number of events of each type in the first window, then in the second, and so on. A block
         that another version has stored can have fewer or more types.
-    :ivar everything: the types, nodes and shards of all events.
-    :ivar common: the types, nodes and shards of the events that are not rare.
+    :ivar everything: the kinds, nodes and shards of all events.
+    :ivar common: the kinds, nodes and shards of the events that are not rare.
     :ivar memory_bytes: the estimated size of the block, where it is stored.
     """
 
@@ -194,15 +196,17 @@ class FacetTable(dict[Facet, int]):
 class FacetSummary:
     """The ``WindowContents`` of a block, as a bit mask of its facets."""
 
-    __slots__ = ("_mask", "_table", "types")
+    __slots__ = ("_mask", "_table", "kind_mask", "types")
 
-    def __init__(self, indexes: Iterable[int], types: int, table: FacetTable) -> None:
+    def __init__(self, indexes: Iterable[int], types: int, block_kinds: int, table: FacetTable) -> None:
         """
         :param indexes: of the facets in ``table``; they may repeat.
         :param types: the types of these facets, as in ``WindowContents.types``.
+        :param block_kinds: the kind mask of the whole block.
         """
         self._table = table
         self.types = types
+        self.kind_mask = block_kinds & kind_mask_of_types(types)
         # The mask is built as binary digits, the lowest first, because setting a bit of an int would copy the whole
         # int. There is one digit too many, because ``int`` rejects an empty text.
         digits = bytearray(b"0" * (len(table.facets) + 1))
@@ -215,7 +219,7 @@ class FacetSummary:
 
         :param other: the summary of all events of these types.
         """
-        rest = FacetSummary((), self.types & ~other.types, self._table)
+        rest = FacetSummary((), self.types & ~other.types, self.kind_mask, self._table)
         rest._mask = self._mask & ~other._mask
         return rest
 
@@ -440,7 +444,8 @@ class Block(BlockHeader):
 
         window_counts = [window.counts for window in windows]
         total_counts = [sum(counts) for counts in zip(*window_counts, strict=True)]
-        everything = FacetSummary(chain.from_iterable(facet_indexes), type_mask(total_counts), table)
+        kind_mask = kind_mask_of(b"".join(window.kinds for window in windows))
+        everything = FacetSummary(chain.from_iterable(facet_indexes), type_mask(total_counts), kind_mask, table)
 
         rare = None
         common = everything
@@ -449,7 +454,7 @@ class Block(BlockHeader):
             rare_events, rare_indexes = _select_types(windows, facet_indexes, rare_types)
             rare = PackedEvents.pack(rare_events, rare_indexes)
             packed_bytes += rare.memory_bytes
-            rare_summary = FacetSummary(chain.from_iterable(rare_indexes), rare_types, table)
+            rare_summary = FacetSummary(chain.from_iterable(rare_indexes), rare_types, kind_mask, table)
             common = everything.without(rare_summary)
 
         if any(window.skipped for window in windows):

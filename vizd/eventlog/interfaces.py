@@ -104,6 +104,15 @@ class ILog(Interface):
         :raises Trimmed: there is none.
         """
 
+    def stretch_before(
+        position: Position, start: Position, wanted: Callable[[WindowContents], bool]
+    ) -> tuple[Position, Position]:
+        """Return the two ends of a few windows before ``position``, for a reader that goes backwards to ``start``.
+
+        The reader wants nothing between these windows and ``position``. If it wants nothing in as many blocks as
+        a page may check, both ends are the position before those blocks.
+        """
+
     async def read_page(
         position: Position, stop: Position, wanted: Callable[[WindowContents], bool], limits: PageLimits = ...
     ) -> Page:

@@ -11,10 +11,10 @@ from itertools import compress
 
 from vizd.eventlog.block import Block, BlockHeader, PackedEvents, UnpackedEvents
 from vizd.eventlog.window import PageLimits, Position, Window, WindowContents, count_by_type, type_mask
-from vizd.events.facet import Facet, FacetMatches
+from vizd.events.facet import Facet, FacetMatches, kind_mask_of_types
 from vizd.events.json_layout import split_events
 
-__all__ = ["PageBuilder", "SealedWindow", "UnpackedCache"]
+__all__ = ["SCANNED_PER_BLOCK", "PageBuilder", "SealedWindow", "UnpackedCache"]
 
 SCANNED_PER_BLOCK = 100
 """For ``PageLimits.scanned``, a block counts as this many windows, because checking it can take about 70 us."""
@@ -109,16 +109,19 @@ class SealedWindow(Window):
         facets = self._block.table.facets
         return count_by_type((facets[index], number) for index, number in Counter(indexes).items())
 
+    def _search_shards(self, matches: Mapping[Facet, bool]) -> dict[int, Facet] | None:
+        """Return the facets of the passing events by their indexes; ``None`` if the filter names no or many shards."""
+        if not (isinstance(matches, FacetMatches) and 0 < len(matches.shards) <= MAX_SEARCHED_SHARDS):
+            return None
+        candidates = self._unpacked.find_shards(matches.shards, self._block.table)[self._index]
+        return {index: facet for index, facet in candidates.items() if matches[facet]}
+
     def select_events(self, matches: Mapping[Facet, bool]) -> tuple[Sequence[bytes], Sequence[int]]:
         """Select the events by the indexes of their facets. If none passes, their JSON is not decompressed."""
         unpacked = self._unpacked
-        if isinstance(matches, FacetMatches) and 0 < len(matches.shards) <= MAX_SEARCHED_SHARDS:
-            candidates = unpacked.find_shards(matches.shards, self._block.table)[self._index]
-            selected = [index for index, facet in candidates.items() if matches[facet]]
-            if not selected:
-                return [], count_by_type(())
-            counts = count_by_type((candidates[index], 1) for index in selected)
-            return unpacked.events_at(self._index, selected), counts
+        searched = self._search_shards(matches)
+        if searched is not None:
+            return self.fragments_at(list(searched)), count_by_type((facet, 1) for facet in searched.values())
         indexes = unpacked.facet_indexes(self._index)
         passing = self._passing_indexes(indexes, matches)
         if not passing:
@@ -128,6 +131,9 @@ class SealedWindow(Window):
         return list(compress(events, passes)), self._counts_of(compress(indexes, passes))
 
     def count_events(self, matches: Mapping[Facet, bool]) -> Sequence[int]:
+        searched = self._search_shards(matches)
+        if searched is not None:
+            return count_by_type((facet, 1) for facet in searched.values())
         indexes = self._unpacked.facet_indexes(self._index)
         passing = self._passing_indexes(indexes, matches)
         return self._counts_of(filter(passing.__contains__, indexes))
@@ -142,12 +148,16 @@ class SealedWindow(Window):
 class _SealedContents:
     """The ``WindowContents`` of a sealed window, as far as they are known without decompression.
 
-    :ivar types: the types of the window. The nodes and shards are those of its whole block.
+    :ivar types: the types of the window. The kinds, nodes and shards are those of its whole block.
     """
 
     def __init__(self, block: Block) -> None:
         self._block = block
         self.types = 0
+
+    @property
+    def kind_mask(self) -> int:
+        return self._block.everything.kind_mask & kind_mask_of_types(self.types)
 
     @property
     def nodes(self) -> frozenset[int]:

@@ -14,7 +14,7 @@ from itertools import accumulate, compress
 from typing import TYPE_CHECKING, Protocol
 
 from vizd.eventlog.marks import PublisherMark, limit_marks, marks_of_kept_events
-from vizd.events.catalogue import TYPES
+from vizd.events.catalogue import KINDS, TYPES
 from vizd.events.facet import Facet, kind_table
 from vizd.events.json_layout import split_events
 
@@ -30,6 +30,7 @@ __all__ = [
     "WindowDraft",
     "count_by_type",
     "count_kinds_by_type",
+    "kind_mask_of",
     "known_counts",
     "type_mask",
 ]
@@ -73,6 +74,15 @@ def type_mask(counts: Iterable[int]) -> int:
         if count:
             mask |= 1 << type_index
     return mask
+
+
+def kind_mask_of(kinds: bytes) -> int:
+    """Return the kinds that occur, as in ``WindowContents.kind_mask``.
+
+    :param kinds: ``Facet.kind_index`` of each event.
+    """
+    # One search for each kind is faster than a set of some hundred events.
+    return sum(1 << kind_index for kind_index in range(len(KINDS)) if kind_index in kinds)
 
 
 def count_by_type(numbers: Iterable[tuple[Facet, int]]) -> list[int]:
@@ -171,6 +181,10 @@ class WindowContents(Protocol):
         """The types that occur, as a bit mask of their indexes; 0 if there are no events."""
 
     @property
+    def kind_mask(self) -> int:
+        """The kinds that may occur, as a bit mask of their indexes. Where they are not known: all of ``types``."""
+
+    @property
     def nodes(self) -> frozenset[int]:
         """All nodes by which a filter can find an event."""
 
@@ -192,7 +206,8 @@ class Window:
         readers select events by this column, without a loop in Python.
     :ivar marks: in order of arrival. The first ``events`` events of the window belong to the first mark, and so on.
     :ivar counts: the number of events of each type, in the order of the catalogue.
-    :ivar types: the types that occur. With this, ``nodes`` and ``shards``, a window is its own ``WindowContents``.
+    :ivar types: the types that occur. With this, ``kind_mask``, ``nodes`` and ``shards``, a window is its own
+        ``WindowContents``.
     :ivar skipped: the number of events that are left out, because only a newer version knows their kinds. Positions
         count them, so that they are the same in all versions.
     :ivar position: the position after the window.
@@ -206,6 +221,7 @@ class Window:
         "end_ms",
         "facets",
         "fragments",
+        "kind_mask",
         "kinds",
         "marks",
         "memory_bytes",
@@ -220,6 +236,7 @@ class Window:
     )
 
     # ``_fill_slot`` computes these when they are first read.
+    kind_mask: int
     nodes: frozenset[int]
     shards: frozenset[int | None]
 
@@ -274,6 +291,8 @@ class Window:
         match name:
             case "fragments" if self._joined is not None:
                 self.fragments = split_events(self._joined)
+            case "kind_mask":
+                self.kind_mask = kind_mask_of(self.kinds)
             case "nodes":
                 self.nodes = frozenset().union(*{facet.nodes for facet in self.facets})
             case "shards":

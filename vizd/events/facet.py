@@ -13,7 +13,18 @@ from functools import cache
 
 from vizd.events.catalogue import KINDS, Kind
 
-__all__ = ["STORED_FACETS", "Facet", "FacetMatches", "FacetRow", "Facets", "kind_table", "kinds_of_types"]
+__all__ = [
+    "ALL_KINDS",
+    "STORED_FACETS",
+    "Facet",
+    "FacetMatches",
+    "FacetRow",
+    "Facets",
+    "kind_mask_of_types",
+    "kind_table",
+    "kinds_of_types",
+    "mask_of_kinds",
+]
 
 FacetRow = tuple[str, tuple[int, ...], int | None]
 """The stored form of a facet: the name of its kind, its nodes, its shard."""
@@ -21,6 +32,9 @@ FacetRow = tuple[str, tuple[int, ...], int | None]
 _KIND_NAMES = {kind: str(kind) for kind in KINDS}
 _KINDS_BY_NAME = {name: kind for kind, name in _KIND_NAMES.items()}
 _KIND_INDEXES = {kind: index for index, kind in enumerate(KINDS)}
+
+ALL_KINDS = (1 << len(KINDS)) - 1
+"""The *kind mask* of all kinds. A kind mask has one bit for each ``kind_index``, and is never stored."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -126,3 +140,14 @@ def kinds_of_types(types: int) -> bytes:
     :param types: a bit mask, in which each type has the bit of its ``index``.
     """
     return kind_table(lambda kind: (types >> kind.type.index) & 1)
+
+
+def mask_of_kinds(kinds: Iterable[Kind]) -> int:
+    """Return the kind mask of these kinds, each of which occurs once."""
+    return sum(1 << _KIND_INDEXES[kind] for kind in kinds)
+
+
+@cache
+def kind_mask_of_types(types: int) -> int:
+    """Return the kind mask of all kinds of some types, which are given as for ``kinds_of_types``."""
+    return mask_of_kinds(kind for kind in KINDS if (types >> kind.type.index) & 1)

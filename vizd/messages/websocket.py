@@ -130,6 +130,7 @@ class HistoryEnd(_Message, tag="history_end", frozen=True, kw_only=True):
     batches: Annotated[int, "the number of batches that were sent, without those of the state"]
     events: Annotated[int, "the number of events in these batches"]
     cancelled: Annotated[bool, "whether the history was cancelled before its end"] = False
+    log_from_ms: Annotated[Ms, "where the log begins: it knows nothing before this time"] = 0
 
 
 class _FindingSubject(TypedDict):

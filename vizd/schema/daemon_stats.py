@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from vizd import __version__
-from vizd.events.catalogue import TYPES
+from vizd.events.selection import TYPES_ITEMS
 from vizd.schema.schema import (
     BOOLEAN,
     COUNT,
@@ -103,15 +103,19 @@ PUBLISHER_FIELDS = (
 """The fields of each item of ``publishers``. Their source is a ``Stream`` of ``vizd/ingest/registry.py``."""
 
 _FILTER_LISTS = {
-    "types": array(string_enum([event_type.name for event_type in TYPES])),
+    "types": array(string_enum(TYPES_ITEMS)),
     "nodes": array(U32),
     "shards": array(U32),
+    "excluded_nodes": array(U32),
+    "excluded_shards": array(U32),
 }
 CLIENT_SCHEMA = object_with(
     {
         "peer": with_description(STRING, "address of the client"),
         "encoding": with_description(string_enum(("json", "messagepack")), "`json` or `messagepack`"),
-        "filter": object_with({}, _FILTER_LISTS, "`types`, `nodes` and `shards`, without empty lists"),
+        "filter": object_with(
+            {}, _FILTER_LISTS, "`types`, `nodes`, `shards`, `excluded_nodes` and `excluded_shards`, without empty lists"
+        ),
         "paused": with_description(BOOLEAN, "whether the client has paused the stream"),
         "lag_windows": with_description(COUNT, "windows of the log that the client has not received yet"),
         "lag_ms": with_description(_SIGNED, "how long the first of these windows has been in the log"),

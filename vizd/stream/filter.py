@@ -1,4 +1,4 @@
-"""Filters, with which a client selects events by type, node and shard.
+"""Filters, with which a client selects events by kind, node and shard.
 
 The rules are in ``docs/reference/websocket.md``, "Filters". An empty list matches all events.
 
@@ -6,22 +6,20 @@ A filter does not read events. It tests their facets: the kind, nodes and shard,
 object. Each facet is tested once, and a further event costs one lookup in a dict.
 """
 
-from collections.abc import Iterable
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable
+from typing import TypeVar
 from weakref import WeakValueDictionary
 
 from vizd.eventlog.window import WindowContents
-from vizd.events.catalogue import TYPES, TYPES_BY_NAME, EventClass
-from vizd.events.facet import Facet, FacetMatches
+from vizd.events.catalogue import KINDS, EventClass
+from vizd.events.facet import ALL_KINDS, Facet, FacetMatches, kind_mask_of_types, kind_table, mask_of_kinds
+from vizd.events.selection import IdSelection, KindSelection
 from vizd.state.newest.entries import MatchingRows
 
-__all__ = ["MAX_ID", "Filter", "ids_from_text"]
+__all__ = ["Filter"]
 
-MAX_ID = 2**32 - 1
-"""Ids of nodes and shards are u32."""
-_MAX_ID_DIGITS = len(str(MAX_ID))
-_MAX_QUOTED_CHARACTERS = 40
-"""An error repeats only this much of what the client has sent, which can be of any length."""
+T = TypeVar("T")
+S = TypeVar("S")
 
 
 class _FacetMatches(FacetMatches):
@@ -33,18 +31,17 @@ class _FacetMatches(FacetMatches):
     MAX_KEPT = 65_536
 
     def __init__(self, event_filter: "Filter") -> None:
-        self._types = event_filter.types
+        self._kind_mask = event_filter.kinds.passing
         self._nodes = event_filter.nodes
-        self.shards = event_filter.shards
+        self._shards = event_filter.shards
+        self.shards = event_filter.shards.included
 
     def __missing__(self, facet: Facet) -> bool:
         if len(self) >= self.MAX_KEPT:
             self.clear()
-        type_bit = 1 << facet.kind.type.index
-        type_passes = not self._types or bool(self._types & type_bit)
-        node_passes = not self._nodes or not self._nodes.isdisjoint(facet.nodes)
-        shard_passes = not self.shards or facet.shard is None or facet.shard in self.shards
-        passes = type_passes and node_passes and shard_passes
+        kind_passes = bool((self._kind_mask >> facet.kind_index) & 1)
+        shard_passes = facet.shard is None or self._shards.passes([facet.shard])
+        passes = kind_passes and shard_passes and self._nodes.passes(facet.nodes)
         self[facet] = passes
         return passes
 
@@ -64,102 +61,86 @@ class _TransitionMatches(FacetMatches):
         return passes
 
 
-@dataclass(frozen=True, slots=True, weakref_slot=True)
 class Filter:
-    """Which events a client receives.
+    """Which events a client receives. Immutable.
 
-    Equal filters made by ``of`` are one object, so their readers share what it has learned about facets.
+    Create it with ``of``: equal filters are then one object, so their readers share what it has learned about facets.
 
-    :ivar types: a bit mask of type indexes; 0: all types.
-    :ivar nodes: the ids of nodes; empty: all nodes.
-    :ivar shards: the ids of shards; empty: all shards. Events without a shard always pass.
+    :ivar shards: events without a shard always pass.
+    :ivar matches_all: whether all events pass.
+    :ivar passing_kinds: a ``kind_table`` with 1 for the kinds that pass.
     :ivar matches: whether a facet passes.
     :ivar transition_matches: whether a facet passes and its events are transitions.
     """
 
-    types: int = 0
-    nodes: frozenset[int] = frozenset()
-    shards: frozenset[int] = frozenset()
-    matches: _FacetMatches = field(init=False, compare=False, repr=False)
-    transition_matches: _TransitionMatches = field(init=False, compare=False, repr=False)
-    state_rows: MatchingRows = field(init=False, compare=False, repr=False)
-
-    def __post_init__(self) -> None:
-        # A frozen dataclass refuses a plain assignment.
-        object.__setattr__(self, "matches", _FacetMatches(self))
-        object.__setattr__(self, "transition_matches", _TransitionMatches(self.matches))
-        object.__setattr__(self, "state_rows", MatchingRows(self.matches))
+    def __init__(self, kinds: KindSelection, nodes: IdSelection, shards: IdSelection) -> None:
+        self.kinds = kinds
+        self.nodes = nodes
+        self.shards = shards
+        kind_mask = kinds.passing
+        passing = [kind for kind in KINDS if kind_mask & mask_of_kinds([kind])]
+        self._kind_mask = kind_mask
+        self._types = sum({1 << kind.type.index for kind in passing})
+        """The types of which a kind passes, as a bit mask of their indexes."""
+        self._has_only_whole_types = kind_mask == kind_mask_of_types(self._types)
+        self.matches_all = kind_mask == ALL_KINDS and nodes.has_all and shards.has_all
+        self.passing_kinds = kind_table(passing.__contains__)
+        self.matches = _FacetMatches(self)
+        self.transition_matches = _TransitionMatches(self.matches)
+        self.state_rows = MatchingRows(self.matches)
 
     @classmethod
-    def of(cls, types: Iterable[str] = (), nodes: Iterable[int] = (), shards: Iterable[int] = ()) -> "Filter":
-        """Return the filter with these limits.
+    def of(
+        cls, types: Iterable[str] = (), nodes: Iterable[int | str] = (), shards: Iterable[int | str] = ()
+    ) -> "Filter":
+        """Return the filter with these lists, as a client writes them.
 
-        :param types: names in any case; ``heat`` is another name for ``slotheat``.
-        :raises ValueError: a type is unknown.
+        :raises ValueError: an item is invalid. The text begins with the name of its list.
         """
-        mask = 0
-        for name in types:
-            event_type = TYPES_BY_NAME.get(name.strip().lower())
-            if event_type is None:
-                known = ", ".join(known_type.name for known_type in TYPES)
-                raise ValueError(f"types: {name[:_MAX_QUOTED_CHARACTERS]!r} is not an event type: use {known}")
-            mask |= 1 << event_type.index
-        limits = mask, frozenset(nodes), frozenset(shards)
-        return _interned.setdefault(limits, cls(*limits))
-
-    @property
-    def matches_all(self) -> bool:
-        """Whether all events pass."""
-        return not (self.types or self.nodes or self.shards)
+        selections = (
+            _parse_list("types", KindSelection.parse, types),
+            _parse_list("nodes", IdSelection.parse, nodes),
+            _parse_list("shards", IdSelection.parse, shards),
+        )
+        return _interned.get(selections) or _interned.setdefault(selections, cls(*selections))
 
     def matches_types(self, types: int) -> bool:
-        """Return whether any type of the bit mask ``types`` passes. For an empty mask, none does."""
-        if not self.types:
-            return types != 0
-        return bool(types & self.types)
+        """Return whether a kind of any type in the bit mask ``types`` passes. For an empty mask, none does."""
+        return bool(types & self._types)
 
     def may_match(self, contents: WindowContents) -> bool:
         """Return whether windows with these contents may have an event that passes. ``False`` is certain."""
         if not self.matches_types(contents.types):
             return False
-        if self.nodes and self.nodes.isdisjoint(contents.nodes):
+        # Kinds, nodes and shards may have to be computed, so each is read only by a filter that needs it.
+        if not self._has_only_whole_types and not contents.kind_mask & self._kind_mask:
             return False
-        if not self.shards:
+        if self.nodes.included and self.nodes.included.isdisjoint(contents.nodes):
+            return False
+        if not self.shards.included:
             return True
         shards = contents.shards
         # An event without a shard passes every filter by shards.
-        return None in shards or not self.shards.isdisjoint(shards)
+        return None in shards or not self.shards.included.isdisjoint(shards)
 
     def stats_fields(self) -> dict[str, list[str] | list[int]]:
-        """Return the limits for ``/api/stats``; empty lists are left out."""
-        limits: dict[str, list[str] | list[int]] = {
-            "types": [event_type.name for event_type in TYPES if self.types & (1 << event_type.index)],
-            "nodes": sorted(self.nodes),
-            "shards": sorted(self.shards),
+        """Return the lists for ``/api/stats``; empty ones are left out."""
+        lists: dict[str, list[str] | list[int]] = {
+            "types": self.kinds.names(),
+            "nodes": sorted(self.nodes.included),
+            "shards": sorted(self.shards.included),
+            "excluded_nodes": sorted(self.nodes.excluded),
+            "excluded_shards": sorted(self.shards.excluded),
         }
-        return {name: values for name, values in limits.items() if values}
+        return {name: values for name, values in lists.items() if values}
 
 
-_interned: WeakValueDictionary[tuple[int, frozenset[int], frozenset[int]], Filter] = WeakValueDictionary()
-"""The filters in use, by their types, nodes and shards. With itself as its key, a filter would never be released."""
+_interned: WeakValueDictionary[tuple[KindSelection, IdSelection, IdSelection], Filter] = WeakValueDictionary()
+"""The filters in use, by their selections."""
 
 
-def ids_from_text(name: str, text: str) -> list[int]:
-    """Parse ids such as ``1,2,3``; an empty text has none.
-
-    :param name: the name of the parameter, for the error.
-    :raises ValueError: an id is invalid.
-    """
-    ids = []
-    for item in text.split(","):
-        part = item.strip()
-        if not part:
-            continue
-        digits = part.lstrip("0") or "0"
-        # The length is checked first, because ``int`` refuses thousands of digits with an error of its own.
-        is_number = part.isascii() and part.isdigit() and len(digits) <= _MAX_ID_DIGITS
-        if not is_number or int(digits) > MAX_ID:
-            quoted = part[:_MAX_QUOTED_CHARACTERS]
-            raise ValueError(f"{name}: {quoted!r} is not an id: use numbers from 0 to {MAX_ID}, separated by commas")
-        ids.append(int(digits))
-    return ids
+def _parse_list(name: str, parse: Callable[[T], S], items: T) -> S:
+    try:
+        return parse(items)
+    except ValueError as why:
+        raise ValueError(f"{name}: {why}") from None

@@ -21,7 +21,7 @@ from vizd.stream.gaps import gap_fields, trimmed_gap
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.snapshot import ScanStep, Snapshot, StateRequest, ViewRequest
 
-__all__ = ["PAGE_LIMITS", "HistoryCursor", "PageRequest", "ReadRequest", "end_of_range"]
+__all__ = ["PAGE_LIMITS", "HistoryCursor", "PageRequest", "ReadRequest", "end_of_range", "log_from_ms"]
 
 PAGE_LIMITS = PageLimits()
 """The limits of a page of a history: the defaults, with which a page takes about a millisecond."""
@@ -32,6 +32,11 @@ def end_of_range(log: ILog, to_ms: int | None) -> Position:
     if to_ms is None:
         return log.head
     return log.position_before_ms(to_ms)
+
+
+def log_from_ms(log: ILog, now_ms: int) -> int:
+    """Return the time before which the log knows nothing: the start of its oldest window; if it has none, now."""
+    return now_ms if log.oldest_start_ms is None else log.oldest_start_ms
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,18 +79,21 @@ class HistoryCursor:
         to_ms: int,
         speed: float | None = None,
         state_request: StateRequest = StateRequest.NONE,
+        wall_ms: int = 0,
     ) -> None:
         """
         :param from_ms: the history has the windows that start at or after this time, and before ``to_ms``.
         :param speed: a multiple of real time, from the first window that is sent; ``None``: as fast as the client
             reads.
         :param state_request: how much of the state is sent first.
+        :param wall_ms: the time of the request, in milliseconds since the Unix epoch.
         """
         self._filter = event_filter
         self._encoder = encoder
         self._from_ms = from_ms
         self._to_ms = to_ms
         self._speed = speed
+        self._log_from_ms = log_from_ms(log, wall_ms)
         self._position = log.position_before_ms(from_ms)
         self._stop = log.position_before_ms(to_ms)
         self._gap = trimmed_gap(log, from_ms, to_ms)
@@ -181,5 +189,6 @@ class HistoryCursor:
             batches=self._batch_count,
             events=self._event_count,
             cancelled=cancelled,
+            log_from_ms=self._log_from_ms,
         )
         return make_message(message, self._encoder)

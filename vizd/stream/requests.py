@@ -5,12 +5,14 @@ schema. Unknown keys are ignored, so that newer clients work with older daemons.
 """
 
 import math
+from decimal import Decimal
 from typing import Annotated, Any, Literal, get_args
 
 import msgpack
 import msgspec
 
-from vizd.stream.filter import MAX_ID
+from vizd.events.selection import ID_EXCLUSION, MAX_ID
+from vizd.util.time_units import unix_time_ms
 
 __all__ = [
     "ClientMessage",
@@ -24,7 +26,8 @@ __all__ = [
     "parse_message",
 ]
 
-_Id = Annotated[int, msgspec.Meta(ge=0, le=MAX_ID)]
+_Id = Annotated[int, msgspec.Meta(ge=0, le=MAX_ID)] | Annotated[str, msgspec.Meta(pattern=f"^{ID_EXCLUSION}[0-9]+$")]
+"""A node or a shard: ``3``, or ``"not:3"`` to leave it out."""
 
 _MAX_MS = 2**64 - 1
 """Times are u64."""
@@ -73,7 +76,7 @@ class ResumeMessage(_Message, tag="resume"):
 class HistoryMessage(_Message, tag="history"):
     """Send the windows that start at or after from_ms and before to_ms."""
 
-    # Some MessagePack encoders of JavaScript write large integers as floats.
+    # Times such as ``time.time() * 1000`` have a fraction.
     from_ms: int | float
     to_ms: int | float
     speed: float | None = None
@@ -164,19 +167,22 @@ def _unpack_extension(code: int, data: bytes) -> msgpack.ExtType | None:
 
 
 def _checked_history(message: HistoryMessage) -> HistoryMessage:
-    """Check the range and the speed, and return the message with integers as its times."""
-    from_ms = _whole_ms("from_ms", message.from_ms)
-    to_ms = _whole_ms("to_ms", message.to_ms)
+    """Check the range and the speed, and return the message with whole milliseconds as its times."""
+    from_ms = _checked_ms("from_ms", message.from_ms)
+    to_ms = _checked_ms("to_ms", message.to_ms)
     if from_ms > to_ms:
-        raise InvalidMessage("invalid", f"history: from_ms {from_ms} is after to_ms {to_ms}")
+        if message.from_ms > message.to_ms:
+            raise InvalidMessage("invalid", f"history: from_ms {from_ms} is after to_ms {to_ms}")
+        # Only the conversion of seconds has reversed the range. Older versions accepted it, so it is empty.
+        to_ms = from_ms
     if message.speed is not None and not 0 < message.speed < math.inf:
         raise InvalidMessage("invalid", f"history: speed is {message.speed}: use a number above 0, 1 for real time")
     return msgspec.structs.replace(message, from_ms=from_ms, to_ms=to_ms)
 
 
-def _whole_ms(name: str, value: float) -> int:
-    # NaN fails each comparison, so it does not reach ``int``.
-    if 0 <= value <= _MAX_MS and value == int(value):
-        return int(value)
+def _checked_ms(name: str, value: float) -> int:
+    # NaN fails each comparison, so it is refused.
+    if 0 <= value <= _MAX_MS:
+        return unix_time_ms(Decimal(str(value)))
     quoted = str(value)[:_MAX_QUOTED_CHARACTERS]
-    raise InvalidMessage("invalid", f"history: {name} is {quoted}: use whole milliseconds since the Unix epoch")
+    raise InvalidMessage("invalid", f"history: {name} is {quoted}: use milliseconds since the Unix epoch")

@@ -101,7 +101,7 @@ class Session:
     def receive(self, payload: bytes, is_binary: bool, wall_ms: int) -> ClientMessage | InvalidMessage:
         """Process a message of the client. Return it, or the error with which it is answered.
 
-        :param wall_ms: milliseconds since the Unix epoch, for a ``pong``.
+        :param wall_ms: milliseconds since the Unix epoch, for a ``pong`` or a history.
         """
         try:
             message = parse_message(payload, is_binary)
@@ -124,7 +124,7 @@ class Session:
                 if gap:
                     self._replies.append(gap)
             case HistoryMessage():
-                self._start_history(message)
+                self._start_history(message, wall_ms)
             case HistoryCancelMessage():
                 self.cancel_history()
 
@@ -137,7 +137,7 @@ class Session:
         if message.state or event_filter != self._live.filter:
             self._live.set_filter(event_filter, with_state=bool(message.state))
 
-    def _start_history(self, message: HistoryMessage) -> None:
+    def _start_history(self, message: HistoryMessage, wall_ms: int) -> None:
         # A client has one history at a time.
         self.cancel_history()
         refusal = self._history_refusal()
@@ -153,6 +153,7 @@ class Session:
             to_ms=int(message.to_ms),
             speed=message.speed,
             state_request=state_request,
+            wall_ms=wall_ms,
         )
 
     def cancel_history(self) -> None:

@@ -1,12 +1,31 @@
-"""Units of time, and durations in words."""
+"""Units of time, Unix times as people give them, and durations in words."""
 
-__all__ = ["DAY_MS", "duration_text", "exact_duration_text", "two_units_text"]
+import re
+from decimal import Decimal
+
+__all__ = ["DAY_MS", "duration_text", "exact_duration_text", "parse_unix_time", "two_units_text", "unix_time_ms"]
 
 DAY_MS = 86_400_000
 _UNIT_S = {"s": 1, "min": 60, "h": 3_600, "d": 86_400}
 """The length of each unit of a duration, in seconds."""
 _SECONDS_SHOWN_BELOW_MINUTES = 10
 """In a longer duration, the seconds do not matter."""
+_UNIX_TIME_FORM = re.compile(r"[0-9]{1,100}(\.[0-9]{1,100})?([eE]\+?[0-9]{1,2})?")
+"""A number as programs print it. The limits keep the cost of a conversion small."""
+
+
+def parse_unix_time(text: str) -> Decimal | None:
+    """Return the number in a text such as ``1765000000000.5`` or ``1.765E12``; ``None`` if the text is no number."""
+    return Decimal(text) if _UNIX_TIME_FORM.fullmatch(text) else None
+
+
+def unix_time_ms(number: Decimal) -> int:
+    """Return a Unix time as whole milliseconds, rounded down. ``number`` is in seconds if it has ten digits.
+
+    As seconds, these numbers are the years 2001 to 2286. As milliseconds they would be in 1970, which is never meant.
+    """
+    is_seconds = 10**9 <= number < 10**10
+    return int(number * 1_000 if is_seconds else number)
 
 
 def duration_text(duration_ms: int) -> str:

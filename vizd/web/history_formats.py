@@ -33,7 +33,7 @@ class IFormat(Interface):
         """Return a gap; or nothing, if this format lists the gaps at the end."""
 
     def format_end(totals: dict[str, Any]) -> bytes:
-        """Return the end of the answer, with ``total_events`` and ``next_from``."""
+        """Return the end of the answer, with the totals, such as ``total_events``."""
 
 
 @implementer(IFormat)

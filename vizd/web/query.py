@@ -7,14 +7,15 @@ Unknown parameters are ignored, like unknown keys of messages, so that a newer c
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from decimal import Decimal
 from difflib import get_close_matches
 from typing import Any, TypeVar
 
-from vizd.events.catalogue import TYPES
+from vizd.events.selection import TYPES_ITEMS, parse_id
 from vizd.schema.openapi import Parameter
-from vizd.schema.schema import BOOLEAN, MAX_U64, U32, array, integer, string_enum
-from vizd.stream.filter import Filter, ids_from_text
+from vizd.schema.schema import BOOLEAN, MAX_U64, NUMBER, U32, array, integer, string_enum
+from vizd.stream.filter import Filter
+from vizd.util.time_units import parse_unix_time, unix_time_ms
 
 __all__ = [
     "AT",
@@ -35,8 +36,6 @@ __all__ = [
 T = TypeVar("T")
 
 _MAX_DIGITS = len(str(MAX_U64))
-_TEN_DIGITS = range(10**9, 10**10)
-"""As seconds, these are the years 2001 to 2286. As milliseconds they would be in 1970, which nobody asks for."""
 _MAX_QUOTED_LENGTH = 40
 _SYNONYMS = {"from_ms": "from", "to_ms": "to"}
 """The names that these parameters have in the messages of the WebSocket."""
@@ -84,19 +83,20 @@ def instant(name: str, remark: str = "") -> Parameter[int | None]:
 
     :param remark: is appended to the description.
     """
-    unit = "milliseconds since the Unix epoch"
-    description = f"{unit}, or seconds with ten digits"
+    description = "milliseconds since the Unix epoch, or seconds with ten digits; it may have a fraction"
     if remark:
         description += f"; {remark}"
-    as_number = number(name, description, expected=f"{unit}, such as 1765000000000")
 
     def parse(text: str | None) -> int | None:
-        value = as_number.parse(text)
-        if value is not None and value in _TEN_DIGITS:
-            return value * 1_000
-        return value
+        if text is None:
+            return None
+        given = parse_unix_time(text)
+        if given is None or given > MAX_U64:
+            raise invalid_value(name, text, "milliseconds since the Unix epoch, such as 1765000000000")
+        return unix_time_ms(given)
 
-    return replace(as_number, parse=parse)
+    # The schema stays that of an integer, because clients are generated from it.
+    return Parameter(name, integer(), description, parse)
 
 
 def flag(name: str, description: str) -> Parameter[bool]:
@@ -127,39 +127,36 @@ def _ids(name: str, description: str) -> Parameter[list[int]]:
 
     def parse(text: str | None) -> list[int]:
         try:
-            return ids_from_text(name, text or "")
+            return [parse_id(item) for item in _split_list(text)]
         except ValueError as why:
-            raise InvalidParameter(str(why)) from None
+            raise InvalidParameter(f"{name}: {why}") from None
 
     return Parameter(name, array(U32), description, parse)
 
 
-def _parse_names(text: str | None) -> list[str]:
-    names = [name.strip() for name in (text or "").split(",")]
-    return [name for name in names if name]
-
-
-def _type_names() -> list[str]:
-    """Return the usual spellings of the event types, each once."""
-    names = [event_type.name for event_type in TYPES]
-    names += [event_type.name.lower() for event_type in TYPES]
-    names += [event_type.count_name for event_type in TYPES]
-    return list(dict.fromkeys(names))
+def _split_list(text: str | None) -> list[str]:
+    items = [item.strip() for item in (text or "").split(",")]
+    return [item for item in items if item]
 
 
 AT = instant("at", "a time in the future means now")
 FROM = instant("from", "not after `to`")
 TO = instant("to", "not part of the range")
 # The same two without the conversion of seconds.
-_FROM_AS_GIVEN = number("from", "")
-_TO_AS_GIVEN = number("to", "")
+_FROM_AS_GIVEN = Parameter("from", NUMBER, "", lambda text: Decimal(text or 0))
+_TO_AS_GIVEN = Parameter("to", NUMBER, "", lambda text: Decimal(text or 0))
 
-_TYPES = Parameter(
-    "types", array(string_enum(_type_names())), "only events of these types, in upper or lower case", _parse_names
-)
 NODES = _ids("nodes", "only events about these nodes")
 SHARDS = _ids("shards", "only events of these shards, and events without a shard")
-FILTER = (_TYPES, NODES, SHARDS)
+_FILTER_TYPES = Parameter(
+    "types",
+    array(string_enum(TYPES_ITEMS)),
+    "only events of these types or kinds, in any case; a leading `-` leaves them out",
+    _split_list,
+)
+_FILTER_NODES = Parameter("nodes", NODES.schema, f"{NODES.description}; `not:3` leaves out node 3", _split_list)
+_FILTER_SHARDS = Parameter("shards", SHARDS.schema, f"{SHARDS.description}; `not:7` leaves out shard 7", _split_list)
+FILTER = (_FILTER_TYPES, _FILTER_NODES, _FILTER_SHARDS)
 
 
 class Query:
@@ -218,9 +215,7 @@ class Query:
 
         # Older versions read every number as milliseconds. A request that they accepted must not become an error, so
         # its range is empty if only the conversion of seconds has put `from` after `to`.
-        given_from = self[_FROM_AS_GIVEN] or 0
-        given_to = self[_TO_AS_GIVEN] or 0
-        if given_from <= given_to:
+        if self[_FROM_AS_GIVEN] <= self[_TO_AS_GIVEN]:
             return from_ms, from_ms
         raise InvalidParameter(f"from: {from_ms} is after to, {to_ms}: use a from that is not after to")
 
@@ -229,10 +224,7 @@ class Query:
 
         :raises InvalidParameter: one of them is invalid.
         """
-        types = self[_TYPES]
-        nodes = self[NODES]
-        shards = self[SHARDS]
         try:
-            return Filter.of(types, nodes, shards)
+            return Filter.of(self[_FILTER_TYPES], self[_FILTER_NODES], self[_FILTER_SHARDS])
         except ValueError as why:
             raise InvalidParameter(str(why)) from None

@@ -14,6 +14,7 @@ from vizd.state.newest.projection import Projection
 from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.source import ConflationSource
 from vizd.stream.frames import FrameCache
+from vizd.stream.history import log_from_ms
 from vizd.stream.updates import UpdateSource
 from vizd.web.admission import Admission
 from vizd.web.past_states import PastStates
@@ -73,9 +74,7 @@ class StreamParts:
         if from_ms is None and to_ms is None:
             return {}
         now_ms = self.now_ms()
-        oldest_ms = self.log.oldest_start_ms
-        if oldest_ms is None:
-            oldest_ms = now_ms
+        oldest_ms = log_from_ms(self.log, now_ms)
         is_in_future = from_ms is not None and from_ms > now_ms
         is_before_log = to_ms is not None and to_ms < oldest_ms
         if not (is_in_future or is_before_log):

@@ -76,7 +76,7 @@ class InitialStateTests(StreamCase):
     def test_the_scan_ends_with_the_values_that_can_fit(self) -> None:
         self.window(*heats(range(5_000)), *suspects(1))
         event_filter = Filter.of(nodes=range(100))
-        self.all_of(self.first(nodes=list(event_filter.nodes)))
+        self.all_of(self.first(nodes=list(event_filter.nodes.included)))
         self.assertTrue(0 < event_filter.state_rows.tested_count < 1_000, event_filter.state_rows.tested_count)
 
     def test_an_empty_state_is_a_position(self) -> None:

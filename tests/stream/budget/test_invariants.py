@@ -47,7 +47,7 @@ NAMES = {
 """Some kinds of each class, with the fields that make their keys."""
 ANY_LIMITS = st.fixed_dictionaries({
     "nodes": st.lists(st.integers(1, 4), max_size=2),
-    "types": st.lists(st.sampled_from(["wal", "Raft", "heat", "swim"]), max_size=2),
+    "types": st.lists(st.sampled_from(["wal", "Raft", "heat", "swim", "-wal.fsync", "Raft.StepDown"]), max_size=2),
     "shards": st.lists(st.integers(0, 3), max_size=1),
 })  # fmt: skip
 COMMON_LIMITS = st.sampled_from([{"nodes": nodes, "types": [], "shards": []} for nodes in ([], [1], [1, 2, 3])])

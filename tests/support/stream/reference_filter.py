@@ -11,17 +11,33 @@ from tests.support.folds.state_model import ENGINES
 from vizd.events.catalogue import KINDS, OWNER_SHARD
 
 
-def passes(event: dict[str, Any], types: Collection[str], nodes: Collection[int], shards: Collection[int]) -> bool:
+def passes(
+    event: dict[str, Any], types: Collection[str], nodes: Collection[int | str], shards: Collection[int | str]
+) -> bool:
     """Return whether an event passes, by the rules in ``docs/reference/websocket.md``, "Filters"."""
-    name = event["event"]["type"]
-    names = {name.lower()} | ({"heat"} if name == "SlotHeat" else set())
-    if types and names.isdisjoint(each.lower() for each in types):
-        return False
-    if nodes and _nodes(event).isdisjoint(nodes):
-        return False
     data = event["event"]["data"]
-    shard = data["shard"] if name in ("Raft", "Shard") else event.get("shard")
-    return not shards or shard is None or shard in shards
+    shard = data["shard"] if event["event"]["type"] in ("Raft", "Shard") else event.get("shard")
+    return (
+        _list_passes([each.lower() for each in types], "-", _names(event))
+        and _list_passes(nodes, "not:", _nodes(event))
+        and (shard is None or _list_passes(shards, "not:", {shard}))
+    )
+
+
+def _list_passes(items: Collection[int | str], exclusion: str, values: Collection[int | str]) -> bool:
+    texts = [str(each) for each in items]
+    included = [each for each in texts if not each.startswith(exclusion)]
+    is_excluded = any(f"{exclusion}{value}" in texts for value in values)
+    return not is_excluded and (not included or any(str(value) in included for value in values))
+
+
+def _names(event: dict[str, Any]) -> set[str]:
+    """Return the names by which a filter can select an event, in lower case."""
+    name, kind = event["event"]["type"], event["event"]["data"].get("kind")
+    names = {name, "heat"} if name == "SlotHeat" else {name}
+    if kind is not None:
+        names.add(f"{name}.{kind if isinstance(kind, str) else kind['kind']}")
+    return {each.lower() for each in names}
 
 
 def _nodes(event: dict[str, Any]) -> set[int]:
@@ -53,12 +69,16 @@ def _pool() -> list[WindowEvent]:
     return pool
 
 
-EVENTS = st.lists(st.sampled_from(_pool()), max_size=20)
+POOL = _pool()
+EVENTS = st.lists(st.sampled_from(POOL), max_size=20)
 """Events of a window."""
 
-TYPES = st.lists(st.sampled_from(sorted({each.type.name for each in KINDS} | {"heat", "RAFT", "slotheat", "wAl"})))
+_NAMES = {each.type.name for each in KINDS} | set(map(str, KINDS)) | {"heat", "RAFT", "slotheat", "wAl", "lsm.l0stall"}
+TYPE_ITEMS = [sign + name for sign in ("", "-") for name in sorted(_NAMES)]
+ID_ITEMS = [*range(6), "not:0", "not:1", "not:2"]
+TYPES = st.lists(st.sampled_from(TYPE_ITEMS))
 LIMITS = st.fixed_dictionaries({
     "types": st.just([]) | TYPES,
-    "nodes": st.lists(st.integers(0, 5), max_size=3),
-    "shards": st.lists(st.integers(0, 5), max_size=3),
+    "nodes": st.lists(st.sampled_from(ID_ITEMS), max_size=3),
+    "shards": st.lists(st.sampled_from(ID_ITEMS), max_size=3),
 })  # fmt: skip

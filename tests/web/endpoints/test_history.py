@@ -38,7 +38,13 @@ class HistoryEndpointTests(SynchronousTestCase):
             "/api/history",
             with_gzip(
                 HistoryEndpoint(
-                    some_parts(admission, log=log, read_slots=self.slots, read_scheduler=ReadScheduler(self.clock))
+                    some_parts(
+                        admission,
+                        log=log,
+                        read_slots=self.slots,
+                        read_scheduler=ReadScheduler(self.clock),
+                        wall_ms=lambda: 5_000,
+                    )
                 )
             ),
         )
@@ -81,7 +87,7 @@ class HistoryEndpointTests(SynchronousTestCase):
         said = self.get().json
         lines = self.get(Accept="application/x-ndjson")
         self.assertEqual(lines.headers["content-type"], "application/x-ndjson")
-        maps = [*said["batches"], {"total_events": said["total_events"], "next_from": None}]
+        maps = [*said["batches"], {"total_events": said["total_events"], "next_from": None, "log_from_ms": 1_000}]
         self.assertEqual([json.loads(line) for line in lines.body.splitlines()], maps)
         packed = self.get(Accept="application/msgpack")
         self.assertEqual(packed.headers["content-type"], "application/msgpack")
@@ -105,7 +111,7 @@ class HistoryEndpointTests(SynchronousTestCase):
         answer = self.get()
         said = answer.json
         self.assertEqual((answer.status, answer.headers["content-type"]), (200, "application/json"))
-        self.assertEqual(list(said), ["batches", "gaps", "total_events", "next_from"])
+        self.assertEqual(list(said), ["batches", "gaps", "total_events", "next_from", "log_from_ms"])
         self.assertEqual(
             [batch["window_start"] for batch in said["batches"]], [1_000, 1_100, 1_300, 1_400, 1_600, 1_700, 1_900]
         )
@@ -117,8 +123,30 @@ class HistoryEndpointTests(SynchronousTestCase):
             {name: count for name, count in first["summary"].items() if count}, {"wal_count": 1, "swim_count": 1}
         )
 
+    def test_a_range_from_before_the_log_has_no_gap_but_says_where_the_log_begins(self) -> None:
+        self.fill()
+        said = self.get("from=10&to=1100").json
+        self.assertEqual((said["gaps"], said["log_from_ms"], said["total_events"]), ([], 1_000, 2))
+
+    def test_last_gives_the_newest_whole_windows_and_where_the_older_ones_end(self) -> None:
+        self.fill()
+        said = self.get("last=3").json
+        self.assertEqual([batch["window_start"] for batch in said["batches"]], [1_700, 1_900])
+        self.assertEqual((said["total_events"], said["next_to"], said["next_from"]), (4, 1_700, None))
+        self.assertEqual(self.starts("last=2&to=1700"), [1_600])
+
+    def test_next_to_is_null_if_no_older_event_passes(self) -> None:
+        self.fill()
+        said = self.get("last=1&nodes=3").json
+        self.assertEqual((said["total_events"], said["next_to"]), (1, None))
+
+    def test_last_is_at_least_1(self) -> None:
+        self.assertEqual([self.get(f"last={text}").status for text in ("0", "-1", "x", "1")], [400, 400, 400, 200])
+
     def test_an_empty_log_is_an_empty_history(self) -> None:
-        self.assertEqual(self.get().body, b'{"batches":[],"gaps":[],"total_events":0,"next_from":null}')
+        self.assertEqual(
+            self.get().body, b'{"batches":[],"gaps":[],"total_events":0,"next_from":null,"log_from_ms":5000}'
+        )
 
     def test_a_window_belongs_to_the_range_by_its_start(self) -> None:
         self.fill()

@@ -318,7 +318,7 @@ class ContentTests(Case):
 class AnswerTests(Case):
     def test_an_invalid_parameter_is_answered_with_400_and_its_name(self) -> None:
         for query, name in (
-            ("at=x", "at"), ("at=-1", "at"), ("at=1.5", "at"), ("at=", "at"), (f"at={2**64}", "at"),
+            ("at=x", "at"), ("at=-1", "at"), ("at=1,5", "at"), ("at=", "at"), (f"at={2**64}", "at"),
             ("types=waal", "types"), ("nodes=1,x", "nodes"), ("shards=-1", "shards"),
         ):  # fmt: skip
             answer = self.get(query)

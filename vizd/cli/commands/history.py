@@ -1,20 +1,20 @@
 """The command ``history``, which prints past events from ``/api/history``, one per line.
 
-With ``--last``, ``vizd.cli.last_events`` finds the events. With ``--follow``, the command reads the live stream as
-``tail`` does, but starts it at a position in the past.
+With ``--follow``, the command reads the live stream as ``tail`` does, but starts it at a position in the past.
 """
 
 import os
 import stat
 import sys
+from collections import deque
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
+from typing import Any
 
 import click
 
 from vizd.cli.commands.tail import print_stream
 from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
-from vizd.cli.last_events import HistoryItem, last_items
 from vizd.cli.lookup import daemon_now_ms, load_node_names, resolve_span
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
@@ -30,6 +30,9 @@ __all__ = ["history"]
 
 MAX_LAST = 100_000
 """The highest value of ``--last``. Its events are kept in memory, and this many take about 100 MB."""
+
+HistoryItem = dict[str, Any]
+"""An item of ``Api.history``: a batch, a gap, or the totals at the end."""
 
 
 @click.command()
@@ -92,14 +95,47 @@ async def _print_past(
             await load_node_names(output, api)
         from_ms, to_ms = await resolve_span(api, start, end)
         filter_lists = await resolve_filter(output, api, filter_options)
-        query = {"from_ms": from_ms, "to_ms": to_ms, **filter_lists}
+        items = api.history(from_ms=from_ms, to_ms=to_ms, **filter_lists, limit=limit, last=last)
         if last:
-            items = last_items(api, query, last)
-        else:
-            items = api.history(**query, limit=limit)
+            items = _newest_items(items, last)
         async with aclosing(items):
             totals = await _print_items(output, api, items, from_ms, to_ms)
     _print_totals(output, totals, from_ms, to_ms)
+    if "outside" in totals:
+        output.warn_if_outside_history(totals)
+    elif totals["total_events"] != last:
+        # If --last has found all its events, the start of the range does not matter.
+        output.warn_if_before_log(totals, from_ms)
+
+
+async def _newest_items(items: AsyncGenerator[HistoryItem, None], count: int) -> AsyncGenerator[HistoryItem, None]:
+    """Yield the last items of a history, with at most ``count`` events. The totals count only these.
+
+    The daemon sends whole windows, and a daemon before 1.4 sends the whole range.
+    """
+    kept = deque[HistoryItem]()
+    kept_events = 0
+    async with aclosing(items):
+        async for item in items:
+            kept.append(item)
+            kept_events += _event_count(item)
+            # The oldest item is needed only while the others have too few events.
+            while kept_events - _event_count(kept[0]) >= count:
+                kept_events -= _event_count(kept.popleft())
+    totals = kept[-1]
+    totals["total_events"] = min(kept_events, count)
+    excess = kept_events - count
+    if excess > 0:
+        oldest_batch = kept[0]
+        del oldest_batch["events"][:excess]
+    # A request with this time would skip the events that are cut off here.
+    totals.pop("next_to", None)
+    for item in kept:
+        yield item
+
+
+def _event_count(item: HistoryItem) -> int:
+    return len(item.get("events", ()))
 
 
 async def _print_items(
@@ -144,4 +180,3 @@ def _print_totals(output: Output, totals: HistoryItem, from_ms: int | None, to_m
     if totals["next_from"] is not None:
         text += f"; continue with --from {totals['next_from']}"
     output.print_message(text)
-    output.warn_if_outside_history(totals)

@@ -26,6 +26,7 @@ from vizd.eventlog.disk.contents import Contents
 from vizd.eventlog.disk.errors import SQLITE_ERRORS, is_damage
 from vizd.eventlog.disk.free_space import MIN_FREE_BYTES, NoFreeSpace
 from vizd.eventlog.disk.reader import READER_THREADS, BlockCache
+from vizd.eventlog.disk.rows import add_kinds
 from vizd.eventlog.disk.store import Store
 from vizd.eventlog.disk.waiting import WaitingWindows
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
@@ -50,6 +51,8 @@ in that block is the limit instead.
 """
 MAX_LOGGED_DAMAGES = 3
 """Damaged places that the log output names. The others are only counted."""
+INDEXED_AT_ONCE = 32
+"""Blocks whose kinds one job of a reader thread learns. This takes about 5 ms, for which a read may have to wait."""
 RETRY_S = 1.0
 """Time until a failed transaction is repeated. A full disk may have free space again."""
 
@@ -130,6 +133,17 @@ class DiskLog(BaseDiskLog):
         writer_thread = WorkerThread("log writer", self._reactor)
         reader_threads = [WorkerThread(f"log reader {number}", self._reactor) for number in range(READER_THREADS)]
         self._start(writer_thread, reader_threads)
+        indexing = Deferred.fromCoroutine(self._index_kinds())
+        indexing.addErrback(lambda failure: _logger.failure("reading the kinds of the stored events failed", failure))
+
+    async def _index_kinds(self) -> None:
+        """Learn the kinds of the blocks from before the start, the newest first. Stored headers have only types."""
+        headers = self._headers.copy()
+        while headers and self.is_started:
+            masks = await self._block_cache.read_kinds(headers[-INDEXED_AT_ONCE:])
+            del headers[-INDEXED_AT_ONCE:]
+            for header, kind_mask in masks.items():
+                add_kinds(header, kind_mask)
 
     def _start(self, writer_thread: IWorkerThread, reader_threads: Sequence[IWorkerThread]) -> None:
         """Start with these threads. Tests pass their own, to decide when a job runs."""

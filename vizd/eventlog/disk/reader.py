@@ -16,7 +16,7 @@ import msgspec
 
 from vizd.eventlog.block import Block, BlockHeader
 from vizd.eventlog.disk.errors import SQLITE_ERRORS
-from vizd.eventlog.disk.rows import Damaged, EventsColumn, NeedsAllEvents, check_and_decode, decode_block
+from vizd.eventlog.disk.rows import Damaged, EventsColumn, NeedsAllEvents, check_and_decode, decode_block, decode_kinds
 from vizd.eventlog.disk.store import Store
 from vizd.eventlog.disk.worker_thread import IWorkerThread
 from vizd.eventlog.keyframe import STATE
@@ -94,6 +94,18 @@ class Reader:
             with suppress(Damaged):
                 blocks[_key_of(*request)] = self.read_block(*request)
         return {key: block for key, block in blocks.items() if block is not None}
+
+    def read_kinds(self, headers: Iterable[BlockHeader]) -> dict[BlockHeader, int]:
+        """Return the kind mask of each block that exists and is not damaged."""
+        masks = {}
+        for header in headers:
+            seq = header.before.seq + 1
+            # The damage is reported when a reader needs the events of this block.
+            with suppress(Damaged):
+                row = self._fetch_row("SELECT rest FROM blocks WHERE seq = ?", seq)
+                if row is not None:
+                    masks[header] = decode_kinds(seq, rest=row[0])
+        return masks
 
     def read_keyframe(self, seq: int, part: str) -> list[bytes] | None:
         """Return the compressed pieces of a part of the keyframe after the window ``seq``; ``None`` if there are none.
@@ -195,6 +207,10 @@ class BlockCache:
     def _is_worth_reading_ahead(self, request: BlockRequest) -> bool:
         header, column = request
         return header.memory_bytes <= _MAX_AHEAD_BLOCK_BYTES and _key_of(header, column) not in self._ahead
+
+    async def read_kinds(self, headers: Sequence[BlockHeader]) -> dict[BlockHeader, int]:
+        """Return the result of ``Reader.read_kinds``."""
+        return await self._run_in_thread(lambda reader: reader.read_kinds(headers))
 
     async def read_keyframe(self, seq: int) -> list[bytes] | None:
         """Return the compressed pieces of the state after the window ``seq``; ``None`` if there are none.

@@ -23,7 +23,7 @@ from vizd.eventlog.disk.stored_facets import StoredFacets
 from vizd.eventlog.window import Position, Window, WindowContents, WindowDraft
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.catalogue import TYPES
-from vizd.events.facet import Facet, Facets
+from vizd.events.facet import Facet, Facets, kind_mask_of_types
 from vizd.events.json_layout import split_events
 
 __all__ = [
@@ -33,9 +33,11 @@ __all__ = [
     "Row",
     "StoredSummary",
     "add_checksum",
+    "add_kinds",
     "check_and_decode",
     "decode_block",
     "decode_header",
+    "decode_kinds",
     "encode_row",
     "to_plain_window",
 ]
@@ -90,6 +92,20 @@ class StoredSummary(msgspec.Struct, frozen=True, array_like=True):
         if len(shards) > _MAX_SHARDS:
             shards = _ANY_SHARD
         return cls(summary.types, summary.nodes, shards)
+
+    @property
+    def kind_mask(self) -> int:
+        """All kinds of its types, because kinds are not stored."""
+        return kind_mask_of_types(self.types)
+
+
+class _SummaryWithKinds(msgspec.Struct, frozen=True):
+    """Replaces a ``StoredSummary`` in memory when the kinds of its block are known."""
+
+    types: int
+    kind_mask: int
+    nodes: frozenset[int]
+    shards: frozenset[int | None]
 
 
 class _UnreadSummary(msgspec.Struct, array_like=True):
@@ -263,6 +279,27 @@ def _unpack_summary(encoded: bytes) -> StoredSummary:
 def _intern(value: Hashable) -> Any:
     """Return an equal object that is in use already, or ``value``. All headers stay in memory, so they share these."""
     return value
+
+
+def add_kinds(header: BlockHeader, kind_mask: int) -> None:
+    """Note in a decoded header which kinds its block has. A search for other kinds then skips the block unread."""
+    header.everything = _with_kinds(header.everything, kind_mask)
+    header.common = _with_kinds(header.common, kind_mask)
+
+
+def _with_kinds(summary: WindowContents, kind_mask: int) -> WindowContents:
+    with_kinds = _SummaryWithKinds(summary.types, summary.kind_mask & kind_mask, summary.nodes, summary.shards)
+    shared: WindowContents = _intern(with_kinds)
+    return shared
+
+
+def decode_kinds(seq: int, rest: bytes | None) -> int:
+    """Return the kind mask of a block, from the column ``rest`` of the row ``seq``.
+
+    :raises Damaged: the column is damaged.
+    """
+    stored_rest = check_and_decode(rest, seq, "rest", _unpack_rest)
+    return StoredFacets(bytes(stored_rest.facets)).kind_mask
 
 
 def decode_block(header: BlockHeader, rest: bytes | None, events: bytes | None, column: EventsColumn) -> Block:

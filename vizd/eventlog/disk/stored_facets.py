@@ -78,6 +78,11 @@ class StoredFacets:
         StoredFacets._search_order = list(dict.fromkeys(self._prefixes + search_order))
         self.has_unknown_kinds = unseen_rows != 0
 
+    @property
+    def kind_mask(self) -> int:
+        """The known kinds that occur, as in ``WindowContents``."""
+        return sum(1 << _PREFIXES.index(prefix) for prefix in self._prefixes)
+
     def rows(self) -> list[FacetRow]:
         """Return the stored form of all facets."""
         return _decode_rows(self._encoded)

@@ -14,7 +14,7 @@ import msgspec
 
 from vizd.eventlog.block import Block, BlockHeader, FacetTable
 from vizd.eventlog.disk.free_space import FreeSpace
-from vizd.eventlog.disk.rows import Row, add_checksum, decode_header, encode_row
+from vizd.eventlog.disk.rows import Row, add_checksum, add_kinds, decode_header, encode_row
 from vizd.eventlog.keyframe import MultipartKeyframe
 from vizd.eventlog.window import Position, Window
 
@@ -149,16 +149,19 @@ class LogWriter:
 
     def _write_window(self, entry: Entry) -> None:
         # A window is stored as a block of one, so that there is only one format.
-        row = _compress(entry.before, [entry.window], entry.latest_before_ms)
+        row = encode_row(_compress(entry.before, [entry.window], entry.latest_before_ms))
         self._insert(row, is_sealed=False)
 
     def _write_block(self, sealing: Sealing) -> BlockHeader:
         """Replace the rows of some windows by one block, and return its header."""
-        row = _compress(sealing.before, sealing.windows, sealing.latest_before_ms)
+        block = _compress(sealing.before, sealing.windows, sealing.latest_before_ms)
+        row = encode_row(block)
         self._connection.execute(_DELETE_WINDOWS, (row.seq, sealing.windows[-1].seq))
         self._insert(row, is_sealed=True)
         # The header is decoded from the row, because the ``Block`` would keep its events in memory.
-        return decode_header(row.seq, row.head)
+        header = decode_header(row.seq, row.head)
+        add_kinds(header, block.everything.kind_mask)
+        return header
 
     def _insert(self, row: Row, *, is_sealed: bool) -> None:
         self._connection.execute(_INSERT_BLOCK, (row.seq, is_sealed, row.head, row.rest, row.rare, row.whole))
@@ -194,6 +197,6 @@ class LogWriter:
         return deleted.rowcount < MAX_TRIMMED_ROWS
 
 
-def _compress(before: Position, windows: Sequence[Window], latest_before_ms: int) -> Row:
-    """Return consecutive windows as one row. It has its own table of facets, so it can be read without other rows."""
-    return encode_row(Block.from_windows(before, windows, FacetTable(), latest_before_ms))
+def _compress(before: Position, windows: Sequence[Window], latest_before_ms: int) -> Block:
+    """Return consecutive windows as a block with its own table of facets, so its row can be read without others."""
+    return Block.from_windows(before, windows, FacetTable(), latest_before_ms)

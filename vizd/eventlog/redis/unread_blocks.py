@@ -61,13 +61,17 @@ class _LazyBlock:
 
 
 class _LazyContents:
-    """The ``WindowContents`` of an unread block. Its types are known; asking for nodes or shards converts the block."""
+    """The ``WindowContents`` of an unread block. Its types are known; asking for anything else converts the block."""
 
     __slots__ = ("_lazy_block", "types")
 
     def __init__(self, types: int, lazy_block: _LazyBlock) -> None:
         self.types = types
         self._lazy_block = lazy_block
+
+    @property
+    def kind_mask(self) -> int:
+        return self._lazy_block.block.everything.kind_mask
 
     @property
     def nodes(self) -> frozenset[int]:

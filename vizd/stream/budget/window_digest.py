@@ -18,7 +18,7 @@ from operator import attrgetter, itemgetter
 
 from vizd.eventlog.window import Window, count_kinds_by_type
 from vizd.events.catalogue import EventClass
-from vizd.events.facet import kind_table, kinds_of_types
+from vizd.events.facet import kind_table
 from vizd.state.newest.keys import KEYS_IN_JSON, Keys
 from vizd.stream.filter import Filter
 
@@ -104,18 +104,18 @@ class WindowClasses:
     def _passing_indexes(self, event_filter: Filter) -> Sequence[int]:
         """Return the indexes of the events that pass, in order."""
         window = self._window
-        if event_filter.shards:
-            # Events without a shard pass, too.
-            shards = self._indexes_by_shard.keys() & {None, *event_filter.shards}
-            groups = [self._indexes_by_shard[shard] for shard in shards]
-        elif event_filter.nodes:
-            by_nodes = self._indexes_by_nodes
-            groups = [indexes for nodes, indexes in by_nodes.items() if not event_filter.nodes.isdisjoint(nodes)]
-        elif event_filter.types:
-            is_of_types = window.kinds.translate(kinds_of_types(event_filter.types))
-            return list(_true_indexes(is_of_types))
-        else:
+        if event_filter.matches_all:
             return range(len(window.facets))
+        if event_filter.shards.included:
+            # Events without a shard pass, too.
+            shards = self._indexes_by_shard.keys() & {None, *event_filter.shards.included}
+            groups = [self._indexes_by_shard[shard] for shard in shards]
+        elif event_filter.nodes.has_all and event_filter.shards.has_all:
+            has_passing_kind = window.kinds.translate(event_filter.passing_kinds)
+            return list(_true_indexes(has_passing_kind))
+        else:
+            by_nodes = self._indexes_by_nodes
+            groups = [indexes for nodes, indexes in by_nodes.items() if event_filter.nodes.passes(nodes)]
 
         # The groups were chosen by shard or by node alone, so the whole filter still has to be applied.
         candidates = sorted(chain.from_iterable(groups))

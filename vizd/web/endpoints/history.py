@@ -1,7 +1,8 @@
 """``GET /api/history``: the events of a time range, written as fast as the client reads.
 
 The answer is created page by page. While the client's socket is full, nothing is read from the log, so memory does not
-grow with the range. The reactor does other work between two pages, so live windows are not delayed.
+grow with the range. The reactor does other work between two pages, so live windows are not delayed. With ``last``,
+a ``BackwardSearch`` first finds where the answer begins.
 
 ``vizd.web.history_formats`` has the formats of the answer.
 """
@@ -16,11 +17,12 @@ from vizd.eventlog.window import Page, PageLimits
 from vizd.messages import websocket as messages
 from vizd.schema.messages import schema_of
 from vizd.schema.openapi import Operation
-from vizd.schema.schema import COUNT, STRING, array, integer, nullable, object_with, ref, with_description
+from vizd.schema.schema import COUNT, STRING, array, integer, nullable, object_with, ref, timestamp, with_description
+from vizd.stream.backward_search import BackwardSearch
 from vizd.stream.filter import Filter
 from vizd.stream.frames import select_events
 from vizd.stream.gaps import trimmed_gap
-from vizd.stream.history import PAGE_LIMITS, end_of_range
+from vizd.stream.history import PAGE_LIMITS, end_of_range, log_from_ms
 from vizd.web.api_endpoint import PacedEndpoint
 from vizd.web.history_formats import IFormat, select_format
 from vizd.web.query import FILTER, FROM, TO, number
@@ -31,7 +33,18 @@ from vizd.web.stream_parts import OUTSIDE, StreamParts
 __all__ = ["HistoryEndpoint"]
 
 _LIMIT = number("limit", "whole windows with at most this many events, but at least one window", minimum=1)
-_TOTAL_EVENTS = with_description(COUNT, "the number of events in the answer")
+_LAST = number("last", "only the newest whole windows that together have this many events", minimum=1)
+_TOTALS = {
+    "total_events": with_description(COUNT, "the number of events in the answer"),
+    "next_from": ref("NextFrom"),
+    "log_from_ms": timestamp("where the log begins: it knows nothing before this time"),
+}
+_OPTIONAL_TOTALS = {
+    "next_to": with_description(
+        nullable(integer()), "only with `last`: the `to` of the request for older events; null: there are none"
+    ),
+    **OUTSIDE,
+}
 _SPARSE_SHARE = 0.01
 """A shard is *sparse* if it has less than this share of the events. Its events are searched for, which is quick."""
 _SPARSE_PAGE_LIMITS = PageLimits(memory_bytes=4 * PAGE_LIMITS.memory_bytes)
@@ -47,22 +60,16 @@ class HistoryEndpoint(PacedEndpoint[StreamParts]):
         path="/api/history",
         name="history",
         summary="A part of the log, oldest first",
-        parameters=(FROM, TO, *FILTER, _LIMIT),
+        parameters=(FROM, TO, *FILTER, _LIMIT, _LAST),
         schemas={
             "History": object_with(
-                {
-                    "batches": array(ref("Batch")),
-                    "gaps": array(ref("Gap")),
-                    "total_events": _TOTAL_EVENTS,
-                    "next_from": ref("NextFrom"),
-                },
-                OUTSIDE,
+                {"batches": array(ref("Batch")), "gaps": array(ref("Gap")), **_TOTALS}, _OPTIONAL_TOTALS
             ),
             "HistoryItem": {
                 "oneOf": [
                     ref("Batch"),
                     object_with({"gap": schema_of(messages.Gap, with_optional=False)}),
-                    object_with({"total_events": _TOTAL_EVENTS, "next_from": ref("NextFrom")}, OUTSIDE),
+                    object_with(_TOTALS, _OPTIONAL_TOTALS),
                 ],
                 "description": "a batch, a gap, or the totals at the end",
             },
@@ -93,14 +100,24 @@ class HistoryEndpoint(PacedEndpoint[StreamParts]):
             limit=query[_LIMIT],
             event_filter=query.filter(),
             answer_format=answer_format,
-            further_totals=self.parts.outside_field(from_ms, to_ms),
+            further_totals={
+                "log_from_ms": log_from_ms(self.parts.log, self.parts.now_ms()),
+                **self.parts.outside_field(from_ms, to_ms),
+            },
         )
+        last = query[_LAST]
         if self.start_response(request, answer_format.content_type, vary=b"Accept, Accept-Encoding"):
-            self.run_response(request, self._write_answer(request, answer))
+            self.run_response(request, self._write_answer(request, answer, last))
         return NOT_DONE_YET
 
-    async def _write_answer(self, request: Request, answer: "_Answer") -> None:
+    async def _write_answer(self, request: Request, answer: "_Answer", last: int | None) -> None:
         paced = PacedResponse(request, self.parts.read_scheduler)
+        if last is not None:
+            search = answer.create_search(last)
+            while not search.is_done:
+                async with self.parts.read_slots.hold(self.parts.read_scheduler):
+                    await search.step()
+            answer.leave_out_before(search.from_ms)
         paced.write(answer.format_start())
         while not answer.is_complete:
             await paced.wait_for_socket()
@@ -134,14 +151,28 @@ class _Answer:
         self._filter = event_filter
         self._format = answer_format
         self._further_totals = further_totals
-        self._position = log.position_before_ms(from_ms or 0)
+        self._to_ms = to_ms
         self._end = end_of_range(log, to_ms)
-        # Without ``from``, the client requests whatever the log has, so nothing is missing.
-        self._first_gap = None if from_ms is None else trimmed_gap(log, from_ms, to_ms)
+        self._start_at(from_ms)
         self._event_count = 0
         self._page_limits = PAGE_LIMITS
         # The start of the first window that the limit has left out.
         self._next_from: int | None = None
+
+    def _start_at(self, from_ms: int | None) -> None:
+        self._position = self._log.position_before_ms(from_ms or 0)
+        # Without ``from``, the client requests whatever the log has, so nothing is missing.
+        self._first_gap = None if from_ms is None else trimmed_gap(self._log, from_ms, self._to_ms)
+
+    def create_search(self, event_count: int) -> BackwardSearch:
+        """Return the search for the newest events of the answer."""
+        return BackwardSearch(self._log, self._position, self._end, self._filter, event_count)
+
+    def leave_out_before(self, from_ms: int | None) -> None:
+        """Leave the windows before this time to the client's next request; for ``None``, leave out nothing."""
+        self._further_totals["next_to"] = from_ms
+        if from_ms is not None:
+            self._start_at(from_ms)
 
     @property
     def is_complete(self) -> bool:
@@ -181,7 +212,7 @@ class _Answer:
         self._choose_page_limits(page, passed_events=self._event_count - count_before)
 
     def _choose_page_limits(self, last_page: Page, passed_events: int) -> None:
-        if len(self._filter.shards) == 1:
+        if len(self._filter.shards.included) == 1:
             read_events = sum(sum(window.counts) for window in last_page.windows)
             is_sparse = passed_events < _SPARSE_SHARE * read_events
             self._page_limits = _SPARSE_PAGE_LIMITS if is_sparse else PAGE_LIMITS

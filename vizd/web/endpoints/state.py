@@ -4,7 +4,7 @@
 ``/api/state`` also has the newest event of each key. For an earlier time, ``PastStates`` computes these from the log.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import compress, islice
 from typing import Any
@@ -13,6 +13,7 @@ from twisted.web.server import NOT_DONE_YET, Request
 
 from vizd.eventlog.interfaces import Trimmed
 from vizd.eventlog.window import Position
+from vizd.events.selection import IdSelection
 from vizd.schema.messages import schema_of
 from vizd.schema.openapi import Operation
 from vizd.schema.schema import BOOLEAN, COUNT, POSITION, U32, array, object_with, ref, timestamp, with_description
@@ -261,15 +262,15 @@ def _event_items(view: View, event_filter: Filter) -> Iterator[bytes]:
             yield b""
 
 
-def _node_statuses(statuses: Iterable[SubjectStatus], nodes: Collection[int]) -> Iterator[NodeStatus]:
-    """Yield the statuses of these nodes; of all nodes if ``nodes`` is empty."""
+def _node_statuses(statuses: Iterable[SubjectStatus], nodes: IdSelection) -> Iterator[NodeStatus]:
+    """Yield the statuses of the selected nodes."""
     for status in statuses:
-        if isinstance(status, NodeStatus) and (not nodes or status.node in nodes):
+        if isinstance(status, NodeStatus) and nodes.passes([status.node]):
             yield status
 
 
-def _shard_statuses(statuses: Iterable[SubjectStatus], shards: Collection[int]) -> Iterator[ShardStatus]:
-    """Yield the statuses of these shards; of all shards if ``shards`` is empty."""
+def _shard_statuses(statuses: Iterable[SubjectStatus], shards: IdSelection) -> Iterator[ShardStatus]:
+    """Yield the statuses of the selected shards."""
     for status in statuses:
-        if isinstance(status, ShardStatus) and (not shards or status.shard in shards):
+        if isinstance(status, ShardStatus) and shards.passes([status.shard]):
             yield status

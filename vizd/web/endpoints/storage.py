@@ -185,7 +185,7 @@ class FsyncsEndpoint(PacedEndpoint[DaemonParts]):
             complete_from_ms = await self._read_log(histograms, steps, wanted)
             fields |= incomplete_fields(steps.from_s * 1_000, complete_from_ms)
         else:
-            for _ in histograms.collect(self.parts.timeline, wanted.nodes):
+            for _ in histograms.collect(self.parts.timeline, wanted.nodes.included):
                 await paced.wait_until_ready()
             if self.parts.timeline.truncated:
                 fields["truncated"] = True
