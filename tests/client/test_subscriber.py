@@ -28,7 +28,7 @@ from tests.support.tcp_proxy import Proxy
 from tests.support.web.scripted_daemon import ScriptedDaemon, closing, serve_once
 from vizd.client.errors import DaemonError
 from vizd.client.follower import ConnectionEnded, Follower
-from vizd.client.messages import Batch, Connected, Disconnected, Gap, HistoryEnd, Message, Pong
+from vizd.client.messages import Batch, Connected, Disconnected, Error, Gap, HistoryEnd, Message, Pong
 from vizd.client.subscriber import MAX_PONG_WAITS, PING_AFTER_S, Subscriber
 from vizd.client.subscription import Subscription
 from vizd.client.tx.connection import WebSocket
@@ -155,6 +155,29 @@ class Cases:
                 self.daemon("--port", str(port))
                 gap = await self.until(messages, lambda each: isinstance(each, Gap))
                 self.assertEqual((gap.reason, gap.windows), ("restart", None))
+
+        return self.run_with(talk())
+
+    def test_after_a_refused_filter_the_filter_in_force_stays_also_in_later_connections(self) -> Any:
+        daemon = self.daemon()
+        proxy = self.proxy(daemon.http_port)
+
+        async def talk() -> None:
+            async with self.make(f"http://127.0.0.1:{proxy.port}", Subscription(types=["raft"])) as stream:
+                messages = aiter(stream)
+                await stream.filter(types=["Wal.Fsync"])
+                await stream.filter(types=["LeaderElected"])
+                await self.until(messages, lambda each: isinstance(each, Error))
+                self.assertEqual(stream.subscription.wanted.types, ("Wal.Fsync",))
+                proxy.reset()
+                await self.until(messages, lambda each: isinstance(each, Disconnected))
+                # Without a connection, the daemon can refuse a filter only in the next handshake.
+                await stream.filter(nodes=[-1])
+                error = await self.until(messages, lambda each: isinstance(each, Error))
+                self.assertIn("'-1' is not an id", error.message)
+                await self.until(messages, lambda each: isinstance(each, Connected))
+                filters = [client["filter"] for client in daemon.get("/api/stats")[1]["clients"]]
+                self.assertEqual(filters[-1], {"types": ["Wal.Fsync"]})
 
         return self.run_with(talk())
 

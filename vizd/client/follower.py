@@ -6,9 +6,11 @@ on an event loop.
 """
 
 import random
+import re
 import time
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Iterable
+from http import HTTPStatus
 from pathlib import Path
 from types import TracebackType
 from typing import Self
@@ -16,7 +18,7 @@ from typing import Self
 from vizd.client.address import Address, Token
 from vizd.client.backoff import Backoff
 from vizd.client.errors import DaemonError
-from vizd.client.messages import Disconnected, FromDaemon, Message
+from vizd.client.messages import Disconnected, Error, FromDaemon, Message
 from vizd.client.subscription import Subscription, SubscriptionState, encode_message
 from vizd.client.websocket_connection import Connection, ConnectionEnded
 
@@ -28,6 +30,11 @@ LONGEST_BACKOFF_S = 10.0
 """The longest default delay before a reconnect. A longer ``Retry-After`` of the daemon is shortened to it."""
 STEADY_S = 1.0
 """After a connection that lasted at least this long, the delays start again with short ones."""
+
+
+def _is_refused_filter(error: DaemonError) -> bool:
+    """Return whether a connection was refused for one of the lists of its filter."""
+    return error.status == HTTPStatus.BAD_REQUEST and bool(re.search(r"\b(types|nodes|shards): ", str(error)))
 
 
 class Follower(ABC):
@@ -138,6 +145,10 @@ class Follower(ABC):
             await self._close_connection()
             if self._is_closed:
                 return
+            if _is_refused_filter(failure) and self.subscription.drop_filter():
+                # As on an open connection, the program receives an error, and the filter before it stays in force.
+                yield Error(message=f"filter: {failure}", code="invalid")
+                continue
             if not failure.retryable:
                 raise failure
             retry_s = self._next_delay_s(failure)
@@ -176,6 +187,7 @@ class Follower(ABC):
         requested = self.subscription.wanted
         was_paused = self.subscription.is_paused
         connection = await self._open_connection(self.subscription.query(), self._address.headers())
+        self.subscription.confirm(requested)
         self._connection = connection
         self._connected_at_s = time.monotonic()
         # While this task was connecting, another one may have closed the stream or changed the subscription.
@@ -202,8 +214,13 @@ class Follower(ABC):
 
     # Messages to the daemon.
 
-    async def filter(self, *, nodes: Iterable[int] = (), types: Iterable[str] = (), shards: Iterable[int] = ()) -> None:
-        """Replace the filter. Without arguments, all events pass."""
+    async def filter(
+        self, *, nodes: Iterable[int | str] = (), types: Iterable[str] = (), shards: Iterable[int | str] = ()
+    ) -> None:
+        """Replace the filter. Without arguments, all events pass.
+
+        If the daemon refuses it, the stream has an ``Error``, and the previous filter stays, also after a reconnect.
+        """
         await self._send_change(self.subscription.set_filter(nodes, types, shards))
 
     async def pause(self) -> None:

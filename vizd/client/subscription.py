@@ -5,6 +5,7 @@ socket calls ``query`` before each connection, and ``receive`` for each message.
 """
 
 import dataclasses
+from collections import deque
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
@@ -12,13 +13,16 @@ from urllib.parse import urlencode
 
 import msgspec
 
-from vizd.client.messages import FromDaemon, message_from_json, message_from_messagepack
+from vizd.client.messages import Error, FromDaemon, message_from_json, message_from_messagepack
+from vizd.events.selection import IdSelection, KindSelection
 
 __all__ = ["Subscription", "SubscriptionState", "encode_message", "filter_list"]
 
 _FILTER_FIELDS = ("nodes", "types", "shards")
 _NUMBER_FIELDS = ("max_kbps", "max_lag_ms", "interval_ms")
 _FLAG_FIELDS = ("findings", "json", "incidents")
+_MAX_EARLIER_FILTERS = 100
+"""A subscription keeps this many filters to return to, in case the daemon refuses all later ones."""
 
 
 def filter_list(values: Iterable[Any] | int) -> tuple[Any, ...]:
@@ -45,9 +49,11 @@ class Subscription:
 
     The daemon uses its default for each value that is empty or ``None``.
 
-    :ivar nodes: only events about these nodes; empty: all. Each of the three filters can also be a single value.
-    :ivar types: only events of these types, in upper or lower case, such as ``"raft"``.
-    :ivar shards: only events of these shards.
+    :ivar nodes: only events about these nodes; empty: all. ``"not:3"`` leaves out node 3. Each of the three filters
+        can also be a single value.
+    :ivar types: only events of these types or kinds, in any case, such as ``"raft"`` or ``"Lsm.L0Stall"``. A leading
+        ``-`` leaves them out.
+    :ivar shards: only events of these shards, written like ``nodes``.
     :ivar position: continue after this position of an earlier connection.
     :ivar state: how much of the state the client receives at the start and after a gap: by ``default`` as much as the
         daemon's limit allows, ``all`` of it, or ``none``. ``once`` is as ``default``, but after a gap it receives only
@@ -60,9 +66,9 @@ class Subscription:
     :ivar interval_ms: receive the events of this time in one message, instead of one for each window.
     """
 
-    nodes: Sequence[int] = ()
+    nodes: Sequence[int | str] = ()
     types: Sequence[str] = ()
-    shards: Sequence[int] = ()
+    shards: Sequence[int | str] = ()
     position: str | None = None
     state: Literal["default", "all", "none", "once"] = "default"
     max_kbps: int | None = None
@@ -90,6 +96,8 @@ class SubscriptionState:
 
     def __init__(self, subscription: Subscription) -> None:
         self._subscription = subscription
+        self._earlier: deque[Subscription] = deque(maxlen=_MAX_EARLIER_FILTERS)
+        """The daemon does not confirm a filter, so these may still be in force. The newest is the last."""
         self.position = subscription.position
         self.is_paused = False
 
@@ -119,14 +127,37 @@ class SubscriptionState:
         position = getattr(message, "position", None)
         if position is not None:
             self.position = position
+        if isinstance(message, Error) and message.message.startswith("filter:"):
+            self._drop_invalid_filters()
         return message
 
-    def set_filter(self, nodes: Iterable[int], types: Iterable[str], shards: Iterable[int]) -> bytes:
+    def _drop_invalid_filters(self) -> None:
+        """Return to the newest filter that is valid. The daemon's error does not say which one it has refused."""
+        while not _has_valid_filter(self._subscription) and self.drop_filter():
+            pass
+
+    def confirm(self, accepted: Subscription) -> None:
+        """Note that the daemon has accepted a connection for this subscription. No earlier filter is needed again."""
+        self._earlier.clear()
+        if accepted != self._subscription:
+            self._earlier.append(accepted)
+
+    def drop_filter(self) -> bool:
+        """Return to the previous filter, because the daemon refuses this one. Return whether there is one."""
+        if not self._earlier:
+            return False
+        self._subscription = self._earlier.pop()
+        return True
+
+    def set_filter(self, nodes: Iterable[int | str], types: Iterable[str], shards: Iterable[int | str]) -> bytes:
         """Replace the filter, also for later connections. Return the message for the daemon."""
+        previous = self._subscription
         self._subscription = dataclasses.replace(
             self._subscription, nodes=filter_list(nodes), types=filter_list(types), shards=filter_list(shards)
         )
         wanted = self._subscription
+        if wanted != previous:
+            self._earlier.append(previous)
         return encode_message("filter", nodes=list(wanted.nodes), types=list(wanted.types), shards=list(wanted.shards))
 
     def pause(self) -> bytes:
@@ -144,6 +175,16 @@ class SubscriptionState:
     filtered = set_filter
     paused = pause
     resumed = resume
+
+
+def _has_valid_filter(subscription: Subscription) -> bool:
+    """Return whether a daemon of this version accepts the filter."""
+    try:
+        KindSelection.parse(map(str, subscription.types))
+        IdSelection.parse([*subscription.nodes, *subscription.shards])
+    except ValueError:
+        return False
+    return True
 
 
 def _query_parameters(subscription: Subscription) -> dict[str, str]:
