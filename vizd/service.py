@@ -43,6 +43,7 @@ from vizd.monitoring.log_time import LogTimeCheck
 from vizd.monitoring.metrics import DaemonCollector, Exposition
 from vizd.monitoring.tally import Tally
 from vizd.staleness import StalenessMonitor
+from vizd.util.suspend import suspended_ms
 from vizd.web.admission import Admission
 from vizd.web.http_channel import SPARE_CONNECTIONS
 from vizd.web.parts import DaemonParts
@@ -423,7 +424,7 @@ def _create_log(context: Context) -> LogService:
 def _create_coalescer(
     context: Context, log: ILog, cpu_times: Callable[[], CpuTimes], is_held: Callable[[], bool]
 ) -> Coalescer:
-    builder = WindowBuilder(log, context.wall_ms(), int(context.monotonic() * 1000))
+    builder = WindowBuilder(log, context.wall_ms(), int(context.monotonic() * 1000), suspended_ms)
     return Coalescer(
         inbox=context.inbox,
         builder=builder,

@@ -24,7 +24,8 @@ class Bench:
         self.log.listen(self.windows.append)
         self.now_ms = now_ms
         self.monotonic_ms = monotonic_ms
-        self.builder = WindowBuilder(self.log, now_ms, monotonic_ms)
+        self.suspended_ms = 70_000
+        self.builder = WindowBuilder(self.log, now_ms, monotonic_ms, lambda: self.suspended_ms)
 
     def tick(self, *messages: ReceivedMessage, after_ms: int = 50, jump_ms: int = 0) -> list[Window]:
         """Tick ``after_ms`` after the last one, and return the new windows.
@@ -122,6 +123,27 @@ class WindowBuilderTests(TestCase):
             bench.tick(after_ms=1_000)
         bench.tick(received(2))
         self.assertEqual(bench.spans()[-1], (HOUR_MS + 61_050, HOUR_MS + 61_100))
+
+    def test_the_first_events_after_a_suspend_have_the_time_after_it(self) -> None:
+        bench = Bench()
+        night_ms = 8 * HOUR_MS
+        bench.tick(received(1))
+        bench.suspended_ms += night_ms
+        bench.tick(received(2), jump_ms=night_ms)
+        bench.tick(received(3))
+        self.assertEqual(bench.spans(), [(0, 50), (night_ms + 50, night_ms + 100), (night_ms + 100, night_ms + 150)])
+
+    def test_a_clock_that_is_wrong_after_a_suspend_is_still_ignored(self) -> None:
+        bench = Bench()
+        bench.suspended_ms += HOUR_MS
+        bench.tick(received(1), jump_ms=5 * HOUR_MS)
+        self.assertEqual(bench.spans(), [(HOUR_MS, HOUR_MS + 50)])
+
+    def test_a_reading_of_the_suspended_time_that_is_too_low_changes_nothing(self) -> None:
+        bench = Bench()
+        bench.suspended_ms -= 5_000
+        bench.tick(received(1))
+        self.assertEqual(bench.spans(), [(0, 50)])
 
     def test_it_continues_at_the_end_of_a_log_that_is_ahead(self) -> None:
         bench = Bench()

@@ -23,6 +23,7 @@ from vizd.daemon.opened_file import open_file
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
 from vizd.folds import Folds
 from vizd.incident_file.window_starts import read_window_starts
+from vizd.util.suspend import suspended_ms
 from vizd.util.time_units import DAY_MS
 from vizd.web.file_export import NoWindows, write_file
 from vizd.web.opened_files import OpenedFiles
@@ -66,8 +67,11 @@ def create_archive(
 
     reactor = stream.reactor
     disk = Disk(directory, start_thread or partial(WorkerThread, "archive", reactor))
+    # Incidents also age during a suspend, which is no jump of the clock.
     expiry = Expiry(
-        config.keep_incidents_days * DAY_MS, stream.wall_ms, monotonic_ms=lambda: round(monotonic() * 1_000)
+        config.keep_incidents_days * DAY_MS,
+        stream.wall_ms,
+        monotonic_ms=lambda: round(monotonic() * 1_000) + suspended_ms(),
     )
     store = IncidentStore(
         disk=disk,

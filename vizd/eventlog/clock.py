@@ -2,6 +2,8 @@
 
 Windows are ordered by time, so the time of a log can't go back. If it followed each step of the wall clock, it would
 stand still after a step back until the wall clock has caught up, and a step ahead by mistake would be permanent.
+
+A suspend of the machine is no such step. The monotonic clock that the caller passes has to include it.
 """
 
 __all__ = ["MAX_CORRECTION_MS", "SLOWDOWN_DIVISOR", "STEP_FOLLOWED_AFTER_MS", "LogClock"]
@@ -33,7 +35,7 @@ class LogClock:
         """Return the time of the log, in milliseconds since the Unix epoch. It never decreases.
 
         :param wall_ms: the wall clock, which may jump.
-        :param monotonic_ms: a clock that does not jump.
+        :param monotonic_ms: a clock that does not jump, and continues during a suspend.
         :param log_end_ms: the end of the newest window. Other daemons may have moved the log ahead of this clock.
         """
         passed_ms = monotonic_ms - self._monotonic_ms

@@ -3,7 +3,7 @@
 The coalescer calls ``WindowBuilder.tick`` with the messages and the time.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 import msgspec
@@ -68,16 +68,19 @@ class WindowBuilder:
     MAX_WINDOW_EVENTS = 10_000
     MAX_WINDOW_BYTES = (1024 - 32) << 10
 
-    def __init__(self, log: ILog, now_ms: int, monotonic_ms: int) -> None:
+    def __init__(self, log: ILog, now_ms: int, monotonic_ms: int, suspended_ms: Callable[[], int] = lambda: 0) -> None:
         """The first window starts at ``now_ms``, or at the end of the newest window of the log if that is later.
 
         :param now_ms: the wall clock in milliseconds since the Unix epoch.
         :param monotonic_ms: a clock that does not jump.
+        :param suspended_ms: returns for how long that clock has stood still, because the machine was suspended.
         """
         self._log = log
+        self._read_suspended_ms = suspended_ms
+        self._suspended_ms = suspended_ms()
         self.appended_count = 0
         start_ms = max(now_ms, log.head.end_ms or 0)
-        self._clock = LogClock(start_ms, monotonic_ms)
+        self._clock = LogClock(start_ms, monotonic_ms + self._suspended_ms)
         self._last_tick = _Instant(start_ms, monotonic_ms)
         self._last_append = self._last_tick
 
@@ -92,7 +95,9 @@ class WindowBuilder:
         :param now_ms: the wall clock in milliseconds since the Unix epoch; it may jump.
         :param monotonic_ms: a clock that does not jump.
         """
-        log_ms = self._clock.read(now_ms, monotonic_ms, log_end_ms=self._log.head.end_ms or 0)
+        # A single reading can be too low, and the time of the log must not go back.
+        self._suspended_ms = max(self._suspended_ms, self._read_suspended_ms())
+        log_ms = self._clock.read(now_ms, monotonic_ms + self._suspended_ms, log_end_ms=self._log.head.end_ms or 0)
         now = _Instant(log_ms, monotonic_ms)
         contents = list(self._join_messages(messages))
         if contents:
@@ -125,11 +130,13 @@ class WindowBuilder:
     def _append(self, contents: Sequence[_Content], start: _Instant, end: _Instant) -> None:
         """Append a window for each content. They share the time equally, so that they do not overlap."""
         length_ms = _length_ms(start, end)
+        # After a jump, this is later than ``start``. Before the jump, the events could be deleted at once as too old.
+        opened_ms = end.log_ms - length_ms
         for index, content in enumerate(contents):
             from_ms = length_ms * index // len(contents)
             to_ms = length_ms * (index + 1) // len(contents)
             draft = WindowDraft(
-                opened_ms=start.log_ms + from_ms,
+                opened_ms=opened_ms + from_ms,
                 length_ms=to_ms - from_ms,
                 facets=content.facets,
                 fragments=content.fragments,

@@ -37,6 +37,22 @@ def pause_s(took_s: float) -> float:
     return max(rest_of_interval_s, relief_s)
 
 
+class _PauseCheck:
+    """Notices that this process was paused during a question, as by SIGSTOP. A timeout then says nothing of the node.
+
+    :ivar timer: has to be cancelled at the end of the question.
+    """
+
+    def __init__(self) -> None:
+        self.was_paused = False
+        self._loop = asyncio.get_running_loop()
+        self.timer = self._loop.call_later(INTERVAL_S, self._check_lateness)
+
+    def _check_lateness(self) -> None:
+        late_s = self._loop.time() - self.timer.when()
+        self.was_paused = late_s > INTERVAL_S
+
+
 class PortLoop:
     """Asks one port, one question at a time, with a pause after each that depends on its outcome."""
 
@@ -76,13 +92,17 @@ class PortLoop:
     async def _ask_once(self) -> float:
         """Ask one question, report a trouble or end it, and return the seconds until the next question."""
         asked_at_s = time.monotonic()
+        pause_check = _PauseCheck()
         try:
             has_answered = await self._ask()
         except NoAnswer as error:
-            if self._reports_trouble():
+            if self._reports_trouble() and not pause_check.was_paused:
                 self._trouble.report_if_lasting(self._shown_address(), str(error), error.cause, since_s=asked_at_s)
             return INTERVAL_S
         except WrongAnswer as error:
+            # An answer that is not complete in time counts as wrong, too.
+            if pause_check.was_paused:
+                return INTERVAL_S
             if self._reports_trouble():
                 self._trouble.report(self._shown_address(), str(error))
             return MAX_PAUSE_S
@@ -93,6 +113,8 @@ class PortLoop:
             # A bug must not end the watch of this address, or of the others.
             _log.exception("%s could not be watched", self._shown_address())
             return _AFTER_BUG_S
+        finally:
+            pause_check.timer.cancel()
         if not has_answered:
             return INTERVAL_S
         self._trouble.report_answer()

@@ -9,6 +9,7 @@ import logging
 import time
 
 from vizd.client.publisher import Publisher
+from vizd.util.suspend import suspended_ms
 from vizd.watch.answers import View
 from vizd.watch.daemon_link import DaemonLink
 from vizd.watch.node_reporter import NodeReporter
@@ -26,8 +27,8 @@ _log = logging.getLogger("vizd.watch")
 
 
 def monotonic_ms() -> int:
-    """Return the time of a monotonic clock in milliseconds."""
-    return time.monotonic_ns() // 1_000_000
+    """Return the time of a monotonic clock in milliseconds. It includes suspends, in which other machines go on."""
+    return time.monotonic_ns() // 1_000_000 + suspended_ms()
 
 
 class WatchedNode:
