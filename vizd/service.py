@@ -208,7 +208,8 @@ class Vizd(MultiService):
             updates=ClusterUpdates(folds.insight, folds.incidents, self._present, log.epoch),
             admission=admission,
             reactor=context.reactor,
-            monotonic=context.monotonic,
+            # It leaves out the pauses of the process, in which no client could answer a ping.
+            monotonic=context.reactor.seconds,
             wall_ms=context.wall_ms,
             coalesce_ms=config.coalesce_ms,
             max_clients=config.max_clients,

@@ -3,7 +3,6 @@
 import atexit
 import os
 import sys
-import time
 import traceback
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -14,6 +13,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from twisted.application.service import IService, MultiService, Service
 from twisted.internet.defer import Deferred, maybeDeferred
 from twisted.logger import ILogObserver, Logger
+from twisted.python.reflect import namedAny
 from twisted.python.usage import Options as UsageOptions
 from twisted.python.usage import UsageError
 
@@ -24,9 +24,11 @@ from vizd.config.options import OPTIONS, Config, Option
 from vizd.config.start_checks import directory_warnings, start_problem
 from vizd.daemon.garbage_collection import GarbageCollection
 from vizd.daemon.process_end import STOP_LIMIT_S, exit_after
-from vizd.daemon.signals import handle_hangup, stop_on_signals
+from vizd.daemon.reactor_clock import install_reactor_clock
+from vizd.daemon.signals import Signals
 from vizd.daemon.systemd import SupervisorNotifier
 from vizd.monitoring.log_output import LogOutput
+from vizd.util.debug_lines import drop_debug_lines
 from vizd.util.private_names import require_server_names
 
 # Only ``makeService`` imports the daemon, so that ``--check`` and ``--help`` do not have to wait for it.
@@ -56,6 +58,7 @@ class Options(UsageOptions):
     """The command line: the options of ``vizd.config.options``, and two flags.
 
     :ivar config: the checked values, after parsing.
+    :ivar create_observer: the factory that ``twistd --logger`` names; ``None`` without that option.
     """
 
     synopsis = "[options]"
@@ -68,6 +71,7 @@ class Options(UsageOptions):
     ]
 
     config: Config
+    create_observer: Callable[[], Any] | None = None
 
     def __init__(self) -> None:
         self._given: dict[str, list[str]] = {}
@@ -117,6 +121,17 @@ class Options(UsageOptions):
         if twistd is not None and twistd.get("nodaemon") and not _has_pid_file_option(sys.argv):
             # In the foreground, write no PID file: the directory can be read-only, or shared with another daemon.
             twistd["pidfile"] = ""
+        if twistd is not None and twistd.get("logger"):
+            self.create_observer = _import_observer_factory(twistd["logger"])
+            # Otherwise ``twistd`` would call the factory too, and use its observer instead of ours, without the queue.
+            twistd["logger"] = None
+
+
+def _import_observer_factory(name: str) -> Any:
+    try:
+        return namedAny(name)
+    except Exception as error:
+        raise SystemExit(f"vizd: --logger: {name!r} can't be imported: {error}; use MODULE.FUNCTION") from None
 
 
 def _report_check_and_exit(config: Config) -> NoReturn:
@@ -146,21 +161,24 @@ def makeService(options: Options, reactor: Any = None) -> IService:
     _import_used_modules(config)
     if reactor is None:
         reactor = running_reactor
-        # By default its timers use the wall clock. If that were set back by an hour, none would fire for an hour.
-        reactor.seconds = time.monotonic
+        install_reactor_clock(reactor)
     root = _Root(options, reactor)
     sys.excepthook = partial(_print_error_and_exit, options=options, flush_log=root.flush_log)
+    if config.log_level != "debug":
+        drop_debug_lines()
     _log_variables()
     credentials = Credentials.read(config)
-    create_daemon = _create_with_own_log if config.redis_url is None else _create_with_shared_log
-    daemon = _CreatedAtStart(partial(create_daemon, config, reactor, credentials))
+    if config.redis_url is None:
+        daemon = _CreatedAtStart(partial(_create_with_own_log, config, reactor, credentials, root.signals))
+    else:
+        daemon = _CreatedAtStart(partial(_create_with_shared_log, config, reactor, credentials))
     reloaded_files = credentials.reloaded_files()
     if reloaded_files:
         Reloader(reloaded_files, reactor).setServiceParent(root)
     GarbageCollection(reactor).setServiceParent(root)
     daemon.setServiceParent(root)
     # The reactor installs its own signal handlers when it starts, so ours have to be installed after that.
-    reactor.callWhenRunning(stop_on_signals, reactor)
+    reactor.callWhenRunning(root.signals.handle_stop_signals)
     return root
 
 
@@ -202,7 +220,7 @@ def _has_pid_file_option(arguments: Sequence[str]) -> bool:
     return any(argument.startswith("--pi") for argument in arguments)
 
 
-def _create_with_own_log(config: Config, reactor: Any, credentials: "Credentials") -> "Vizd":
+def _create_with_own_log(config: Config, reactor: Any, credentials: "Credentials", signals: Signals) -> "Vizd":
     """Create a daemon with its own log. To read or repair a large one can take minutes."""
     from vizd.service import Vizd, create_incident_dir
 
@@ -211,7 +229,7 @@ def _create_with_own_log(config: Config, reactor: Any, credentials: "Credentials
         daemon = Vizd(config, reactor, supervisor=supervisor, credentials=credentials)
     create_incident_dir(config)
     # Until now, a signal has ended the process immediately. Once the ports are open, it has to drain.
-    stop_on_signals(reactor)
+    signals.handle_stop_signals()
     return daemon
 
 
@@ -266,20 +284,23 @@ def _exit_with_error(error: BaseException) -> None:
 
 
 class _Root(MultiService):
-    """The root of the services. It has what belongs to the process: the log output, SIGHUP, and the limit of a stop."""
+    """The root of the services. It has what belongs to the process: log output, signals, and the limit of a stop."""
 
     def __init__(self, options: Options, reactor: Any) -> None:
         super().__init__()
         self._options = options
         self._reactor = reactor
         self._log_output: LogOutput | None = None
+        self.signals = Signals(reactor, on_stop=self._limit_stop)
 
     def setServiceParent(self, parent: Any) -> None:
         """Give ``twistd`` the log observer, before it forks."""
         config = self._options.config
         twistd = self._options.parent
         if twistd is not None:
-            self._log_output = LogOutput(config.log_level, config.log_format, twistd, self._reactor)
+            self._log_output = LogOutput(
+                config.log_level, config.log_format, twistd, self._reactor, self._options.create_observer
+            )
             parent.setComponent(ILogObserver, self._log_output.observer)
             atexit.register(self.flush_log)
         super().setServiceParent(parent)
@@ -292,14 +313,15 @@ class _Root(MultiService):
 
     def startService(self) -> None:
         # Only now is it known whether the process has a terminal: a background process has closed it.
-        handle_hangup(partial(self._reactor.callFromThread, self._reactor.stop))
+        self.signals.handle_log_signals()
         super().startService()
 
     def stopService(self) -> Deferred[Any]:
         """Stop all services. Under ``twistd``, the process then ends within ``STOP_LIMIT_S``."""
         if self._log_output is None:
             return maybeDeferred(super().stopService)
-        exit_after(STOP_LIMIT_S - _LAST_LINES_S, status=0, before=self._report_unfinished_stop)
+        # A stop can also begin without a signal. After one, the earlier limit ends the process.
+        self._limit_stop()
         stopped = maybeDeferred(super().stopService)
         stopped.addErrback(lambda failure: _logger.failure("the stop has failed", failure))
         return stopped.addCallback(lambda _: exit_after(_NORMAL_EXIT_S, status=0, before=self.flush_log))
@@ -308,6 +330,11 @@ class _Root(MultiService):
         """Wait until the log output is written, for at most this time."""
         if self._log_output is not None:
             self._log_output.flush(timeout_s)
+
+    def _limit_stop(self) -> None:
+        # In a ``.tac`` file, the process can have other services, which may need more time.
+        if self._log_output is not None:
+            exit_after(STOP_LIMIT_S - _LAST_LINES_S, status=0, before=self._report_unfinished_stop)
 
     def _report_unfinished_stop(self) -> None:
         _logger.error("the stop has not finished in {seconds:g} s: the process ends now", seconds=STOP_LIMIT_S)

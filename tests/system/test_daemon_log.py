@@ -51,6 +51,56 @@ class JournalCase(SynchronousTestCase):
         daemon.wait_for("node-dead: closed after")
 
 
+OWN_OBSERVER = """
+import os, sys, threading
+from twisted.logger import ILogObserver, formatEvent
+from zope.interface import provider
+
+def create_observer():
+    os.write(1, b"the factory is called\\n")
+    def write(event):
+        os.write(1, f"{threading.current_thread().name}: {formatEvent(event)}\\n".encode())
+    return provider(ILogObserver)(write)
+
+sys.modules["own_log"] = type(sys)("own_log")
+sys.modules["own_log"].create_observer = create_observer
+"""
+WITH_LOGGER = """
+sys.argv.insert(1, "--logger=own_log.create_observer")
+"""
+WITH_TAC = """
+with open("vizd.tac", "w") as file:
+    file.write(f'''
+from twisted.application.service import Application
+from vizd.tap import Options, makeService
+options = Options()
+options.parseOptions({sys.argv[4:]})
+application = Application("vizd")
+makeService(options).setServiceParent(application)
+''')
+sys.argv[3:] = ["--python=vizd.tac"]
+"""
+
+
+class OwnObserverTests(SynchronousTestCase):
+    def lines_with_a_request(self, prelude: str) -> list[str]:
+        daemon = Daemon(prelude=OWN_OBSERVER + prelude)
+        self.addCleanup(daemon.kill)
+        daemon.get("/api/stats")
+        self.assertEqual(daemon.end(), 0)
+        return daemon.lines
+
+    def test_the_observer_of_logger_is_created_once_runs_in_a_thread_and_gets_no_requests(self) -> None:
+        lines = self.lines_with_a_request(WITH_LOGGER)
+        self.assertEqual(lines.count("the factory is called"), 1)
+        self.assertIn("log output: stopped", lines)
+        self.assertEqual([line for line in lines if "/api/stats" in line or line.startswith("MainThread")], [])
+
+    def test_with_a_tac_file_a_request_is_no_log_line(self) -> None:
+        lines = self.lines_with_a_request(WITH_TAC)
+        self.assertEqual([line for line in lines if "/api/stats" in line], [])
+
+
 class TextTests(JournalCase):
     def test_a_normal_run_has_one_line_for_each_occurrence(self) -> None:
         daemon = self.start()

@@ -1,7 +1,8 @@
-"""SIGHUP: from logrotate, and from a terminal that is closed. SIGTERM for PID 1."""
+"""The signals that the manual names: from logrotate, a terminal, a wrapper and a supervisor, and for PID 1."""
 
 import os
 import signal
+import socket
 import subprocess
 from pathlib import Path
 from unittest import SkipTest
@@ -12,12 +13,43 @@ from tests.support.processes.child import Child
 from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment
 from tests.support.programs import program
 
+HANDSHAKE = (
+    b"GET /ws/events HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+    b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n"
+)
+BLOCKED_REACTOR = """
+import ctypes, os, vizd.tap
+from twisted.internet import reactor
+vizd.tap.STOP_LIMIT_S = 0.6
+
+def block():
+    mutex, lock = ctypes.create_string_buffer(64), ctypes.CDLL(None).pthread_mutex_lock
+    lock(mutex)
+    os.write(2, b"blocked\\n")
+    lock(mutex)
+
+reactor.callWhenRunning(reactor.callLater, 0, block)
+"""
+"""The main thread waits in C code, where Python runs no signal handler."""
+SIGNALS_DURING_START = """
+import os, signal, sys
+
+def send_signals(event, arguments):
+    if event == "socket.bind":
+        os.kill(os.getpid(), signal.SIGHUP)
+        os.kill(os.getpid(), signal.SIGUSR1)
+
+sys.addaudithook(send_signals)
+"""
+"""The daemon first binds a socket while it reads its options, to find out whether the machine has IPv6."""
+
 
 class HangupTests(SynchronousTestCase):
-    def test_a_daemon_that_logs_to_standard_output_continues(self) -> None:
-        daemon = Daemon()
+    def test_a_daemon_that_logs_to_standard_output_continues_also_during_its_start(self) -> None:
+        daemon = Daemon(prelude=SIGNALS_DURING_START)
         self.addCleanup(daemon.kill)
         daemon.process.send_signal(signal.SIGHUP)
+        daemon.process.send_signal(signal.SIGUSR1)
         self.assertEqual(daemon.get("/health")[0], 200)
         self.assertEqual(daemon.end(), 0)
         self.assertTrue(daemon.has_said("stopped"))
@@ -54,6 +86,39 @@ class HangupTests(SynchronousTestCase):
         self.assertEqual(process.wait(TIMEOUT_S), 0)
         self.assertTrue(any("draining" in line for line in rest), rest)
         self.assertIn("stopped", rest[-1])
+
+
+class StopTests(SynchronousTestCase):
+    def draining_daemon(self, same_signal_s: float) -> tuple[Daemon, socket.socket]:
+        """Return a daemon after Ctrl-C, and a client that holds up its drain."""
+        daemon = Daemon(prelude=f"import vizd.daemon.signals; vizd.daemon.signals.SAME_SIGNAL_S = {same_signal_s}")
+        self.addCleanup(daemon.kill)
+        client = socket.create_connection(("127.0.0.1", daemon.http_port), TIMEOUT_S)
+        self.addCleanup(client.close)
+        client.sendall(HANDSHAKE)
+        daemon.wait_for(" connected with ")
+        daemon.process.send_signal(signal.SIGINT)
+        daemon.wait_for("draining")
+        return daemon, client
+
+    def test_a_ctrl_c_that_a_wrapper_forwards_and_its_sigterm_do_not_end_the_drain(self) -> None:
+        daemon, client = self.draining_daemon(same_signal_s=TIMEOUT_S)
+        daemon.process.send_signal(signal.SIGINT)
+        daemon.process.send_signal(signal.SIGTERM)
+        client.close()
+        self.assertEqual(daemon.wait(), 0)
+        self.assertTrue(daemon.has_said("stopped"))
+        self.assertFalse(daemon.has_said("Traceback"))
+
+    def test_a_later_ctrl_c_ends_it(self) -> None:
+        daemon, _ = self.draining_daemon(same_signal_s=1e-9)
+        self.assertEqual(daemon.end(signal.SIGINT), 128 + signal.SIGINT)
+
+    def test_the_limit_holds_while_the_reactor_is_blocked(self) -> None:
+        daemon = Daemon(prelude=BLOCKED_REACTOR, until="^blocked")
+        self.addCleanup(daemon.kill)
+        self.assertEqual(daemon.end(), 0)
+        self.assertFalse(daemon.has_said("draining"))
 
 
 class FirstProcessTests(SynchronousTestCase):

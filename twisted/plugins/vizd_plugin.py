@@ -1,7 +1,5 @@
 """Makes ``twistd vizd`` known. Imported at each plugin scan, so it imports nothing of ours until it is selected."""
 
-import os
-import signal
 from typing import Any
 
 from twisted.application.service import ServiceMaker
@@ -11,11 +9,10 @@ class _VizdMaker(ServiceMaker):
     @property
     def options(self) -> Any:
         """The class of the options, which is the first thing that ``twistd vizd`` reads."""
-        # Importing the class takes some time. Meanwhile, a container must be able to stop its first process.
-        if os.getpid() == 1:
-            from vizd.daemon.signals import end_at_once_on
+        from vizd.daemon.signals import handle_signals_during_start
 
-            end_at_once_on(signal.SIGTERM)
+        # Importing the class takes some time, in which a signal can arrive.
+        handle_signals_during_start()
         return super().options
 
 

@@ -15,6 +15,7 @@ from twisted.logger import (
 
 from vizd.daemon.loaded_file import LoadedFile
 from vizd.daemon.opened_file import OpenedFile
+from vizd.daemon.reactor_clock import install_reactor_clock
 from vizd.web.admission import Admission
 from vizd.web.service import HttpService
 from vizd.web.site import make_site
@@ -34,6 +35,7 @@ def run_server(loaded: LoadedFile, port: int, announce: Callable[[str], None]) -
     # Importing the reactor installs it, so this must not happen when the module is imported. To mypy, an import
     # statement would give a module without the reactor's methods.
     reactor: Any = importlib.import_module("twisted.internet.reactor")
+    install_reactor_clock(reactor)
     errors = FilteringLogObserver(textFileLogObserver(sys.stderr), [LogLevelFilterPredicate(LogLevel.warn)])
     globalLogBeginner.beginLoggingTo([errors], redirectStandardIO=False)
     opened = OpenedFile(loaded, Admission([_LOOPBACK]), reactor)

@@ -86,7 +86,7 @@ class OpenedFile(MultiService):
             updates=ClusterUpdates(folds.insight, folds.incidents, present, loaded.log.epoch),
             admission=admission,
             reactor=reactor,
-            monotonic=time.monotonic,
+            monotonic=reactor.seconds,
             wall_ms=lambda: loaded.info.to_ms,
             coalesce_ms=folds.settings.coalesce_ms,
             max_clients=MAX_CLIENTS,

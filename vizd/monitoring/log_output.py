@@ -38,19 +38,27 @@ class LogOutput:
     :ivar observer: for ``twistd``. It never waits.
     """
 
-    def __init__(self, level: str, log_format: str, twistd: Mapping[str, Any], reactor: Any) -> None:
+    def __init__(
+        self,
+        level: str,
+        log_format: str,
+        twistd: Mapping[str, Any],
+        reactor: Any,
+        create_observer: Callable[[], Any] | None,
+    ) -> None:
         """
         :param level: ``--log-level``.
         :param log_format: ``--log-format``.
         :param twistd: the options of ``twistd``.
+        :param create_observer: the factory that ``--logger`` names; ``None`` without that option.
         :raises SystemExit: the destination can't be used.
         """
         self._reactor = reactor
         self._rate_limiter: LogRateLimiter | None = None
         self.observer: ILogObserver
-        if twistd.get("logger"):
+        if create_observer is not None:
             # The user has selected another observer, which gets all events.
-            self._queue = LogQueue(partial(_pass_to_observer, twistd["logger"]()))
+            self._queue = LogQueue(partial(_pass_to_observer, create_observer()))
             self.observer = self._queue
             return
         output = select_output(twistd)

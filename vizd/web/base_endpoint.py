@@ -13,6 +13,7 @@ from twisted.web.server import NOT_DONE_YET, Request
 
 from vizd.access.forwarded import Client, find_client
 from vizd.schema.openapi import Access
+from vizd.util.debug_lines import DEBUG_FILTER
 from vizd.web.admission import Admission, Refused, is_loopback
 from vizd.web.http_channel import MAX_PARAMETERS, set_common_headers
 from vizd.web.log_text import host_of, without_quoted
@@ -32,7 +33,7 @@ _PREFLIGHT_MAX_AGE_S = 600
 """How long a browser reuses the answer to a preflight request. By default, it would ask again after 5 s."""
 _HEADER_NAME = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
 
-_logger = Logger("vizd.site")
+_logger = Logger("vizd.site", observer=DEBUG_FILTER)
 """For refusals, which are the same for all endpoints."""
 
 

@@ -20,6 +20,7 @@ from twisted.python.failure import Failure
 from twisted.web.http import HTTPChannel, datetimeToString
 from twisted.web.server import Request
 
+from vizd.util.debug_lines import DEBUG_FILTER
 from vizd.web.connections import Connections
 from vizd.web.log_text import host_of
 from vizd.web.scheduling import IterationLimit
@@ -51,7 +52,7 @@ REQUESTS_PER_ITERATION = 16
 SPARE_CONNECTIONS = 256
 """Connections beyond ``--max-clients``: a browser opens up to six, and a health check must always get one."""
 
-_logger = Logger("vizd.site")
+_logger = Logger("vizd.site", observer=DEBUG_FILTER)
 
 _TLS_HANDSHAKE = b"\x16"
 """The first byte of a client that uses TLS."""

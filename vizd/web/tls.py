@@ -14,12 +14,13 @@ from twisted.web.server import Site
 from zope.interface import implementer
 
 from vizd.access.certificates import read_certificates, read_key, use_chain
+from vizd.util.debug_lines import DEBUG_FILTER
 from vizd.web.log_text import host_of
 from vizd.web.scheduling import IterationLimit
 
 __all__ = ["TlsConnectionCreator", "tls_site"]
 
-_logger = Logger("vizd.site")
+_logger = Logger("vizd.site", observer=DEBUG_FILTER)
 
 HANDSHAKES_PER_ITERATION = 4
 """How many handshakes advance in one reactor iteration. With an RSA key of 2048 bits, each takes about 1 ms."""

@@ -28,6 +28,7 @@ from vizd.stream.position import is_after_head
 from vizd.stream.requests import InvalidMessage
 from vizd.stream.session import Session
 from vizd.stream.traffic import Traffic
+from vizd.util.debug_lines import DEBUG_FILTER
 from vizd.web.log_text import without_quoted
 from vizd.web.scheduling import Urgency
 from vizd.web.stream_parts import StreamParts
@@ -38,7 +39,7 @@ from vizd.web.websocket.reads import ClientReads
 
 __all__ = ["Dashboard", "Socket"]
 
-_logger = Logger("vizd.dashboard")
+_logger = Logger("vizd.dashboard", observer=DEBUG_FILTER)
 
 START_RETRY_S = 0.02
 """How often a client that waits for the log checks it. Its stream starts up to this much later than it could."""
