@@ -10,6 +10,7 @@ from bench.harness.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedM
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
 from vizd.sim.cluster import SimulatedCluster
+from vizd.wire.vizd_pb2 import VizEvent
 
 __all__ = ["Filler", "unbounded_log"]
 
@@ -28,13 +29,21 @@ class Filler:
     """
 
     def __init__(
-        self, log: MemoryLog, rate: int, start_ms: int = START_MS, minute_s: float = 60.0, *, is_real_mix: bool = False
+        self,
+        log: MemoryLog,
+        rate: int,
+        start_ms: int = START_MS,
+        minute_s: float = 60.0,
+        *,
+        is_real_mix: bool = False,
+        first_event: VizEvent | None = None,
     ) -> None:
         """
         :param rate: events per second of simulated time.
         :param start_ms: start of the log, in ms since the Unix epoch.
         :param minute_s: length of the repeated part.
         :param is_real_mix: the events are those of ``BusyCluster``, and not of the simulator.
+        :param first_event: node 1 sends this once, in the first window.
         """
         self._log = log
         cluster = (
@@ -43,6 +52,7 @@ class Filler:
             else SimulatedCluster(NODES, SHARDS, rate, _SEED, START_MS)
         )
         simulated = SimulatedMessages(cluster.names)
+        self._once = simulated.of([(1, first_event)], START_MS) if first_event else []
         ends_ms = range(START_MS + TICK_MS, START_MS + int(minute_s * 1000) + 1, TICK_MS)
         self._minute = [simulated.of(cluster.advance(end_ms), end_ms) for end_ms in ends_ms]
         self._builder = WindowBuilder(log, start_ms, 0)
@@ -55,6 +65,8 @@ class Filler:
         end_ms = self._start_ms + minutes * 60_000
         while self._now_ms < end_ms:
             messages = [_copied(each) for each in self._minute[self._ticks % len(self._minute)]]
+            if not self._ticks:
+                messages[:0] = self._once
             self._ticks += 1
             self._now_ms += TICK_MS
             began_s = time.perf_counter()

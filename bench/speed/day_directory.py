@@ -27,6 +27,7 @@ from vizd.eventlog.keyframe import STATE, MultipartKeyframe
 from vizd.eventlog.window import START, Position, Window, WindowDraft
 from vizd.eventlog.zstd import compress, decompress
 from vizd.folds import PART_RETENTION_MS, Folds, Settings
+from vizd.wire.vizd_pb2 import VizEvent
 
 __all__ = ["DAY_MS", "MAX_MB", "RATE", "REAL_MINUTES", "append_minutes", "write_directory"]
 
@@ -49,7 +50,9 @@ def write_directory(directory: Path, begin_ms: int, minutes: int) -> int:
     return append_minutes(directory, begin_ms + repeated_s * 1_000, REAL_MINUTES, RATE)
 
 
-def append_minutes(directory: Path, begin_ms: int, minutes: float, rate: int) -> int:
+def append_minutes(
+    directory: Path, begin_ms: int, minutes: float, rate: int, first_event: VizEvent | None = None
+) -> int:
     """Append ``rate`` events per second with the daemon's own code. Return the number of events in the log."""
     folds = Folds(Settings(DAY_MS))
     log = DiskLog(directory, "bench", DAY_MS, MAX_MB << 20, Clock(), folds.keyframe_parts, PART_RETENTION_MS)
@@ -60,7 +63,7 @@ def append_minutes(directory: Path, begin_ms: int, minutes: float, rate: int) ->
     folds.subscribe_to(log)
     log._start(Inline(), [Inline()])
     log._log_writer._connection.execute("PRAGMA synchronous = OFF")
-    Filler(log, rate, begin_ms, is_real_mix=True).fill(minutes)
+    Filler(log, rate, begin_ms, is_real_mix=True, first_event=first_event).fill(minutes)
     log._log_writer.close()
     log._store.close()
     return log.head.total_events

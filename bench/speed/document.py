@@ -81,6 +81,14 @@ _SECTIONS = (
         " 1,000 events/s of the real mix; its files are in the page cache. The other rows use the simulator.",
     ),
     _Section(
+        "Searching",
+        ("search",),
+        "The log has two million events of the real mix, and its first event is the only L0 stall. Each row is the time"
+        " for one request to `/api/history` with `last`. The reference is a request for all events, and the ratio says"
+        " how many times as long that takes. After a start with `--data-dir`, the daemon reads in the background"
+        " which kinds each stored block has. Until then, a search for a kind has to read all blocks with its type.",
+    ),
+    _Section(
         "Storage data of the nodes",
         ("storage",),
         "[`/api/storage`](http.md#storage) has the fsyncs and the *spans* of the nodes, such as flushes and"

@@ -17,6 +17,7 @@ from bench.speed import (
     overload,
     past,
     playback,
+    search,
     storage,
 )
 from bench.speed.checked import check
@@ -83,6 +84,10 @@ def _playback(extent: Extent, tell: Tell) -> Iterator[Row]:
     yield from playback.measure(extent.rounds, tell)
 
 
+def _search(extent: Extent, tell: Tell) -> Iterator[Row]:
+    yield from search.measure(extent.rounds, tell)
+
+
 def _storage(extent: Extent, tell: Tell) -> Iterator[Row]:
     yield from storage.measure(extent.rounds, tell)
 
@@ -123,6 +128,7 @@ MEASUREMENTS: dict[str, Callable[[Extent, Tell], Iterator[Row]]] = {
     "history": _history,
     "past": _past,
     "playback": _playback,
+    "search": _search,
     "storage": _storage,
     "failures": _failures,
     "dashboards": _dashboards,

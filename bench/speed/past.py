@@ -19,7 +19,7 @@ from bench.harness.figures import MIB, spread
 from bench.harness.logged import Filler
 from bench.speed.crowd import Crowd
 from bench.speed.publisher import Publisher
-from bench.speed.servers import daemon
+from bench.speed.servers import daemon, with_filled_log
 from bench.speed.table import Row
 from vizd.eventlog.memory import MemoryLog
 
@@ -35,15 +35,6 @@ SECONDS = 8.0
 SETTLE_S = 2.0
 ADDED_MIB = 64
 """The permitted increase."""
-_PUT_AN_HOUR = """
-import sys
-sys.path.insert(0, {tree!r})
-import vizd.daemon.log_service
-from bench.speed.past import put_an_hour_into
-_log = vizd.daemon.log_service.MemoryLog
-vizd.daemon.log_service.MemoryLog = lambda **options: put_an_hour_into(_log(**options))
-"""
-"""Python code that the daemon's process runs first."""
 _READ_FOR_EVER = """
 import sys, time, urllib.request
 while True:
@@ -86,7 +77,7 @@ def put_an_hour_into(log: MemoryLog) -> MemoryLog:
 
 def measure(rounds: int, tell: Callable[[str], None]) -> Beside:
     """Run the measurement described by the module."""
-    before = _PUT_AN_HOUR.format(tree=str(Path(__file__).parents[2]))
+    before = with_filled_log(put_an_hour_into)
     with (
         Crowd() as crowd,
         TemporaryDirectory(prefix="vizd-past-") as directory,

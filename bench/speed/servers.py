@@ -12,12 +12,21 @@ from tempfile import TemporaryDirectory
 
 from bench.harness.cores import SERVER, on
 from bench.harness.daemon import Daemon, cpu_s
+from vizd.eventlog.memory import MemoryLog
 
-__all__ = ["Server", "Unavailable", "daemon", "node_reference", "reference"]
+__all__ = ["Server", "Unavailable", "daemon", "node_reference", "reference", "with_filled_log"]
 
 START_TIMEOUT_S = 20.0
 NPM_TIMEOUT_S = 60.0
 _WS = Path(__file__).parent / "references" / "ws"
+_FILL_LOG = """
+import sys
+sys.path.insert(0, {tree!r})
+import vizd.daemon.log_service
+from {module} import {name} as _fill
+_log = vizd.daemon.log_service.MemoryLog
+vizd.daemon.log_service.MemoryLog = lambda **options: _fill(_log(**options))
+"""
 
 
 class Unavailable(Exception):
@@ -55,6 +64,11 @@ def daemon(directory: Path, *options: str, before: str = "") -> Iterator[Daemon]
         yield running
     finally:
         running.kill()
+
+
+def with_filled_log(fill: Callable[[MemoryLog], MemoryLog]) -> str:
+    """Return the ``before`` of a daemon whose own process passes its new log in memory to ``fill``."""
+    return _FILL_LOG.format(tree=str(Path(__file__).parents[2]), module=fill.__module__, name=fill.__name__)
 
 
 @contextmanager

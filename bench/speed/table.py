@@ -148,6 +148,14 @@ TARGETS = {
                "decompress and search", 4.8),
         Target("playback-state", "playback", "90 s on disk: CPU time for an earlier state, the slowest of 8",
                "decompress and search", 3.7),
+        *(
+            Target(f"search-{key}-{place}", "search", f"{what}, {where}", "all events", target, is_least=True)
+            for place, where in (("memory", "in memory"), ("disk", "on disk"))
+            for key, what, target in (
+                ("last", "the newest 200 events", 20),
+                ("stall", "the only `Lsm.L0Stall`", 10),
+            )
+        ),
         Target("storage-event", "storage", "CPU time to decode, store and process an event, without gRPC",
                "without the work for `/api/storage`", 1.05),
         Target("storage-lanes", "storage", "CPU time to answer with an hour of one node's spans and fsyncs",
