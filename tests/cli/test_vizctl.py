@@ -419,7 +419,7 @@ class ErrorTests(VizctlCase):
         self.assertGreater(json.loads(done.stdout)["acked"], 0)
         self.assertIn("node-crash", self.vizctl("simulate", "--help").stdout)
         self.assertIn("vizctl simulate: ", self.vizctl("simulate", "--nodes", "0", status=2).stderr)
-        process = self.start("simulate", "--grpc", target, "--nodes", "2")
+        process = self.start("simulate", "--grpc", target, "--no", "2")  # An abbreviation of --nodes.
         self.daemon.wait_for_stats(lambda stats: stats["connected_publishers"] == 2)
         self.assertEqual(self.end(process)[0], 0)
 

@@ -22,7 +22,7 @@ from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.options import parse_options
 from vizd.sim.runner import SimulationRunner, wall_ms
 
-__all__ = ["main"]
+__all__ = ["main", "run"]
 
 STOP_TIMEOUT_S = 5.0
 """How long the nodes may take at the end to deliver their last events."""
@@ -83,22 +83,22 @@ class _Deadline:
         self.is_interrupted = True
 
 
-def main(
-    arguments: Sequence[str] | None = None,
-    name: str = "python -m vizd.sim",
-    ask_elsewhere: ListNodes = lambda: None,
-    *,
-    refuses_connected: bool = False,
+def main(arguments: Sequence[str] | None = None, name: str = "python -m vizd.sim") -> int:
+    """Parse the arguments, by default those of the process, and ``run``."""
+    return run(parse_options(arguments, name), name)
+
+
+def run(
+    options: argparse.Namespace, name: str, ask_elsewhere: ListNodes = lambda: None, *, refuses_connected: bool = False
 ) -> int:
     """Publish until a signal or ``--seconds``, print the event counts, and return the exit status.
 
-    :param arguments: command-line arguments; ``None`` uses those of the process.
-    :param name: command name for usage and error messages.
+    :param options: after ``complete_options``.
+    :param name: command name for error messages.
     :param ask_elsewhere: another way to learn the connected nodes, for a daemon whose gRPC port does not list them.
     :param refuses_connected: publish nothing if a node with a simulated node's number is already connected. Otherwise
         there is only a warning, because released versions of ``python -m vizd.sim`` have published in this case.
     """
-    options = parse_options(arguments, name)
     gc.set_threshold(*_GC_THRESHOLDS)
     logging.basicConfig(format="%(message)s")
     _log.setLevel(logging.INFO)
@@ -201,7 +201,7 @@ def _list_connected_nodes(options: argparse.Namespace, ask_elsewhere: ListNodes,
 
 
 def _print_counts(accounting: Accounting, options: argparse.Namespace) -> None:
-    text = json.dumps(accounting.as_dict()) if options.json else accounting.as_text()
+    text = json.dumps(accounting.as_dict()) if options.is_json else accounting.as_text()
     print(text)  # noqa: T201
 
 

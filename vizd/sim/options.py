@@ -17,35 +17,53 @@ from vizd.sim.scenarios import DEFAULT_SCENARIO, SCENARIOS, possible_scenarios
 from vizd.sim.scenarios.real_nodes import REAL_NODE_SCENARIOS
 from vizd.sim.scenarios.scenario import Scenario
 
-__all__ = ["parse_options"]
+__all__ = ["DEFAULT_GRPC", "complete_options", "create_parser", "parse_options"]
 
+DEFAULT_GRPC = "127.0.0.1:9091"
 DEFAULT_RATE = 1_000
 """Events per second, unless ``--as-of-today`` is given."""
 _HELP_COLUMNS = 100
+_HELP_INDENT = 30
+"""Wide enough for the longest option and its description to share a line."""
 
 
 def parse_options(arguments: Sequence[str] | None, name: str) -> argparse.Namespace:
-    """Return the checked options. The attribute ``credentials`` is added: for gRPC, from the three TLS options.
+    """Return the options of ``python -m vizd.sim``, after ``complete_options``.
 
     :param arguments: command-line arguments; ``None`` uses those of the process.
     :param name: command name for usage and error messages.
     :raises SystemExit: with status 2 for an invalid option, and with 0 after ``--help``.
     """
+    parser = create_parser(name)
+    options = parser.parse_args(arguments)
+    complete_options(parser, options)
+    return options
+
+
+def create_parser(name: str) -> argparse.ArgumentParser:
+    """Return a parser with the simulator's options, for the command with this name."""
     parser = _Parser(
         prog=name,
         description="Publish the events of a simulated NoriKV cluster to a daemon.",
         epilog=_scenarios_help(),
-        formatter_class=argparse.RawDescriptionHelpFormatter,
+        formatter_class=partial(argparse.RawDescriptionHelpFormatter, max_help_position=_HELP_INDENT),
     )
     _add_options(parser)
-    options = parser.parse_args(arguments)
+    return parser
+
+
+def complete_options(parser: argparse.ArgumentParser, options: argparse.Namespace) -> None:
+    """Check parsed options, and add the default ``rate``, and the ``token`` and the ``credentials`` for gRPC.
+
+    :raises SystemExit: with status 2 for an invalid option.
+    """
     _check_scenario(parser, options)
     if options.rate is None and options.as_of_today:
         options.rate = max(MIN_RATE, default_rate(options.nodes))
     elif options.rate is None:
         options.rate = DEFAULT_RATE
+    options.token = _load_token(parser, options.token_file)
     options.credentials = _load_credentials(parser, options)
-    return options
 
 
 class _Parser(argparse.ArgumentParser):
@@ -58,9 +76,9 @@ def _add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--grpc",
         type=_host_and_port,
-        default="127.0.0.1:9091",
+        default=DEFAULT_GRPC,
         metavar="HOST:PORT",
-        help="gRPC address of the daemon (default: %(default)s)",
+        help=f"gRPC address of the daemon (default: {DEFAULT_GRPC})",
     )
     parser.add_argument(
         "--nodes",
@@ -69,6 +87,8 @@ def _add_options(parser: argparse.ArgumentParser) -> None:
         metavar="N",
         help="number of nodes (default: %(default)s)",
     )
+    # Beside the --no-color of vizctl, these abbreviations would be ambiguous.
+    parser.add_argument("--n", "--no", dest="nodes", type=_whole_number(1, MAX_NODES), help=argparse.SUPPRESS)
     parser.add_argument(
         "--shards",
         type=_whole_number(1, MAX_SHARDS),
@@ -103,13 +123,7 @@ def _add_options(parser: argparse.ArgumentParser) -> None:
         help="the same seed gives the same events (default: random)",
     )
     parser.add_argument("--seconds", type=_seconds, metavar="N", help="stop after N seconds (default: never)")
-    parser.add_argument(
-        "--token-file",
-        type=_token_reader,
-        dest="token",
-        metavar="FILE",
-        help="authenticate with the first token in FILE",
-    )
+    parser.add_argument("--token-file", type=Path, metavar="FILE", help="authenticate with the first token in FILE")
     parser.add_argument("--tls-ca", type=Path, metavar="FILE", help="PEM file with the CA of the daemon's certificate")
     parser.add_argument(
         "--tls-cert",
@@ -118,7 +132,9 @@ def _add_options(parser: argparse.ArgumentParser) -> None:
         help="PEM file with a client certificate for the names of all nodes, if the daemon requires one",
     )
     parser.add_argument("--tls-key", type=Path, metavar="FILE", help="PEM file with the key of --tls-cert")
-    parser.add_argument("--json", action="store_true", help="print the final event counts as one line of JSON")
+    parser.add_argument(
+        "--json", dest="is_json", action="store_true", help="print the final event counts as one line of JSON"
+    )
     parser.add_argument(
         "--force", action="store_true", help="do not check whether the same nodes are connected, and replace them"
     )
@@ -205,11 +221,13 @@ def _host_and_port(text: str) -> str:
     return text
 
 
-def _token_reader(path: str) -> Token:
+def _load_token(parser: argparse.ArgumentParser, path: Path | None) -> Token | None:
     """Return a function that reads the token again for each stream. Read it once now, to report an invalid file."""
-    read_token = partial(first_token, Path(path))
+    if path is None:
+        return None
+    read_token = partial(first_token, path)
     try:
         read_token()
     except ValueError as error:
-        raise argparse.ArgumentTypeError(str(error)) from None
+        parser.error(f"argument --token-file: {error}")
     return read_token
