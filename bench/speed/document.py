@@ -49,15 +49,15 @@ _SECTIONS = (
     _Section(
         "Receiving",
         ("ingest", "quiet"),
-        "The *minimal gRPC server* parses and acks the same messages as the daemon, and stores nothing. The 3 nodes"
-        " are simulated; the other rows use the real mix.",
+        "The *minimal gRPC server* parses and acks the same messages as the daemon, and stores nothing. The second row"
+        " uses the events of the simulator, and the other rows those of the real mix.",
     ),
     _Section(
         "Large failures",
         ("failures",),
         "These rows time only the computation of the state, the verdicts and the incidents, for 1,024 shards. The"
-        " partition splits the cluster into halves. In the second row, one of three nodes is dead, and another one is"
-        " restarted every 8 s. That row checks that the cost does not grow with the number of restarts.",
+        " partition splits the cluster into halves. In the second row, one of three nodes is dead, and a second one is"
+        " restarted again every 8 s. That row checks that the cost does not grow with the number of restarts.",
     ),
     _Section(
         "In a flood",
@@ -78,7 +78,9 @@ _SECTIONS = (
         ("history", "past", "playback", "day"),
         "*90 s on disk* is a log with 10,000 events/s of the real mix. Its reference, *decompress and search*, unpacks"
         " the JSON of all events with zstd and counts those of one shard. *A day on disk* repeats one minute with"
-        " 1,000 events/s of the real mix; its files are in the page cache. The other rows use the simulator.",
+        " 1,000 events/s of the real mix; its files are in the page cache. The other rows use the simulator."
+        " In the second row, the ratio says how many times as fast a read with a filter by one type is. Below 1,"
+        " the filter costs time: most events pass it, and they have to be picked one by one.",
     ),
     _Section(
         "Searching",
@@ -93,7 +95,8 @@ _SECTIONS = (
         ("storage",),
         "[`/api/storage`](http.md#storage) has the fsyncs and the *spans* of the nodes, such as flushes and"
         " compactions, and a heat map of the shards. Here, 30 nodes send 10,000 events/s of the real mix, with 35 spans"
-        " a second; a tenth of the events count operations. The reference, an hour of `/api/history`, is 60 times the"
+        " a second in total. A tenth of the events are replaced by `Lsm.Operations`."
+        " The reference, an hour of `/api/history`, is 60 times the"
         " measured time for one minute. After a large failure, the first request for a heat map takes longer.",
     ),
 )
@@ -218,7 +221,8 @@ def _rows_by_key(record: Record) -> dict[str, Row]:
 
 
 def _notes(row: Row) -> str:
-    return "; ".join(filter(None, (row.range_text, row.note, *row.faults)))
+    # The faults belong to the measured figure, and a note may be about other runs.
+    return "; ".join(filter(None, (row.range_text, *row.faults, row.note)))
 
 
 def _cells(row: Row) -> tuple[str, ...]:

@@ -237,6 +237,6 @@ def curve_row(rounds: int, tell: Callable[[str], None]) -> Row:
         measured=f"{lowest:,}/s",
         reference=f"{peak:,}/s",
         ratio=lowest / peak,
-        note=f"time between two windows: {median(ticks_ms):.0f} ms, and {max(ticks_ms):.0f} ms at the worst rate",
+        note=f"time between two windows: median {median(ticks_ms):.0f} ms, at most {max(ticks_ms):.0f} ms",
         points=tuple(zip(OFFERED_RATES, accepted, strict=True)),
     )

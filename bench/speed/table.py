@@ -187,7 +187,7 @@ TARGETS = {
             )
         ),
         # Two measurements of the same rate differ by up to 15%.
-        Target("flood-curve", "flood-curve", "lowest accepted rate when nodes offer more than at the peak of the plot",
+        Target("flood-curve", "flood-curve", "lowest rate of accepted events in the plot, to the right of its peak",
                "the peak", 0.85, is_least=True),
         Target("day-start", "day", "a day on disk: time to start the daemon", "4 minutes on disk", 1.0, exactly="3 s"),
         Target("day-page", "day", "a day on disk: time until the built-in page shows data", "4 minutes on disk", 1.0,
