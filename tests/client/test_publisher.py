@@ -131,16 +131,26 @@ print(publisher.close(60))
 """The outbox reads the generator while it has its lock. The alarm ends a child that hangs."""
 
 FORK_AFTER_CLOSE = """
-import signal
+import gc, grpc.aio, signal
+from vizd.client.thread import PublisherThread
 
-first = Publisher(sys.argv[1], 2, "node-2")
+async def leave_a_cycle():
+    cycle = [grpc.aio.insecure_channel(sys.argv[1])]
+    cycle.append(cycle)
+
+gc.disable()
+thread = PublisherThread()
+first = Publisher(sys.argv[1], 2, "node-2", thread=thread)
 first.start()
 while not first.connected:
     os.sched_yield()
 first.close(60)
+thread.submit(leave_a_cycle()).result()
+thread.stop()
 os.register_at_fork(after_in_child=lambda: signal.alarm(30))
 fork_and_publish(2)
 """
+"""A read that ``close`` cancels sometimes leaves such a cycle."""
 
 CLOSE_ONE_OF_TWO = """
 import asyncio, gc, threading

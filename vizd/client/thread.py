@@ -1,6 +1,7 @@
 """A thread with an asyncio event loop, in which publishers send their events. Several publishers can share it."""
 
 import asyncio
+import gc
 import os
 import threading
 from collections.abc import Callable, Coroutine
@@ -23,19 +24,25 @@ _T = TypeVar("_T")
 
 _lingering_threads: set[threading.Thread] = set()
 """The threads that are stopped, but whose event loop is still open."""
+_has_stopped_since_fork = threading.Event()
 
 
-def _join_lingering_threads() -> None:
-    """Wait until these threads have released the poller of gRPC. A child that inherits it crashes when it publishes."""
+def _release_grpc() -> None:
+    """Free what stopped threads still hold of gRPC. A child that inherits it crashes or hangs when it publishes."""
+    if not _has_stopped_since_fork.is_set():
+        return
+    _has_stopped_since_fork.clear()
     for thread in list(_lingering_threads):
         if thread is not threading.current_thread():
             thread.join(_MAX_FORK_DELAY_S)
         _lingering_threads.discard(thread)
+    # The traceback of a cancelled read is in a reference cycle, which keeps the call, and with it gRPC's threads.
+    gc.collect()
 
 
 # Windows has no fork.
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(before=_join_lingering_threads)
+    os.register_at_fork(before=_release_grpc)
 
 
 class PublisherThread:
@@ -126,6 +133,7 @@ class PublisherThread:
             self._loop.run_until_complete(self._loop.shutdown_asyncgens())
         finally:
             _lingering_threads.add(threading.current_thread())
+            _has_stopped_since_fork.set()
             self._ended.set()
             self._loop.run_until_complete(asyncio.sleep(LINGER_S))
             self._loop.close()
