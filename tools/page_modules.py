@@ -1,8 +1,9 @@
-"""The generated modules of the built-in page: the texts of events, and the symbols of rules."""
+"""The generated modules of the built-in page: the types and kinds of events, and the symbols of rules."""
 
 import json
+from collections.abc import Mapping
 
-from vizd.events.catalogue import REASON_TEXTS, TYPES, EventType, Kind
+from vizd.events.catalogue import OWNER_SHARD, REASON_TEXTS, TYPES, EventClass, EventType, Kind
 from vizd.events.text_template import Part, parse_template
 from vizd.incident_file import replay
 from vizd.insight.rules import RULES
@@ -14,11 +15,26 @@ _HEADER = """\
 /**
  * Generated from `vizd/events/catalogue.py`; do not edit. To update it, run `python tools/generate.py`.
  *
- * `subjectShard` is the field with the shard that the events are about; it is empty if they are about a node.
- * The texts of a type are by kind: a text, and the most important value if there is one. Each is a list of strings and
- * fields; a field is the name of its format in `describe.js`, followed by the names of one or two values.
+ * Of a type: `countName` is its name in counts. `subjectShard` is the field with the shard that its events are about;
+ * it is empty if they are about a node.
+ *
+ * Of a kind: `text`, and after a `separator` the most important `value`, are lists of strings and fields. A field is
+ * the name of its format in `describe.js`, followed by the names of one or two values. `subject` is the field with the
+ * node that filters select the event by; without one, it is the publisher. False flags are left out.
  */
 """
+_TITLES = {
+    "Wal": "Write-ahead log",
+    "Lsm": "LSM tree",
+    "Swim": "Membership",
+    "Shard": "Shard moves",
+    "SlotHeat": "Key heat",
+    "Requests": "Request counts",
+    "Watch": "Watcher",
+}
+"""The titles of the types whose name says too little. Any other type has its name as its title."""
+_SPACE_FIELDS = {("free_bytes",), ("total_bytes",)}
+"""The space of a disk has binary units everywhere on the page, as in the sentences of the daemon."""
 
 
 def javascript() -> str:
@@ -34,19 +50,41 @@ def javascript() -> str:
 
 
 def _type_entry(event_type: EventType) -> str:
-    head = f"label: {json.dumps(event_type.label)}, subjectShard: {json.dumps(event_type.subject_shard)}"
-    texts = "".join(f"    {json.dumps(kind.name)}: {_text(kind)},\n" for kind in event_type.kinds)
-    return f"  {event_type.name}: {{ {head}, texts: {{\n{texts}  }} }},\n"
+    facts = {
+        "label": event_type.label,
+        "title": _TITLES.get(event_type.name, event_type.name),
+        "countName": event_type.count_name,
+        "subjectShard": event_type.subject_shard,
+    }
+    kinds = "".join(f"    {json.dumps(kind.name)}: {{ {_kind_entry(kind)} }},\n" for kind in event_type.kinds)
+    return f"  {event_type.name}: {{ {_properties(facts)}, kinds: {{\n{kinds}  }} }},\n"
 
 
-def _text(kind: Kind) -> str:
+def _kind_entry(kind: Kind) -> str:
     template = parse_template(kind, kind.page_text or kind.text)
-    columns = (template.text, template.value) if template.value else (template.text,)
-    return json.dumps([[_part(each) for each in column] for column in columns], ensure_ascii=False)
+    # The key of a kind has the shard if its events have one. Only the class `log` has no key.
+    has_shard = bool(kind.type.shard) and (not kind.key or "shard" in kind.key)
+    facts = {
+        "text": [_part(each) for each in template.text],
+        "separator": template.separator,
+        "value": [_part(each) for each in template.value],
+        "subject": kind.subject or kind.type.subject,
+        "isOfEngine": kind.type.shard == OWNER_SHARD,
+        "isGauge": kind.event_class is EventClass.GAUGE,
+        "hasNoShard": not has_shard,
+    }
+    return _properties({name: fact for name, fact in facts.items() if fact})
+
+
+def _properties(facts: Mapping[str, object]) -> str:
+    return ", ".join(f"{name}: {json.dumps(fact, ensure_ascii=False)}" for name, fact in facts.items())
 
 
 def _part(part: Part) -> str | list[str]:
-    return part if isinstance(part, str) else [part.format, *part.fields]
+    if isinstance(part, str):
+        return part
+    format_name = "space" if part.fields in _SPACE_FIELDS else part.format
+    return [format_name, *part.fields]
 
 
 _SYMBOLS_HEADER = """\

@@ -34,16 +34,16 @@ class FailedRequestTests(PageTestCase):
         self.visit(f"compare={self.newest_ms - 10_000}-{self.newest_ms}")
         self.wait_for_text("comparison", "Not loaded: it is refused")
 
-    def test_the_list_of_events_shows_a_permanent_error(self) -> None:
-        self.fail_requests("api/history?types=raft", 400)
+    def test_the_table_of_events_shows_a_permanent_error(self) -> None:
+        self.fail_requests("api/history?types=-Wal", 400)
         self.visit("events=true")
         self.wait_for_text("events", "Not loaded: it is refused")
 
-    def test_the_list_of_events_forgets_its_error_with_a_filter_that_nothing_passes(self) -> None:
-        self.fail_requests("api/history?types=raft", 400)
+    def test_the_table_of_events_forgets_its_error_with_another_filter(self) -> None:
+        self.fail_requests("api/history?types=-Wal", 400)
         self.visit("events=true")
         self.wait_for_text("events", "Not loaded: it is refused")
-        self.page.shown(".event-filter [aria-pressed=true]").click()
+        self.page.press("/", "Swim.Leave")
         self.wait_for_text("events", "No event matches.")
 
     def test_the_storage_of_a_node_is_not_stored_before_the_start_of_the_log(self) -> None:

@@ -12,6 +12,7 @@ from tests.support.events.decoded import fsyncs
 from tests.support.folds.logged_cluster import LoggedCluster
 from tests.support.folds.served_cluster import ServedCluster
 from tests.support.page.case import PageTestCase
+from tests.support.page.event_table import EventTable
 from tests.support.processes.vizctl import RunningCommand
 from tests.support.web.served_log import serve_log, without_folds
 from vizd.verdicts.status_history import StatusHistory
@@ -55,6 +56,15 @@ class FileTests(PageTestCase):
         page.wait_for("the end is shown", lambda: page.text("#clock") == "05:47:20")
         page.press("?")
         self.assertNotRegex(page.wait_for("the keys are shown", lambda: page.text("#help")), "(?i)notif|present")
+
+    def test_the_table_of_events_reads_the_file_to_its_end(self) -> None:
+        page = self.open_file(self.content)
+        table = EventTable(page)
+        page.press("e", "/", "fsync")
+        table.wait_for_text("Wal.Fsync")
+        self.assertEqual(len(table.loaded_rows()), 120)
+        table.scroll_by(-200)
+        page.wait_for("it reads the log", lambda: page.text(".event-edge.below") == "The file ends here.")
 
     def test_a_replay_ends_as_a_file_without_an_incident_of_its_own(self) -> None:
         cluster = LoggedCluster()

@@ -34,7 +34,7 @@ class FirefoxTests(PageTestCase):
         page.wait_for("it is live", lambda: page.mode == "live")
 
         page.press("e")
-        page.wait_for("the death is listed", lambda: "Node 3: confirmed dead" in page.part("events"))
+        page.wait_for("the death is listed", lambda: "node 3Swim.Confirmconfirmed dead" in page.part("events"))
         page.press(Keys.ESCAPE, "[")
         page.wait_for("the window is shorter", lambda: page.text("#windows [aria-pressed=true]").endswith("1 min"))
         page.press("c")

@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Iterator
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -10,7 +11,7 @@ from selenium.webdriver.common.keys import Keys
 
 from tests.support.events.decoded import WindowEvent, event_json, window_event
 from tests.support.page.case import PageTestCase, alive, elected
-from tests.support.page.chromium import Page
+from tests.support.page.event_table import EventTable
 from tests.support.page.recorded_log import write_log
 from tests.support.processes.daemon import Daemon
 
@@ -22,13 +23,17 @@ EVENTS_PER_MOVE_PAGE = 5_000
 """The limits in ``net/history-fetch.js``."""
 _STOP_HISTORY = """
 const plainFetch = fetch;
-window.fetch = (url, options) => String(url).includes("api/history") ? new Promise(() => {}) : plainFetch(url, options);
+const released = new Promise(release => window.sendRequests = release);
+window.fetch = async (url, options) => {
+    if (String(url).includes("api/history")) await released;
+    return plainFetch(url, options);
+};
 """
-"""Further events then come from the stream only."""
+"""Further events then come from the stream only, until ``sendRequests()``."""
 
 
 class ManyEventsTests(PageTestCase):
-    """More events than the list can show at once."""
+    """More events than the table can show at once."""
 
     def setUp(self) -> None:
         super().setUp()
@@ -43,25 +48,27 @@ class ManyEventsTests(PageTestCase):
         for number in range(count):
             yield event_json("Raft.VoteReq", shard=number % 100, term=term + number // 100) | {"from": 1}
 
-    def assert_newest_event_is_first(self, path: str) -> Page:
-        page = self.open(path)
-        page.wait_for(
-            "the newest event is the first one",
-            lambda: "Shard 7: node 1 elected" in page.text("[data-part=events] li:first-child"),
-        )
-        return page
+    def assert_newest_event_is_last(self, path: str) -> EventTable:
+        table = EventTable(self.open(path))
+        self.assertEqual(table.loaded_rows()[-1].values, "node 1 elected, term 99")
+        return table
 
-    def test_the_newest_events_are_listed_on_a_live_page_and_gaps_are_marked(self) -> None:
-        page = self.assert_newest_event_is_first("/?events=true")
-        self.daemon.wait_for_stats(lambda stats: len(stats["clients"]) == 2)  # The list has its own stream.
+    def test_one_line_says_that_the_budget_leaves_events_out_and_a_pause_shows_them(self) -> None:
+        table = self.assert_newest_event_is_last("/?events=true")
+        page = table.page
+        self.daemon.wait_for_stats(lambda stats: len(stats["clients"]) == 2)  # The table has its own stream.
         page.run(_STOP_HISTORY)
         self.tell(self.node, *self.votes(term=100, count=MANY_EVENTS // 2))
-        page.wait_for(
-            "the missing events are counted", lambda: "left out" in page.text("[data-part=events] [data-gap]")
-        )
+        page.wait_for("the line says so", lambda: "left out" in table.status)
+        self.assertEqual(page.find("[data-gap]"), [])
+        page.run("sendRequests()")
+        page.press(" ")
+        page.wait_for("it reads the log", lambda: table.status.startswith("Complete"))
+        shards = [int(row.shard) for row in table.loaded_rows()]
+        self.assertEqual({(later - earlier) % 100 for earlier, later in pairwise(shards[-100:])}, {1})
 
     def test_the_newest_events_before_an_earlier_time_are_listed(self) -> None:
-        self.assert_newest_event_is_first(f"/?events=true&at={self.newest_ms + 1}")
+        self.assert_newest_event_is_last(f"/?events=true&at={self.newest_ms + 1}")
 
     def test_a_shard_with_many_events_lists_its_newest_one(self) -> None:
         votes = (event_json("Raft.VoteReq", shard=7, term=100) | {"from": 1} for _ in range(MANY_EVENTS))

@@ -8,6 +8,7 @@ from selenium.webdriver.common.keys import Keys
 from tests.support.events.decoded import event_json
 from tests.support.page.case import SHARDS, DeadNodeCase, PageTestCase, alive, elected
 from tests.support.page.chromium import Page
+from tests.support.page.event_table import EventTable
 from tests.support.tcp_proxy import Proxy
 
 _IN_VIEW = """
@@ -77,17 +78,32 @@ class AdviceTests(PageTestCase):
 
 
 class EventTests(DeadNodeCase):
-    def test_events_of_the_cluster_are_shown_first_and_those_of_the_storage_on_request(self) -> None:
+    def test_all_events_but_gauges_are_shown_first_and_gauges_on_request(self) -> None:
         page = self.open_incident()
         page.press("e")
-        page.wait_for("the death is listed", lambda: "Node 3: confirmed dead" in page.part("events"))
-        self.assertNotIn("fsync", page.part("events"))
-        page.find("[data-part=events] [role=group] button")[1].click()
-        page.wait_for("storage events are listed", lambda: "Node 2: fsync" in page.part("events"))
-        # The pointer holds the list, but not against a new filter.
-        ActionChains(page.driver).move_to_element(page.shown("[data-part=events] li")).perform()
-        page.press("/", "shard 5 db-9")
-        page.wait_for("the unknown word is named", lambda: "“db-9” is no node and no shard" in page.part("events"))
+        table = EventTable(page)
+        table.wait_for_text("Swim.Confirm confirmed dead")
+        self.assertNotIn("fsync", table.text)
+        page.shown(".event-filter [type=checkbox]").click()
+        table.wait_for_text("node 2 1 Wal.Fsync fsync 49 ms")
+        page.press(Keys.ESCAPE, "/", "shard 5 db-9")
+        page.wait_for("the unknown word is named", lambda: "“db-9” is no node, shard, type or kind" in table.status)
+
+    def test_the_table_has_the_node_the_shard_or_the_step_from_which_it_is_opened(self) -> None:
+        page = self.open("/?node=2")
+        table = EventTable(page)
+        page.shown("[data-part=node] .to-events").click()
+        self.assertEqual({row.node for row in table.loaded_rows()}, {"node 2"})
+        page.press(Keys.ESCAPE)
+        page.shown("[data-part=node]")
+        page.press(Keys.ESCAPE)
+        page.shown("[data-shard='5']").click()
+        page.press("e")
+        self.assertEqual({row.shard for row in table.loaded_rows()}, {"5"})
+        page.press(Keys.ESCAPE, Keys.ESCAPE)
+        page.shown(".step button").click()
+        page.shown(".step .more").click()
+        self.assertEqual(({row.node for row in table.loaded_rows()}, page.mode), ({"node 3"}, "past"))
 
 
 class DetailTests(DeadNodeCase):
@@ -138,7 +154,7 @@ class DetailTests(DeadNodeCase):
         begin.click_and_hold().move_by_offset(40, 0).release().perform()
         self.assertIn("Node", page.run("return String(getSelection())"))
         page.press("e")
-        page.wait_for("it has drawn again", lambda: page.part("events"))
+        page.wait_for("it has drawn again", lambda: page.find("#events:not([hidden]) .event-row"))
         page.wait_for("it is live", lambda: page.mode == "live")
         page.shown("#blocks button").click()
         page.wait_for("the link names the incident", lambda: "incident=" in page.driver.current_url)

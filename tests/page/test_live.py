@@ -12,6 +12,7 @@ from tests.support.durations import is_recording, record_duration
 from tests.support.events.decoded import event_json
 from tests.support.page.case import PageTestCase, alive, elected
 from tests.support.page.chromium import Page
+from tests.support.page.event_table import EventTable
 from tests.support.page.late_answers import reload_and_hold_answers
 from tests.support.tcp_proxy import Proxy
 
@@ -87,9 +88,8 @@ class OpeningTests(PageTestCase):
         budgets = [client["max_kbps"] for client in self.daemon.get("/api/stats")[1]["clients"]]
         self.assertEqual(budgets, [150], "the events need no second stream")
         page.shown(".types [data-type=wal]").click()
-        page.wait_for("the list has the type", lambda: "Node 1: fsync" in page.text("[data-part=events] .rows"))
-        self.assertEqual(len(page.find("[data-part=events] .rows li")), 1)
-        self.assertIn("only wal", page.part("events"))
+        self.assertEqual([row.values for row in EventTable(page).loaded_rows()], ["fsync 7 ms seg 0"])
+        self.assertEqual(page.shown(".event-filter [name=types]").get_property("value"), "Wal")
 
     def test_over_a_slow_line_it_shows_data_after_a_few_round_trips(self) -> None:
         self.tell(self.connect(), alive(1), elected(1, 1))

@@ -2,6 +2,7 @@
 
 from tests.support.events.decoded import event_json
 from tests.support.page.case import PageTestCase, alive, elected
+from tests.support.page.event_table import EventTable
 from tests.support.page.late_answers import (
     deliver_answers,
     deliver_messages,
@@ -20,12 +21,12 @@ _FAIL_HISTORY = """
 const plainFetch = window.fetch;
 window.failures = 0;
 window.fetch = (url, options) => {
-    if (window.isRepaired || !String(url).includes("api/history?types=raft")) return plainFetch(url, options);
+    if (window.isRepaired || !String(url).includes("api/history?types=-Wal")) return plainFetch(url, options);
     window.failures++;
     return Promise.reject(new TypeError("Failed to fetch"));
 };
 """
-_IS_HELD_FOR_LIST = "return heldMessages.some(({url, text}) => url.includes('types=') && text.includes(arguments[0]))"
+_IS_HELD_FOR_TABLE = "return heldMessages.some(({url, text}) => url.includes('types=') && text.includes(arguments[0]))"
 _HAS_REQUESTED = "return performance.getEntriesByType('resource').some(each => each.name.includes(arguments[0]))"
 
 
@@ -60,7 +61,7 @@ class SummaryTests(PageTestCase):
         self.assertEqual([each for each in page.run("return titles") if "✖" not in each], [])
 
 
-class EventListTests(PageTestCase):
+class EventTableTests(PageTestCase):
     forgiven = r"net::ERR_|WebSocket connection to \S+ failed"
 
     def setUp(self) -> None:
@@ -70,23 +71,26 @@ class EventListTests(PageTestCase):
         self.page = self.open("/?events=true")
 
     def wait_for_shard(self, shard: int) -> None:
-        self.page.wait_for("the election is listed", lambda: f"Shard {shard}: " in self.page.part("events"))
+        self.page.wait_for("the election is listed", lambda: shard in self.shards())
+
+    def shards(self) -> list[int]:
+        return [int(row.shard) for row in EventTable(self.page).rows]
 
     def wait_for_stream(self) -> None:
-        """Wait until the list has its own stream, after ``reload_and_hold_stream``."""
+        """Wait until the table has its own stream, after ``reload_and_hold_stream``."""
         self.page.wait_for("it is connected", lambda: "types=" in self.page.run("return connectedUrls.join()"))
 
     def test_a_late_answer_does_not_remove_newer_events(self) -> None:
-        reload_and_hold_answers(self.page, "api/history?types=raft", 2)  # Before and after its stream has connected.
+        reload_and_hold_answers(self.page, "api/history?types=-Wal", 2)  # Before and after its stream has connected.
         self.assertNotIn("No event matches", self.page.part("events"))
         self.tell(self.node, elected(2, 1))
         self.wait_for_shard(2)
         deliver_answers(self.page)
         self.wait_for_shard(1)
-        self.assertIn("Shard 2: ", self.page.part("events"))
+        self.assertEqual(self.shards(), [1, 2])
 
     def test_a_late_batch_does_not_repeat_the_events_of_an_answer(self) -> None:
-        reload_and_hold_stream(self.page, "api/history?types=raft")
+        reload_and_hold_stream(self.page, "api/history?types=-Wal")
         self.wait_for_stream()
         self.tell(self.node, elected(2, 1))
         send_requests(self.page)
@@ -94,19 +98,19 @@ class EventListTests(PageTestCase):
         deliver_messages(self.page)
         self.tell(self.node, elected(3, 1))
         self.wait_for_shard(3)
-        self.assertNotIn("\N{MULTIPLICATION SIGN}", self.page.part("events"))
+        self.assertEqual(self.shards(), [1, 2, 3])
 
     def test_a_late_batch_of_the_previous_filter_is_not_listed(self) -> None:
         reload_and_hold_stream(self.page, "no such path")
         self.wait_for_stream()
         self.tell(self.node, elected(2, 1))
-        self.page.wait_for("it is sent", lambda: self.page.run(_IS_HELD_FOR_LIST, '"shard":2'))
+        self.page.wait_for("it is sent", lambda: self.page.run(_IS_HELD_FOR_TABLE, '"shard":2'))
         self.page.press("/", "s1")
         self.page.wait_for("the filter is used", lambda: "filter=s1" in self.page.driver.current_url)
         deliver_messages(self.page)
         self.tell(self.node, elected(1, 1, term=5))
         self.page.wait_for("the next event is listed", lambda: "term 5" in self.page.part("events"))
-        self.assertNotIn("Shard 2: ", self.page.part("events"))
+        self.assertNotIn(2, self.shards())
 
     def test_the_filter_is_kept_after_a_reconnect(self) -> None:
         proxy = Proxy(self.daemon.http_port)
@@ -115,14 +119,14 @@ class EventListTests(PageTestCase):
         self.tell(self.node, elected(2, 1))
         self.wait_for_shard(2)
         self.page.press("/", "s1")
-        self.page.wait_for("it is filtered", lambda: "Shard 2: " not in self.page.part("events"))
+        self.page.wait_for("it is filtered", lambda: 2 not in self.shards())
         proxy.hold()
         self.tell(self.node, elected(2, 1, term=2), elected(1, 1, term=3))
         proxy.release(self.daemon.http_port)
         self.page.wait_for("the new election is listed", lambda: "term 3" in self.page.part("events"))
         self.tell(self.node, elected(2, 1, term=4), elected(1, 1, term=5))
         self.page.wait_for("the next one is listed", lambda: "term 5" in self.page.part("events"))
-        self.assertNotIn("Shard 2: ", self.page.part("events"))
+        self.assertNotIn(2, self.shards())
 
     def test_a_failed_request_is_repeated(self) -> None:
         self.page.command("Page.addScriptToEvaluateOnNewDocument", source=_FAIL_HISTORY)

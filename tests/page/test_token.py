@@ -6,6 +6,7 @@ from selenium.webdriver.common.keys import Keys
 
 from tests.support.page.case import PageTestCase
 from tests.support.page.chromium import Page
+from tests.support.page.event_table import EventTable
 from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
 from tests.support.processes.daemon import Daemon
 
@@ -41,6 +42,8 @@ class TokenTests(PageTestCase):
         page.wait_for("it is live", lambda: page.mode == "live")
         page.first_data_ms()
         self.assertEqual(page.find("#token[open]"), [])
+        page.press("e")
+        self.assertTrue(EventTable(page).loaded_rows())
         self.assertNotIn(TOKEN, page.driver.current_url)
         page.driver.refresh()
         page.wait_for("the tab has kept the token", lambda: page.mode == "live")

@@ -40,7 +40,7 @@ export function keyOf({ key, code, ctrlKey, altKey, metaKey }) {
 
 /** The first Esc clears a filter, and the second one leaves it. */
 function leaveFilter(input) {
-  if (input.matches("input") && input.value) {
+  if (input.matches("input:not([type=checkbox])") && input.value) {
     input.value = "";
     input.dispatchEvent(new Event("input"));
   } else {
@@ -63,7 +63,7 @@ const ACTIONS = {
   r: (page) => page.scene.share.copyReport(),
   c: (page) => page.scene.share.copyLink(),
   s: (page) => page.scene.share.saveFile(),
-  "/": (page) => page.events.focusFilter(),
+  "/": (page) => page.filterEvents(),
   "?": showHelp,
   "[": (page) => changeWindow(page, -1),
   "]": (page) => changeWindow(page, 1),

@@ -28,14 +28,16 @@ export class PageUrl {
 
   #currentSearch() {
     const { page } = this;
+    const { opened } = page.events;
     return writeUrl({
       ...page.selection,
       at: page.time.instant,
       seconds: page.time.seconds,
       measure: page.measure,
       shardView: page.shardView,
-      types: page.events.types,
-      text: page.events.text,
+      ...page.events.filter,
+      // A row of the stream has no id that lasts.
+      eventId: opened?.isStreamed ? undefined : opened?.id,
       isUtc: zone.isUtc,
       isWall: page.isWall,
     });
@@ -44,7 +46,8 @@ export class PageUrl {
   /** Show the view of the URL. A wall ignores its time and selection, so that it stays live. */
   restore() {
     const { page } = this;
-    const { at, seconds, measure, shardView, types, text, isUtc, isWall, ...selection } = readUrl(location.search);
+    const view = readUrl(location.search);
+    const { at, seconds, measure, shardView, text, hasGauges, eventId, isUtc, isWall, ...selection } = view;
     page.isWall = isWall ?? false;
     page.measure = measure;
     page.shardView = shardView;
@@ -54,7 +57,7 @@ export class PageUrl {
     zone.isUtc = isUtc ?? false;
     page.selection = isWall ? {} : selection;
     this.#linkedIncident = page.selection.incident;
-    page.events.restore({ types, text });
+    page.events.restore(isWall ? {} : { text, hasGauges, eventId });
     page.invalidate();
   }
 

@@ -3,17 +3,18 @@
  *
  * `net/` fills the store of `data/` from the daemon. `scene.js` draws the parts from it: the header and the time line
  * in `frame/`, the plots in `nodes/`, the `shards/` or their `storage/`, and beside them the `story/`, which tells what
- * has happened.
+ * has happened. The table of `events/` opens over them.
  */
 import { endOf, lasts, neighbour } from "./data/incidents.js";
 import { sortedBy } from "./data/lists.js";
+import { subjectText } from "./events/subject.js";
+import { EventTable } from "./events/table.js";
 import { openArchived } from "./frame/archive.js";
 import { Fetches } from "./net/fetches.js";
 import { LiveStream } from "./net/live-stream.js";
 import { PageState } from "./page-state.js";
 import { PageUrl } from "./page-url.js";
 import { Scene } from "./scene.js";
-import { Events } from "./story/events.js";
 import { zone } from "./text/clocks.js";
 import { USUAL_WINDOW_S, WINDOWS_S } from "./time.js";
 
@@ -28,7 +29,7 @@ export class Page extends PageState {
     this.url = new PageUrl(this);
     this.fetches = new Fetches(this);
     this.liveStream = new LiveStream(this);
-    this.events = new Events(this);
+    this.events = new EventTable(this);
     this.scene = new Scene(this);
     this.url.restore();
     window.addEventListener("popstate", () => this.#followHistory());
@@ -87,14 +88,29 @@ export class Page extends PageState {
     else this.#open({ shard });
   }
 
-  /** Open the list of events, or close it. */
+  /** Open the table of events, or close it. */
   toggleEvents() {
-    if (this.selection.hasEvents) this.#open({});
+    if (this.selection.hasEvents) this.close();
     else this.openEvents();
   }
 
-  openEvents() {
-    this.#open({ hasEvents: true });
+  /**
+   * Open the table of events. An open node or shard returns when it is closed.
+   * @param {EventFilter} [filter] default: the subject that the page shows; without one, the last filter
+   */
+  openEvents(filter) {
+    const { node, secondNode, shard, hasEvents } = this.selection;
+    const text = hasEvents ? undefined : subjectText(this);
+    const ofSubject = text === undefined ? this.events.filter : { text, hasGauges: false };
+    this.events.setFilter(filter ?? ofSubject);
+    this.#open({ node, secondNode, shard, hasEvents: true });
+    this.events.focus();
+  }
+
+  /** Open the table of events with the cursor in its filter. */
+  filterEvents() {
+    this.openEvents();
+    this.events.focus({ onFilter: true });
   }
 
   /** Open the list of all incidents, or close it. */
@@ -257,7 +273,8 @@ export class Page extends PageState {
 
   /** Esc: close what is open in the story. If nothing is, go back to the present. */
   close() {
-    if (this.hasPanel) this.#open({});
+    if (this.selection.hasEvents) this.#open({ ...this.selection, hasEvents: undefined });
+    else if (this.hasPanel) this.#open({});
     else this.goLive();
   }
 
@@ -271,7 +288,7 @@ export class Page extends PageState {
 
   // The shown time.
 
-  /** Tell the stream, the list of events and the URL that the shown time has changed, and request its data soon. */
+  /** Tell the stream and the URL that the shown time has changed, and request its data soon. */
   #timeChanged() {
     const { isLive } = this.time;
     this.connection?.setPaused(!isLive);
@@ -279,7 +296,6 @@ export class Page extends PageState {
     const waitMs = isLive ? 0 : SETTLES_MS;
     clearTimeout(this.#fetchTimer);
     this.#fetchTimer = setTimeout(() => this.fetchShownTime(), waitMs);
-    this.events.feed.followShownTime();
     this.url.updateSoon();
     this.invalidate();
   }

@@ -54,7 +54,7 @@ export class Scene {
     this.controls = new Controls(page);
     watchTheme(() => this.invalidate());
     const resized = new ResizeObserver(() => this.invalidate());
-    for (const id of ["wall", "cluster", "shards", "story-body"]) resized.observe(byId(id));
+    for (const id of ["wall", "cluster", "shards", "story-body", "events"]) resized.observe(byId(id));
     setInterval(() => this.#tick(), TICK_MS);
   }
 
@@ -116,7 +116,7 @@ export class Scene {
     const model = this.#updateModel();
     this.#model = model;
     if (isFullFrame) this.#drawAll(model);
-    if (page.isWall || page.isEmpty) return;
+    if (page.isWall || page.isEmpty || page.selection.hasEvents) return;
     if (!isFullFrame) this.nodes.draw(model);
     if (page.sizes.hasPicture) this.#pictureFrame ??= requestAnimationFrame(() => this.#drawPicture());
   }
@@ -131,8 +131,7 @@ export class Scene {
     const { page } = this;
     const { time, store, nodeLabels, oldestAt } = page;
     time.oldest = oldestAt;
-    const areRenamed = nodeLabels.update(store.clusterHistory.names);
-    if (areRenamed) page.events.nodesChanged();
+    nodeLabels.update(store.clusterHistory.names);
     const at = time.isLive ? page.knownUntil() : time.at;
     const model = modelAt(page, at, {
       incidents: page.incidentsThen,
@@ -153,7 +152,7 @@ export class Scene {
       return;
     }
     // Reading a size after a change makes the browser compute the layout again. So sizes are read here, before the
-    // changes, and by the story, which is drawn last.
+    // changes, and by the story and the table of events, which are drawn last.
     page.sizes = measure(page.isPhone, model.nodes, model.shards.length, this.shards.pictureOf(model));
     this.header.draw();
     setHidden(byId("empty"), !page.isEmpty);
@@ -161,7 +160,7 @@ export class Scene {
     if (page.isEmpty) {
       this.#empty ??= new Empty();
       this.#empty.draw(page.stats);
-    } else {
+    } else if (!page.selection.hasEvents) {
       this.nodes.draw(model);
       this.shards.draw(model);
     }
@@ -169,18 +168,23 @@ export class Scene {
     this.timeline.draw();
     this.controls.draw();
     this.story.draw(model);
+    page.events.draw(model);
   }
 
   /** Write the state of the page into attributes, which styles and tests read, and show the page or the wall. */
   #drawMode() {
-    const { time, isStale, isEmpty, isWall } = this.page;
+    const { time, isStale, isEmpty, isWall, selection } = this.page;
     setAttribute(document.documentElement, "data-mode", modeOf(this.page));
     if (isStale !== document.documentElement.hasAttribute("data-stale")) {
       document.documentElement.toggleAttribute("data-stale", isStale);
       // A stale page has other colours.
       readTheme();
     }
-    setAttributes(byId("page"), { "data-past": !time.isLive, "data-empty": isEmpty });
+    setAttributes(byId("page"), {
+      "data-past": !time.isLive,
+      "data-empty": isEmpty,
+      "data-events": selection.hasEvents,
+    });
     // This note is for a browser that has not loaded the script.
     setHidden(byId("missing"), true);
     setHidden(byId("page"), isWall);

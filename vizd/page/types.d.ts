@@ -60,11 +60,27 @@ type Selected = {
   /** The day of `/api/availability` to which the list of incidents is limited. */
   day?: { from_ms: number; to_ms: number };
 };
+/** The filter of the table of events as the user sets it, and as the daemon gets it. */
+type EventFilter = { text: string; hasGauges: boolean };
+type EventQuery = { types: string; nodes: string; shards: string };
+/** "Only this" or "not this". `field` is a key of `EventQuery`. */
+type Choice = { field: string; value?: string | number; isExcluded?: boolean };
+/** Where the table of events can go: a time, or a row. `start` and `end` are those of its window, batch or gap. */
+type Place = { at: number; id?: string; hash?: string; start?: number; end?: number; isStreamed?: boolean };
+type Row = Place & { id: string; start: number; end: number; event?: VizEvent; gap?: Gap };
+type RowView = import("./events/row-view.js").RowView;
 
 // The fields of the daemon's answers that the page reads.
 type VizEvent = { ts: number; node: number; shard?: number; event: { type: string; data: any } };
 type Batch = { window_start: number; window_end: number; events: VizEvent[] };
-type HistoryPage = { batches: Batch[]; gaps: object[]; total_events: number; next_from: number | null };
+type Gap = { from_ms: number | null; to_ms: number | null; events: number | null; reason: string };
+type HistoryPage = {
+  batches: Batch[];
+  gaps: Gap[];
+  next_from: number | null;
+  next_to?: number | null;
+  log_from_ms: number | null;
+};
 type NodeSeries = { node: number; fsync_p99: number[]; pressure: number[] };
 type Timeline = { from: number; step_ms: number; counts: Record<string, number[]>; nodes: NodeSeries[] };
 type FileInfo = { from_ms: number; to_ms: number; exact: boolean; damage: string[] };

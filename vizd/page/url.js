@@ -1,5 +1,4 @@
 /** Converts the view of the page to the query of its URL and back, so that a link shows the same to others. Pure. */
-import { DEFAULT_TYPES } from "./data/event-filter.js";
 import { MEASURES } from "./data/measures.js";
 import { USUAL_WINDOW_S, WINDOWS_S } from "./time.js";
 
@@ -12,6 +11,8 @@ export const SHARD_VIEWS = { leaders: "Leaders", heat: "Heat map", table: "Table
 /** Parse the `search` of a location. Missing and invalid values are undefined. */
 export function readUrl(search) {
   const query = new URLSearchParams(search);
+  // `types` selects whole types, with their gauges. The page writes them as a part of `filter`.
+  const filterTexts = [query.get("types"), query.get("filter")].filter(Boolean);
   return {
     at: readNumber(query.get("at")),
     seconds: WINDOWS_S.find((seconds) => windowText(seconds) === query.get("window")),
@@ -23,10 +24,11 @@ export function readUrl(search) {
     shard: readNumber(query.get("shard")),
     span: readSpan(query.get("compare")),
     isHourly: flag(query.get("with") === "hour"),
-    hasEvents: flag(query.has("events")),
+    hasEvents: flag(query.has("events") || query.has("event")),
     hasIncidents: flag(query.has("incidents")),
-    types: query.get("types")?.split(",").filter(Boolean),
-    text: query.get("filter") ?? undefined,
+    text: filterTexts.join(", ") || undefined,
+    hasGauges: flag(query.has("gauges") || query.has("types")),
+    eventId: readId(query.get("event")),
     isUtc: flag(query.get("zone") === "utc"),
     isWall: flag(query.has("wall")),
   };
@@ -55,7 +57,7 @@ function readSpan(text) {
 
 /** The inverse of `readUrl`. Default values are left out. */
 export function writeUrl(view) {
-  const { at, seconds, measure, incident, node, secondNode, shard, span, types, text } = view;
+  const { at, seconds, measure, incident, node, secondNode, shard, span, text } = view;
   const query = new URLSearchParams();
   const set = (name, value) => {
     if (value !== undefined) query.set(name, String(value));
@@ -72,17 +74,14 @@ export function writeUrl(view) {
   if (view.isHourly) set("with", "hour");
   if (view.hasEvents) set("events", true);
   if (view.hasIncidents) set("incidents", true);
-  if (!areDefaultTypes(types)) set("types", [...types].join());
+  set("event", view.eventId);
   if (text) set("filter", text);
+  if (view.hasGauges) set("gauges", true);
   if (view.isUtc) set("zone", "utc");
   if (view.isWall) set("wall", true);
   if (!query.size) return "";
   // A comma is allowed in a query, and easier to read.
   return `?${String(query).replaceAll("%2C", ",")}`;
-}
-
-function areDefaultTypes(types) {
-  return [...types].sort().join() === DEFAULT_TYPES.toSorted().join();
 }
 
 /** `20s`, or a number of minutes. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { EventFeed } from "../../../vizd/page/net/event-feed.js";
+import { LogReader } from "../../../vizd/page/events/log-reader.js";
 import { PastFetch } from "../../../vizd/page/net/past-fetch.js";
 import { Latest } from "../../../vizd/page/net/requests.js";
 import { StorageFetch } from "../../../vizd/page/net/storage-fetch.js";
@@ -57,22 +57,15 @@ test("after a failed request for a past storage, that of another time is not sho
   assert.match(storages.whyMissing(1), /^Not loaded/);
 });
 
-test("playback does not replace a request for events that still waits", (context) => {
+test("the table of events does not replace a request that still waits", (context) => {
   const requests = holdRequests();
-  globalThis.WebSocket = class {
-    close() {}
-  };
-  const page = livePage();
-  const feed = new EventFeed(page, () => ({ types: ["raft"], nodes: [], shards: [], unknown: [] }));
-  page.time.goTo(BASE - 30_000);
-  page.time.play();
-  feed.start();
+  const reader = new LogReader(livePage(), { types: "Raft", nodes: "", shards: "" }, { at: BASE - 30_000 });
   context.after(() => {
-    feed.stop();
-    for (const answer of requests) answer({ batches: [], gaps: [], total_events: 0, next_from: null });
+    reader.close();
+    for (const answer of requests) answer({ batches: [], gaps: [], next_from: null, next_to: null });
   });
-  page.time.advance(5_000);
-  feed.fetchIfDue();
+  reader.readAround();
+  reader.readAround();
   assert.equal(requests.length, 1);
 });
 

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { DEFAULT_TYPES } from "../../../vizd/page/data/event-filter.js";
 import { readUrl, writeUrl } from "../../../vizd/page/url.js";
 
 test("a URL restores the same page", () => {
@@ -14,7 +13,8 @@ test("a URL restores the same page", () => {
     shard: 7,
     span: [5, 9],
     hasEvents: true,
-    types: ["raft", "wal"],
+    hasGauges: true,
+    eventId: "1765000000000-1x2y3z",
     text: "N3 s7",
     isUtc: true,
     measure: "latency",
@@ -24,8 +24,13 @@ test("a URL restores the same page", () => {
     hasIncidents: true,
   };
   assert.deepEqual(readUrl(writeUrl(state)), state);
-  assert.equal(writeUrl({ seconds: 300, types: DEFAULT_TYPES }), "");
-  assert.equal(writeUrl({ seconds: 20, types: DEFAULT_TYPES }), "?window=20s");
+  assert.equal(writeUrl({ seconds: 300 }), "");
+  assert.equal(writeUrl({ seconds: 20 }), "?window=20s");
   assert.deepEqual(readUrl("?at=x&window=7&node=-1&incident=a/b&compare=9-5"), readUrl(""));
   assert.equal(readUrl("?wall").isWall, true);
+});
+
+test("the types of a link become a part of the filter, with their gauges", () => {
+  const { text, hasGauges } = readUrl("?events=true&types=wal,shard&filter=3");
+  assert.deepEqual([text, hasGauges], ["wal,shard, 3", true]);
 });

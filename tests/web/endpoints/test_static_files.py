@@ -21,7 +21,7 @@ from vizd.web.site import Root
 
 INDEX = b"<!doctype html><title>NoriKV</title>" + b"<p>a page</p>" * 50
 SCRIPT = "export const unit = 'µs'\n".encode()
-MAX_SENT_BYTES = 88_000
+MAX_SENT_BYTES = 100_000
 """Of the whole page, compressed."""
 
 

@@ -9,13 +9,13 @@ export class NodeLabels {
   byId = new Map();
 
   /**
-   * Update the labels, and return whether nodes or names have changed.
+   * Update the labels. `nodes` is replaced only if nodes or names have changed.
    * @param {Map} names `{name, label, watched}` by node, from the daemon
    */
   update(names) {
     const named = [...names].map(([id, fields]) => ({ id, ...fields }));
     const key = JSON.stringify(named);
-    if (key === this.#key) return false;
+    if (key === this.#key) return;
     this.#key = key;
     named.sort((one, other) => compareNatural(one.label, other.label) || one.id - other.id);
     this.nodes = named.map(({ id, name, label, watched }, index) => ({
@@ -27,7 +27,6 @@ export class NodeLabels {
       isWatched: watched ?? false,
     }));
     this.byId = new Map(this.nodes.map((node) => [node.id, node]));
-    return true;
   }
 
   /**

@@ -3,6 +3,7 @@
  *
  * It is a ring buffer: each step has a fixed index, so the newest steps can be overwritten without moving data.
  */
+import { EVENT_TYPES } from "../text/event-texts.js";
 
 /** The 360 steps of the longest window, plus space for later steps. */
 const STEPS = 512;
@@ -38,7 +39,7 @@ export const REPORT_FIELDS = {
 };
 const FIELDS = { ...STORAGE_FIELDS, ...REQUEST_FIELDS, ...REPORT_FIELDS };
 /** The types of events, as the `counts` of an answer name them. */
-export const TYPES = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat", "requests", "watch"];
+export const TYPES = Object.values(EVENT_TYPES).map((type) => type.countName);
 /** Unless the caller says otherwise, a value counts as current for this long. Nodes report only every few seconds. */
 const CURRENT_MS = 15_000;
 

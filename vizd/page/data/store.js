@@ -1,6 +1,7 @@
 /**
  * Everything that the page knows of the cluster, built from the daemon's messages. Pure: no socket, document or clock.
  */
+import { EVENT_TYPES } from "../text/event-texts.js";
 import { ClusterHistory } from "./cluster-history.js";
 import { Coverage } from "./coverage.js";
 import { Incidents } from "./known-incidents.js";
@@ -116,7 +117,7 @@ export class Store {
     // A kind with fields is an object, and one without is only its name.
     const key = `${type}/${data.kind?.kind ?? data.kind}`;
     const isOlder = at < this.newestEvents.get(key)?.at;
-    if (!isOlder) this.newestEvents.set(key, { type: type.toLowerCase(), event, at });
+    if (!isOlder) this.newestEvents.set(key, { type: EVENT_TYPES[type]?.countName ?? type, event, at });
   }
 
   #fold(event, at, isSnapshot) {
@@ -138,10 +139,12 @@ function moveKey({ event: { ts, node, event } }) {
   return `${ts}/${node}/${event.data.shard}/${event.data.kind}`;
 }
 
+/** Whether the timestamp of an event is near its window, which lasts from `start` to `end`. */
+export const isTrusted = (ts, start, end) => ts >= start - TRUSTED_BEFORE_MS && ts <= end + TRUSTED_AFTER_MS;
+
 /** When an event of the window from `start` to `end` is shown: at its timestamp if that is trusted, at most `end`. */
 export function placed(ts, start, end) {
-  const isPlausible = ts >= start - TRUSTED_BEFORE_MS && ts <= end + TRUSTED_AFTER_MS;
-  return isPlausible ? Math.min(ts, end) : end;
+  return isTrusted(ts, start, end) ? Math.min(ts, end) : end;
 }
 
 /** The events of `batches`, each with the time at which it is shown. */

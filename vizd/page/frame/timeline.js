@@ -21,6 +21,8 @@ const LEAST_WINDOW_PX = 7;
 const WINDOW_TOP = 2;
 const WINDOW_LINE = 1.5;
 const WINDOW_ALPHA = 0.07;
+/** The width of the line at the time of the table of events. */
+const SHOWN_TIME_PX = 3;
 /** A narrower time before the buffer is not hatched. */
 const LEAST_HATCH_PX = 2;
 /** Ticks leave this room at the start of the axis, and for the label at its end: "now", or the clock time of a file. */
@@ -81,7 +83,9 @@ export class Timeline {
     if (!page.isEmpty) {
       drawBlocks(context, page, layout);
       this.#paintRate(context, layout);
-      this.#paintWindow(context, layout);
+      // The table of events covers the plots, so their window would say nothing.
+      if (page.selection.hasEvents) this.#paintShownTime(context, layout);
+      else this.#paintWindow(context, layout);
     }
     fill(context, theme.line2, 0, rateBottom, width, 1);
     const { hover } = page.time;
@@ -108,6 +112,11 @@ export class Timeline {
       if (isLate) hatch(context, x, top, end - x, bottom - top, theme.line, NO_DATA_HATCH);
       else fill(context, theme.fill, x, toY(rate), end - x + 0.5, bottom - toY(rate));
     }
+  }
+
+  #paintShownTime(context, { width, height, scale }) {
+    const x = clamp(Math.round(scale(this.page.time.at)), 0, width - SHOWN_TIME_PX);
+    fill(context, theme.text, x, WINDOW_TOP, SHOWN_TIME_PX, height - WINDOW_TOP);
   }
 
   #paintWindow(context, { width, height, scale }) {

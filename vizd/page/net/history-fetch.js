@@ -1,6 +1,5 @@
 /** Fetches the history of nodes, leaders and shard moves in the whole buffer, and passes it to the store. */
 import { ApiError, get } from "./api.js";
-import { newestPage } from "./newest-page.js";
 
 const EVENTS_PER_PAGE = 5_000;
 /** Enough for 10,000 moves. Of the moves after these, only the newest are fetched. */
@@ -56,7 +55,7 @@ export class HistoryFetch {
       page.store.replaceHistory(cluster, [], []);
       page.invalidate();
     }
-    const batches = await fetchMoves(from, page.time);
+    const batches = await fetchMoves(from);
     // The state has the moves that were under way. It is that of the first batch, because an earlier one may be gone.
     const state = batches[0] && (await get("api/state", { at: batches[0].window_end, types: "shard" }));
     page.store.replaceHistory(await this.#caughtUp(cluster), state?.events ?? [], batches);
@@ -80,16 +79,16 @@ export class HistoryFetch {
 }
 
 /** The batches with Shard events from the time `from` on. */
-async function fetchMoves(from, time) {
-  const ask = (start) => get("api/history", { types: "shard", from: start, limit: EVENTS_PER_PAGE });
+async function fetchMoves(from) {
+  const ask = (range) => get("api/history", { types: "shard", ...range });
   const batches = [];
   let next = Math.floor(from);
   for (let pages = 0; next !== null && pages < MAX_PAGES; pages++) {
-    const answer = await ask(next);
+    const answer = await ask({ from: next, limit: EVENTS_PER_PAGE });
     batches.push(...answer.batches);
     next = answer.next_from;
   }
   if (next === null) return batches;
-  const newest = await newestPage(ask, next, Math.ceil(time.now));
+  const newest = await ask({ from: next, last: EVENTS_PER_PAGE });
   return [...batches, ...newest.batches];
 }

@@ -24,8 +24,8 @@ export class LiveStream {
     this.connection = new Connection(query, { message: this.#receive.bind(this), status: () => this.#onStatus() });
     this.connection.open();
     page.fetches.start(() => this.#onRefused());
-    // The list of events starts its feed again when it is drawn, with the current token.
-    page.events.feed.stop();
+    // The table of events starts again when it is drawn, with the current token.
+    page.events.stop();
   }
 
   #receive(message, receivedMs) {

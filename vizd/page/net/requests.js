@@ -3,7 +3,6 @@
  * ones. `Refresh` decides when to ask again.
  */
 import { ApiError, get } from "./api.js";
-import { newestPage } from "./newest-page.js";
 
 /** A series of requests in which each one cancels the previous one. */
 export class Latest {
@@ -49,15 +48,6 @@ export class Latest {
     } finally {
       if (controller === this.#controller) this.isWaiting = false;
     }
-  }
-
-  /**
-   * As `ask`, for the newest events of `/api/history` before `query.to`. `newestPage` describes the result.
-   * @param {number} oldestAt the start of the buffer, if it is known
-   */
-  askNewest(query, oldestAt = 0, firstSpanMs = undefined) {
-    const ask = (from) => this.ask("api/history", { ...query, from });
-    return newestPage(ask, Math.min(query.to, Math.floor(oldestAt)), query.to, firstSpanMs);
   }
 }
 

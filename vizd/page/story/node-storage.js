@@ -23,6 +23,8 @@ const MAX_CELL = 21;
 /** Cells of at most this width have only half a pixel between them. */
 const NARROW_CELL = 6;
 const SPARK_WIDTH = 60;
+/** The plot of a cache shows at most this time. */
+const HISTORY_MS = 5 * 60_000;
 
 export class NodeStorage {
   #latest = new Latest();
@@ -88,8 +90,8 @@ export class NodeStorage {
     const { page } = this;
     // A range does not include its end.
     const to = Math.ceil(page.time.at) + 1;
-    const query = { types: "cache", nodes: id, to, limit: MAX_EVENTS };
-    const answer = await this.#latest.askNewest(query, page.oldestAt);
+    const query = { types: "cache", nodes: id, from: Math.max(0, to - HISTORY_MS), to, last: MAX_EVENTS };
+    const answer = await this.#latest.ask("api/history", query);
     if (!answer) return;
     this.#history = hitRatiosOf(answer.batches);
     page.changed();

@@ -44,7 +44,7 @@ class OneNode {
   constructor(/** @type {Page} */ page, parent) {
     this.page = page;
     this.root = add(parent, "div");
-    this.heading = panelHeading(this.root, page);
+    this.heading = panelHeading(this.root, page, { hasEvents: true });
     this.compare = add(this.heading.second.parentNode, "button.button.compare", "Compare with an hour earlier");
     onClick(this.compare, () => {
       const [from] = page.time.range(page.plotWidth);

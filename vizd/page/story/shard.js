@@ -1,16 +1,17 @@
 /** One shard in the story: its status, its replicas, and a line for each of its newest elections, votes and moves. */
 import { FORGOTTEN, OMITTED } from "../data/cluster-history.js";
-import { EventList } from "../data/event-list.js";
 import { sortedBy } from "../data/lists.js";
+import { mergedLines } from "../data/merged-events.js";
 import { placedEvents } from "../data/store.js";
 import { Latest, Refresh } from "../net/requests.js";
 import { writesText } from "../shards/label.js";
 import { formatTenths } from "../text/clocks.js";
+import { fieldsOf } from "../text/describe.js";
 import { MINUTE_MS, formatDuration, formatExactDuration, plural } from "../text/numbers.js";
 import { add, createEventRow, element, panelHeading, part, setText, setTexts, showEach } from "../ui/dom.js";
 import { Replicas } from "./replicas.js";
 
-/** The list of events has the older lines. */
+/** The table of events has the older lines. */
 const MAX_LINES = 14;
 /** The limit for one answer with events. */
 const MAX_EVENTS = 2_000;
@@ -32,7 +33,7 @@ export class ShardStory {
   constructor(/** @type {Page} */ page) {
     this.page = page;
     this.root = element("div");
-    this.heading = panelHeading(this.root, page);
+    this.heading = panelHeading(this.root, page, { hasEvents: true });
     this.replicas = new Replicas(page, this.root);
     this.leaders = part(this.root, "Leaders and stalls");
     this.lines = add(this.leaders.body, "ol.rows");
@@ -71,14 +72,12 @@ export class ShardStory {
   async #request(id) {
     const { page } = this;
     const { isLive, at } = page.time;
-    const query = { types: "raft,shard", shards: id, limit: MAX_EVENTS };
+    const query = { types: "raft,shard", shards: id };
     const end = Math.ceil(isLive ? at + LIVE_AHEAD_MS : at);
-    // Most shards have so few events that one answer covers the whole buffer.
-    const firstSpanMs = Infinity;
-    const before = await this.#latest.askNewest({ ...query, to: end }, page.oldestAt, firstSpanMs);
+    const before = await this.#latest.ask("api/history", { ...query, to: end, last: MAX_EVENTS });
     if (!before) return;
     // Later events have a request of their own, so that many of them cannot displace those before the shown time.
-    const laterQuery = { ...query, from: end, to: end + PAST_AHEAD_MS };
+    const laterQuery = { ...query, from: end, to: end + PAST_AHEAD_MS, limit: MAX_EVENTS };
     const after = isLive ? { batches: [] } : await this.#latest.ask("api/history", laterQuery);
     if (!after) return;
     this.#events = placedEvents([...before.batches, ...after.batches]);
@@ -109,14 +108,8 @@ function leaderText({ leader, term, since, candidates, changedAt }, { at, name }
 
 /** Votes and moves. Votes for one candidate are one row. */
 function otherEvents(events, name) {
-  const list = new EventList(name);
-  for (const { event, at } of events) {
-    const { data } = event.event;
-    // A kind with fields is an object, and one without is only its name.
-    const kind = data.kind?.kind ?? data.kind;
-    if (!LEADERSHIP.has(kind)) list.add(event, at);
-  }
-  return list.rows;
+  const others = events.filter(({ event }) => !LEADERSHIP.has(fieldsOf(event).kind));
+  return mergedLines(others, name);
 }
 
 /** The times up to `now` in which the shard had the verdict `stalled`, or one of its engines stalled. */

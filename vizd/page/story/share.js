@@ -46,6 +46,12 @@ export class Share {
     else this.#say("The browser does not allow copying: copy the address of this page.");
   }
 
+  /** Copy `text`, and say so. `what` names it at the beginning of a sentence. */
+  async copy(text, what) {
+    if (await copyText(text)) this.#say(`${what} is copied.`);
+    else this.#say(`The browser does not allow copying: ${text}`, { stays: true });
+  }
+
   async copyReport() {
     const incident = this.#incident;
     if (!incident) return;

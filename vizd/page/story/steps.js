@@ -1,5 +1,6 @@
 /** The numbered steps of an incident. A click on a step goes to its time, and pointing at it marks it in the plots. */
 import { colourOf } from "../data/stake.js";
+import { stepText } from "../events/subject.js";
 import { formatTenths } from "../text/clocks.js";
 import { formatExactDuration } from "../text/numbers.js";
 import {
@@ -45,12 +46,13 @@ export class Steps {
     const { instant } = page.time;
     const current = incident.steps.findLast((step) => step.at_ms <= instant);
     showEach(this.list, shown, this.#createRow.bind(this), (row, { step, number }) => {
-      const [badge, button, text] = row.children;
+      const [badge, button, text, events] = row.children;
       const time = isNarrow ? formatExactDuration(step.at_ms - incident.from_ms) : formatTenths(step.at_ms);
       const isOpen = incident.open && !step.over;
       setText(badge, String(number));
       setTexts(button, time);
       setText(text, step.text);
+      setHidden(events, step !== current);
       setAttributes(row, {
         "data-narrow": isNarrow,
         "data-open": isOpen && colourOf(incident),
@@ -71,14 +73,19 @@ export class Steps {
     else setText(this.more, "");
   }
 
-  /** Only the time of a step is a button, so that the user can select its text. */
+  /** The text of a step is no button, so that the user can select it. */
   #createRow(currentItem) {
     const { page } = this;
     const button = element("button", [element("time")]);
-    const row = element("li.step", [element("span.number"), button, element("span.text")]);
+    const events = element("button.more", "Its events");
+    const row = element("li.step", [element("span.number"), button, element("span.text"), events]);
     for (const name of ["pointerenter", "focusin"])
       row.addEventListener(name, () => page.pointAtStep(currentItem()?.step));
     for (const name of ["pointerleave", "focusout"]) row.addEventListener(name, () => page.pointAtStep(undefined));
-    return onClick(row, () => page.goToStep(currentItem().step));
+    return onClick(row, ({ target }) => {
+      const { step } = currentItem();
+      page.goToStep(step);
+      if (target === events) page.openEvents({ text: stepText(step, page.nodeLabels.nodes), hasGauges: false });
+    });
   }
 }

@@ -30,9 +30,8 @@ export class Story {
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
-    /** By name. Each but the list of events is made when it is first shown. */
-    this.views = /** @type {Record<string, any>} */ ({ events: page.events });
-    byId("story-body").appendChild(page.events.root).dataset.part = "events";
+    /** By name. Each is made when it is first shown. */
+    this.views = /** @type {Record<string, any>} */ ({});
     onClick(byId("all-events"), () => page.toggleEvents());
     onClick(byId("all-incidents"), () => page.toggleIncidents());
   }
@@ -40,12 +39,10 @@ export class Story {
   draw(/** @type {Model} */ model) {
     const { page } = this;
     const main = mainView(page);
-    const shown = [main];
+    // The table of events covers the story.
+    const shown = page.selection.hasEvents ? [] : [main];
     // A large page has room for more below the story.
-    if (page.sizes.isLarge && !page.hasPanel) {
-      shown.push("events");
-      if (model.nodes.length <= MAX_ROWS) shown.push("storage");
-    }
+    if (page.sizes.isLarge && !page.hasPanel && model.nodes.length <= MAX_ROWS) shown.push("storage");
     for (const name of shown) {
       if (!this.views[name]) this.#create(name);
     }
@@ -55,17 +52,16 @@ export class Story {
     }
     setAttribute(byId("all-incidents"), "aria-pressed", Boolean(page.selection.hasIncidents));
     setAttribute(byId("all-events"), "aria-pressed", Boolean(page.selection.hasEvents));
-    this.#fit(main);
+    if (shown.length) this.#fit(main);
   }
 
   #create(name) {
-    const { events } = this.page;
     const view = new VIEWS[name](this.page);
     this.views[name] = view;
     view.root.dataset.part = name;
-    events.root.before(view.root);
-    // The storage is between the story and the events.
-    if (this.views.storage) events.root.before(this.views.storage.root);
+    byId("story-body").append(view.root);
+    // The storage is below the story.
+    if (this.views.storage) byId("story-body").append(this.views.storage.root);
   }
 
   /**
@@ -92,8 +88,7 @@ export class Story {
 
 /** The name of the view that has the place of the story. */
 function mainView(/** @type {Page} */ page) {
-  const { hasEvents, hasIncidents, node, shard, span } = page.selection;
-  if (hasEvents) return "events";
+  const { hasIncidents, node, shard, span } = page.selection;
   if (hasIncidents) return "incidents";
   if (node !== undefined) return "node";
   if (shard !== undefined) return "shard";

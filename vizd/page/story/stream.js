@@ -1,28 +1,18 @@
 /**
- * A part of the calm story: each type of events with its rate, and the newest events. A click opens the list of events
+ * A part of the calm story: each type of events with its rate, and the newest events. A click opens the table of events
  * with that type. The rates are those of the plots and the events are from the page's stream, so it requests nothing.
  */
 import { mean, sortedBy } from "../data/lists.js";
 import { TYPES } from "../data/series.js";
 import { formatTenths } from "../text/clocks.js";
 import { describe } from "../text/describe.js";
+import { EVENT_TYPES } from "../text/event-texts.js";
 import { formatRate } from "../text/numbers.js";
 import { add, element, onClick, part, setAttribute, setHidden, setText, setTexts, showEach } from "../ui/dom.js";
 import { paintSpark } from "./spark.js";
 
-/** By type, its name for people. Filters use the key. */
-const TITLES = {
-  wal: "Write-ahead log",
-  compaction: "Compaction",
-  lsm: "LSM tree",
-  raft: "Raft",
-  swim: "Membership",
-  shard: "Shard moves",
-  cache: "Cache",
-  heat: "Key heat",
-  requests: "Request counts",
-  watch: "Watcher",
-};
+/** By the name that the counts have for a type, its title. */
+const TITLES = Object.fromEntries(Object.values(EVENT_TYPES).map(({ countName, title }) => [countName, title]));
 /** A plot has this many steps. The rate is the mean of the newest ones, so that it changes slowly enough to be read. */
 const PLOT_STEPS = 60;
 const RATE_STEPS = 10;
@@ -90,9 +80,10 @@ export class Stream {
     });
   }
 
-  /** A row that opens the list of events with the type of its `current` item. */
+  /** A row that opens the table of events with the type of its `current` item. */
   #createButton(current, childNames) {
     const children = childNames.map((name) => element(name));
-    return onClick(element("button", children), () => this.page.events.openType(current().type));
+    const open = () => this.page.openEvents({ text: current().type, hasGauges: true });
+    return onClick(element("button", children), open);
   }
 }

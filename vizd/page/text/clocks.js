@@ -18,6 +18,11 @@ export function formatTenths(ms) {
   return isKnown(ms) ? `${formatClock(ms)}.${Math.floor((ms % 1_000) / 100)}` : UNKNOWN;
 }
 
+/** `12:07:11.204`, for events. */
+export function formatMillis(ms) {
+  return isKnown(ms) ? `${formatClock(ms)}.${String(Math.floor(ms % 1_000)).padStart(3, "0")}` : UNKNOWN;
+}
+
 /** `12:07`. */
 export const formatMinute = (ms) => formatClock(ms).slice(0, 5);
 

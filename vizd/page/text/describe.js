@@ -4,7 +4,18 @@
  */
 import { EVENT_TYPES, REASON_TEXTS } from "./event-texts.js";
 import { atBeginning } from "./names.js";
-import { UNKNOWN, formatBytes, formatMs, formatPercent, formatRatio } from "./numbers.js";
+import { UNKNOWN, formatBytes, formatMs, formatPercent, formatRatio, formatSpace } from "./numbers.js";
+
+/** The name of the `kind` of an event, the `facts` of the catalogue about it, and the `values` of all its fields. */
+export function fieldsOf(/** @type {VizEvent} */ event) {
+  const { type, data } = event.event;
+  // A kind with fields is an object, and one without is only its name.
+  const kindFields = data.kind?.kind ? data.kind : {};
+  const kind = kindFields.kind ?? data.kind ?? "";
+  // A kind that only a newer daemon knows is shown by its name.
+  const facts = EVENT_TYPES[type]?.kinds[kind] ?? { text: [String(kind)] };
+  return { kind, facts, values: { ...data, ...kindFields, publisher: event.node } };
+}
 
 /**
  * Return the texts `type`, `subject`, `text` and `value`; the `node` or the `shard` that the event is about; and a
@@ -14,14 +25,10 @@ import { UNKNOWN, formatBytes, formatMs, formatPercent, formatRatio } from "./nu
  */
 export function describe(event, nameOf) {
   const { type, data } = event.event;
-  // A kind with fields is an object, and one without is only its name.
-  const kindFields = data.kind?.kind ? data.kind : {};
-  const kind = kindFields.kind ?? data.kind ?? "";
-  const { label = type, subjectShard = "", texts = {} } = EVENT_TYPES[type] ?? {};
-  const values = { ...data, ...kindFields, publisher: event.node };
+  const { kind, facts, values } = fieldsOf(event);
+  const { label = type, subjectShard = "" } = EVENT_TYPES[type] ?? {};
   const write = (parts) => parts.map((part) => format(part, values, nameOf)).join("");
-  // A kind that only a newer daemon knows is shown by its name.
-  const [text, value = []] = texts[kind] ?? [[String(kind)]];
+  const { text, value = [] } = facts;
   const shard = subjectShard ? data[subjectShard] : undefined;
   let node;
   let subject;
@@ -55,13 +62,14 @@ function format(part, values, nameOf) {
   return FORMATS[name](...found);
 }
 
-/** The formats of `vizd/events/text_template.py`, without `node`. */
+/** The formats of `vizd/events/text_template.py`, without `node`; and `space` for the bytes of a disk. */
 const FORMATS = {
   plain: String,
   yes_no: (value) => (value ? "yes" : "no"),
   ratio: formatRatio,
   reason: (value) => REASON_TEXTS[value] ?? value,
   bytes: formatBytes,
+  space: formatSpace,
   ms: formatMs,
   percent: formatPercent,
   levels: (level) => `L${level}→L${level + 1}`,

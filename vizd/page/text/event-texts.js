@@ -1,76 +1,79 @@
 /**
  * Generated from `vizd/events/catalogue.py`; do not edit. To update it, run `python tools/generate.py`.
  *
- * `subjectShard` is the field with the shard that the events are about; it is empty if they are about a node.
- * The texts of a type are by kind: a text, and the most important value if there is one. Each is a list of strings and
- * fields; a field is the name of its format in `describe.js`, followed by the names of one or two values.
+ * Of a type: `countName` is its name in counts. `subjectShard` is the field with the shard that its events are about;
+ * it is empty if they are about a node.
+ *
+ * Of a kind: `text`, and after a `separator` the most important `value`, are lists of strings and fields. A field is
+ * the name of its format in `describe.js`, followed by the names of one or two values. `subject` is the field with the
+ * node that filters select the event by; without one, it is the publisher. False flags are left out.
  */
 export const EVENT_TYPES = {
-  Wal: { label: "Wal", subjectShard: "", texts: {
-    "SegmentRoll": [["segment rolled"], [["bytes", "bytes"]]],
-    "Fsync": [["fsync"], [["ms", "ms"]]],
-    "CorruptionTruncated": [["tail cut after a crash"]],
-    "SegmentGc": [["segment removed"]],
+  Wal: { label: "Wal", title: "Write-ahead log", countName: "wal", subjectShard: "", kinds: {
+    "SegmentRoll": { text: ["segment rolled"], separator: ", ", value: [["bytes", "bytes"]], subject: "node", isOfEngine: true },
+    "Fsync": { text: ["fsync"], separator: " ", value: [["ms", "ms"]], subject: "node", isOfEngine: true, isGauge: true },
+    "CorruptionTruncated": { text: ["tail cut after a crash"], subject: "node", isOfEngine: true },
+    "SegmentGc": { text: ["segment removed"], subject: "node", isOfEngine: true },
   } },
-  Compaction: { label: "Comp", subjectShard: "", texts: {
-    "Scheduled": [[["levels", "level"], " queued"]],
-    "Start": [[["levels", "level"], " started"]],
-    "Progress": [[["levels", "level"], " ", ["percent", "pct"]]],
-    "Finish": [[["levels", "level"], " done"], [["bytes_change", "in_bytes", "out_bytes"]]],
-    "BanditSelection": [["L", ["plain", "level"], " selects slot ", ["plain", "slot_id"]]],
-    "BanditReward": [["L", ["plain", "level"], " slot ", ["plain", "slot_id"], " reward"], [["ratio", "reward"]]],
-    "GuardRebalance": [["L", ["plain", "level"], " guards"], [["change", "old_guard_count", "new_guard_count"]]],
+  Compaction: { label: "Comp", title: "Compaction", countName: "compaction", subjectShard: "", kinds: {
+    "Scheduled": { text: [["levels", "level"], " queued"], subject: "node", isOfEngine: true },
+    "Start": { text: [["levels", "level"], " started"], subject: "node", isOfEngine: true },
+    "Progress": { text: [["levels", "level"], " ", ["percent", "pct"]], subject: "node", isOfEngine: true },
+    "Finish": { text: [["levels", "level"], " done"], separator: ", ", value: [["bytes_change", "in_bytes", "out_bytes"]], subject: "node", isOfEngine: true },
+    "BanditSelection": { text: ["L", ["plain", "level"], " selects slot ", ["plain", "slot_id"]], subject: "node", isOfEngine: true, isGauge: true },
+    "BanditReward": { text: ["L", ["plain", "level"], " slot ", ["plain", "slot_id"], " reward"], separator: " ", value: [["ratio", "reward"]], subject: "node", isOfEngine: true, isGauge: true },
+    "GuardRebalance": { text: ["L", ["plain", "level"], " guards"], separator: ", ", value: [["change", "old_guard_count", "new_guard_count"]], subject: "node", isOfEngine: true },
   } },
-  Lsm: { label: "Lsm", subjectShard: "", texts: {
-    "FlushTriggered": [["flush requested"], [["reason", "reason"]]],
-    "FlushStart": [["flush started"]],
-    "FlushComplete": [["flush done"], [["bytes", "bytes"]]],
-    "L0Stall": [["L0 stall, ", ["plain", "file_count"], " files"]],
-    "L0AdmissionStart": [["L0 admission started"]],
-    "L0AdmissionComplete": [["L0 file in slot ", ["plain", "target_slot"]]],
-    "GuardAdjustment": [["L", ["plain", "level"], " has ", ["plain", "new_guard_count"], " guards"]],
-    "WritePressureUpdate": [["pressure ", ["ratio", "ratio"]]],
-    "DiskProbe": [["disk probe, ", ["bytes", "free_bytes"], " of ", ["bytes", "total_bytes"], " free"], [["ms", "ms"]]],
-    "DiskProbePending": [["disk probe waits for"], [["ms", "ms"]]],
-    "DiskProbeFailed": [["disk probe failed: ", ["plain", "error"]]],
-    "Operations": [["begun: reads ", ["plain", "reads_begun"], ", writes ", ["plain", "writes_begun"]]],
-    "WritesOverdue": [["writes not ended after 5 s"], [["plain", "count"]]],
+  Lsm: { label: "Lsm", title: "LSM tree", countName: "lsm", subjectShard: "", kinds: {
+    "FlushTriggered": { text: ["flush requested"], separator: ": ", value: [["reason", "reason"]], subject: "node", isOfEngine: true },
+    "FlushStart": { text: ["flush started"], subject: "node", isOfEngine: true },
+    "FlushComplete": { text: ["flush done"], separator: ", ", value: [["bytes", "bytes"]], subject: "node", isOfEngine: true },
+    "L0Stall": { text: ["L0 stall, ", ["plain", "file_count"], " files"], subject: "node", isOfEngine: true },
+    "L0AdmissionStart": { text: ["L0 admission started"], subject: "node", isOfEngine: true },
+    "L0AdmissionComplete": { text: ["L0 file in slot ", ["plain", "target_slot"]], subject: "node", isOfEngine: true },
+    "GuardAdjustment": { text: ["L", ["plain", "level"], " has ", ["plain", "new_guard_count"], " guards"], subject: "node", isOfEngine: true },
+    "WritePressureUpdate": { text: ["pressure ", ["ratio", "ratio"]], subject: "node", isOfEngine: true, isGauge: true },
+    "DiskProbe": { text: ["disk probe, ", ["space", "free_bytes"], " of ", ["space", "total_bytes"], " free"], separator: ", ", value: [["ms", "ms"]], subject: "node", isOfEngine: true, hasNoShard: true },
+    "DiskProbePending": { text: ["disk probe waits for"], separator: " ", value: [["ms", "ms"]], subject: "node", isOfEngine: true, hasNoShard: true },
+    "DiskProbeFailed": { text: ["disk probe failed: ", ["plain", "error"]], subject: "node", isOfEngine: true, hasNoShard: true },
+    "Operations": { text: ["begun: reads ", ["plain", "reads_begun"], ", writes ", ["plain", "writes_begun"]], subject: "node", isOfEngine: true, isGauge: true },
+    "WritesOverdue": { text: ["writes not ended after 5 s"], separator: ": ", value: [["plain", "count"]], subject: "node", isOfEngine: true },
   } },
-  Raft: { label: "Raft", subjectShard: "shard", texts: {
-    "VoteReq": [[["node", "from"], " asks for votes"], ["term ", ["plain", "term"]]],
-    "VoteGranted": [[["node", "from"], " votes for ", ["node", "publisher"]], ["term ", ["plain", "term"]]],
-    "LeaderElected": [[["node", "node", "publisher"], " elected"], ["term ", ["plain", "term"]]],
-    "StepDown": [[["node", "publisher"], " steps down"], ["term ", ["plain", "term"]]],
+  Raft: { label: "Raft", title: "Raft", countName: "raft", subjectShard: "shard", kinds: {
+    "VoteReq": { text: [["node", "from"], " asks for votes"], separator: ", ", value: ["term ", ["plain", "term"]], subject: "from" },
+    "VoteGranted": { text: [["node", "from"], " votes for ", ["node", "publisher"]], separator: ", ", value: ["term ", ["plain", "term"]], subject: "from" },
+    "LeaderElected": { text: [["node", "node", "publisher"], " elected"], separator: ", ", value: ["term ", ["plain", "term"]], subject: "node" },
+    "StepDown": { text: [["node", "publisher"], " steps down"], separator: ", ", value: ["term ", ["plain", "term"]] },
   } },
-  Swim: { label: "Swim", subjectShard: "", texts: {
-    "Alive": [["alive"]],
-    "Suspect": [["suspect"]],
-    "Confirm": [["confirmed dead"]],
-    "Leave": [["left"]],
+  Swim: { label: "Swim", title: "Membership", countName: "swim", subjectShard: "", kinds: {
+    "Alive": { text: ["alive"], subject: "node", hasNoShard: true },
+    "Suspect": { text: ["suspect"], subject: "node", hasNoShard: true },
+    "Confirm": { text: ["confirmed dead"], subject: "node", hasNoShard: true },
+    "Leave": { text: ["left"], subject: "node", hasNoShard: true },
   } },
-  Shard: { label: "Shard", subjectShard: "shard", texts: {
-    "Plan": [["move planned"]],
-    "SnapshotStart": [["snapshot started"]],
-    "SnapshotDone": [["snapshot done"]],
-    "Cutover": [["cut over"]],
+  Shard: { label: "Shard", title: "Shard moves", countName: "shard", subjectShard: "shard", kinds: {
+    "Plan": { text: ["move planned"] },
+    "SnapshotStart": { text: ["snapshot started"] },
+    "SnapshotDone": { text: ["snapshot done"] },
+    "Cutover": { text: ["cut over"] },
   } },
-  Cache: { label: "Cache", subjectShard: "", texts: {
-    "": [[["plain", "name"], " cache"], [["ratio", "hit_ratio"], " hit"]],
+  Cache: { label: "Cache", title: "Cache", countName: "cache", subjectShard: "", kinds: {
+    "": { text: [["plain", "name"], " cache"], separator: ", ", value: [["ratio", "hit_ratio"], " hit"], isGauge: true, hasNoShard: true },
   } },
-  SlotHeat: { label: "Heat", subjectShard: "", texts: {
-    "": [["L", ["plain", "level"], " slot ", ["plain", "slot"], " heat"], [["ratio", "heat"]]],
+  SlotHeat: { label: "Heat", title: "Key heat", countName: "heat", subjectShard: "", kinds: {
+    "": { text: ["L", ["plain", "level"], " slot ", ["plain", "slot"], " heat"], separator: " ", value: [["ratio", "heat"]], subject: "node", isOfEngine: true, isGauge: true },
   } },
-  Requests: { label: "Req", subjectShard: "", texts: {
-    "": [["requests: ", ["plain", "succeeded"], " succeeded, ", ["plain", "not_leader"], " not leader"], [["plain", "failed"], " failed"]],
+  Requests: { label: "Req", title: "Request counts", countName: "requests", subjectShard: "", kinds: {
+    "": { text: ["requests: ", ["plain", "succeeded"], " succeeded, ", ["plain", "not_leader"], " not leader"], separator: ", ", value: [["plain", "failed"], " failed"], subject: "node", isGauge: true, hasNoShard: true },
   } },
-  Watch: { label: "Watch", subjectShard: "", texts: {
-    "Leads": [["seen as leader"]],
-    "Follows": [["seen open, not leader"]],
-    "Position": [["commit index ", ["plain", "commit_index"]], ["term ", ["plain", "term"]]],
-    "Peer": [["listed as a member by ", ["node", "publisher"]]],
-    "Trouble": [[["plain", "address"], " ", ["plain", "reason"]]],
-    "TroubleOver": [[["plain", "address"], " can be watched"]],
-    "Located": [["watched at ", ["plain", "address"]]],
+  Watch: { label: "Watch", title: "Watcher", countName: "watch", subjectShard: "", kinds: {
+    "Leads": { text: ["seen as leader"], subject: "node", isOfEngine: true },
+    "Follows": { text: ["seen open, not leader"], subject: "node", isOfEngine: true },
+    "Position": { text: ["commit index ", ["plain", "commit_index"]], separator: ", ", value: ["term ", ["plain", "term"]], subject: "node", isOfEngine: true, isGauge: true },
+    "Peer": { text: ["listed as a member by ", ["node", "publisher"]], subject: "node", isOfEngine: true, hasNoShard: true },
+    "Trouble": { text: [["plain", "address"], " ", ["plain", "reason"]], subject: "node", isOfEngine: true, hasNoShard: true },
+    "TroubleOver": { text: [["plain", "address"], " can be watched"], subject: "node", isOfEngine: true, hasNoShard: true },
+    "Located": { text: ["watched at ", ["plain", "address"]], subject: "node", isOfEngine: true, hasNoShard: true },
   } },
 };
 

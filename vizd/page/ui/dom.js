@@ -141,12 +141,16 @@ export function part(parent, title, noteText = "") {
   return { root, heading, note, body };
 }
 
-/** Append the heading of a panel that the user can close, such as a node. `second` is the line below the title. */
-export function panelHeading(parent, page) {
+/**
+ * Append the heading of a panel that the user can close, such as a node. `second` is the line below the title.
+ * If the panel `hasEvents`, a button opens them.
+ */
+export function panelHeading(parent, page, { hasEvents = false } = {}) {
   const title = element("h2");
   const second = element("p");
+  const events = hasEvents && onClick(element("button.button.to-events", "Its events"), () => page.openEvents());
   const close = onClick(element("button.button", ["Close", element("kbd", "Esc")]), () => page.close());
-  add(parent, "div.panel-heading", [element("div.heading", [title, close]), second]);
+  add(parent, "div.panel-heading", [element("div.heading", [title, events, close]), second]);
   return { title, second };
 }
 

@@ -1,0 +1,117 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { historyCommand } from "../../../vizd/page/events/command.js";
+import { parseTerms, queryOf, withChoice } from "../../../vizd/page/events/filter.js";
+import { LIVE_ROWS, LiveRows } from "../../../vizd/page/events/live-rows.js";
+import { KEPT_ROWS, LogRows } from "../../../vizd/page/events/log-rows.js";
+import { findRow, placeOfId, rowsOfBatch } from "../../../vizd/page/events/rows.js";
+import { elected } from "./daemon-data.mjs";
+
+const NODES = [
+  { id: 3, name: "node-3", label: "node 3" },
+  { id: 17, name: "node-4", label: "node 4" },
+  { id: 5, name: "raft", label: "raft" },
+  { id: 4_294_967_295, name: "<b>", label: "_b_" },
+];
+const query = (text, hasGauges = true) => queryOf(parseTerms(text, NODES), hasGauges);
+
+test("a filter has nodes by name, label or number, shards, and exclusions", () => {
+  assert.equal(query(" n3, Node 4 <b> 9").nodes, "3,17,4294967295,9");
+  assert.equal(query("_b_ -node 3 -0").nodes, "4294967295,not:3,not:0");
+  assert.equal(query("s7 shard12, -shard 2").shards, "7,12,not:2");
+  assert.equal(parseTerms("nobody", NODES)[0].field, undefined);
+});
+
+test("a filter has types and kinds in any case, or a part of their names", () => {
+  assert.equal(query("wal -WAL.fsync heat").types, "Wal,SlotHeat,-Wal.Fsync");
+  assert.equal(query("votes L0Stall").types, "Raft.VoteReq,Raft.VoteGranted,Lsm.L0Stall");
+});
+
+test("gauges are left out, unless a term names nothing else", () => {
+  assert.match(query("", false).types, /^-Wal\.Fsync,.*,-Cache,/);
+  assert.equal(query("Wal", false).types, "Wal,-Wal.Fsync");
+  assert.equal(query("Wal.Fsync Cache", false).types, "Wal.Fsync,Cache");
+});
+
+test("only one shard leaves out the kinds that have none", () => {
+  assert.match(query("s7").types, /-Lsm\.DiskProbe,.*-Swim,/);
+  assert.equal(query("-s7").types, "");
+});
+
+test("only this replaces the other choices of its field, and not this is added to them", () => {
+  const choose = (text, field, value, isExcluded) => withChoice(text, { field, value, isExcluded }, NODES);
+  assert.equal(choose("n3 s7", "nodes", 17), "s7, node 4");
+  assert.equal(choose("n3 n4", "nodes", 17, true), "n3, -node 4");
+  assert.equal(choose("-Wal -Lsm", "types", "Wal.Fsync"), "-Lsm, Wal.Fsync");
+  assert.equal(choose("n3 -n4 s7", "nodes", undefined), "s7");
+  assert.equal(query(choose("", "nodes", 5)).nodes, "5");
+});
+
+/** A window that starts at `start`, with an election in each of `shards`. */
+function batch(start, ...shards) {
+  const events = shards.map((shard) => ({ ...elected(shard, 1, 1), ts: start }));
+  return { window_start: start, window_end: start + 50, events };
+}
+const answer = (batches, gaps = []) => ({ batches, gaps, next_from: null, next_to: null, log_from_ms: 0 });
+const shardsOf = ({ rows }) => rows.map((row) => row.event?.event.data.shard ?? `gap of ${row.gap.events}`);
+
+test("the id of a row does not depend on the filter, tells equal events apart, and stays as links have it", () => {
+  const all = rowsOfBatch(batch(1_000, 1, 2, 2));
+  const [, second] = rowsOfBatch(batch(1_000, 2, 2));
+  assert.equal(findRow(all, placeOfId(second.id)), all[2]);
+  const event = { ts: 1, node: 1, event: { type: "Swim", data: { node: 1, kind: "Alive" } } };
+  assert.equal(rowsOfBatch({ ...batch(1_000), events: [event] })[0].id, "1000-auecmm");
+});
+
+test("the answer and the stream give each event once, in any order", () => {
+  const merged = { ...batch(1_000), window_end: 1_100, events: [...batch(1_000, 2).events, ...batch(1_050, 3).events] };
+  const messages = [{ data: batch(950, 1) }, { data: merged }];
+  for (const before of [0, 1, 2]) {
+    const live = new LiveRows();
+    for (const message of messages.slice(0, before)) live.receive(message);
+    live.setAnswer(answer([batch(950, 1), batch(1_000, 2)]));
+    for (const message of messages.slice(before)) live.receive(message);
+    assert.deepEqual(shardsOf(live), [1, 2, 3]);
+  }
+});
+
+test("the live rows are bounded, and incomplete while events between them are left out", () => {
+  const live = new LiveRows();
+  live.receive({ data: batch(0, 0), sent: 1, of: 2 });
+  assert.deepEqual([live.rows.length, live.isIncomplete], [1, true]);
+  for (let shard = 1; shard <= 400; shard++) live.receive({ data: batch(shard * 50, shard), sent: 1, of: 1 });
+  assert.deepEqual([live.rows.length, live.isIncomplete], [LIVE_ROWS, false]);
+});
+
+test("rows far from the shown one are dropped as whole windows, and requested again from there", () => {
+  const log = new LogRows(0);
+  log.addOlder(answer([]));
+  log.addNewer(answer(Array.from({ length: 2_000 }, (_, index) => batch(index * 50, 1, 2, 3))));
+  log.keepAround(3_001);
+  assert.ok(log.rows.length <= 2 * KEPT_ROWS + 6 && log.rows.length % 3 === 0);
+  assert.deepEqual([log.olderTo, log.newerFrom, log.isAtEnd], [log.rows[0].start, log.rows.at(-1).end, false]);
+});
+
+test("a gap that both directions report is one row, and the start of the log is none", () => {
+  const gap = (reason, from_ms, to_ms, events) => ({ reason, from_ms, to_ms, events });
+  const log = new LogRows(500);
+  log.addOlder(answer([batch(100, 1)], [gap("trimmed", 0, 100, null), gap("corrupt", 150, 500, 3)]));
+  log.addNewer(answer([batch(900, 2)], [gap("corrupt", 500, 900, 4)]));
+  assert.deepEqual(shardsOf(log), [1, "gap of 7", 2]);
+});
+
+test("the time before a restart of the log is a gap between the rows", () => {
+  const log = new LogRows(0);
+  log.addNewer(answer([batch(100, 1)]));
+  log.addNewer({ ...answer([batch(900, 2)]), log_from_ms: 800 });
+  assert.deepEqual(shardsOf(log), [1, "gap of null", 2]);
+});
+
+test("the command of a live view follows, and has no password", () => {
+  const options = { pageUrl: "https://me:secret@example.org/a&b/?events=true", follows: true };
+  assert.equal(
+    historyCommand(query("-Wal n3"), rowsOfBatch(batch(1_000, 1)), options),
+    "vizctl history --url 'https://example.org/a&b' --from 1970-01-01T00:00:01.000Z --follow --types=-Wal --nodes=3",
+  );
+});

@@ -1,0 +1,132 @@
+/**
+ * The filter of the table of events: a text such as `node 3, s7, -Wal`, and whether gauges are shown. Pure.
+ *
+ * Each word of the text is a term. Its `field` is the parameter of the daemon that gets its `values`.
+ */
+import { EVENT_TYPES } from "../text/event-texts.js";
+
+/** @type {EventFilter} */
+export const DEFAULT_FILTER = { text: "", hasGauges: false };
+/** @type {EventFilter} */
+export const NO_FILTER = { text: "", hasGauges: true };
+
+/** `Lsm.L0Stall`. A type without kinds has only its own name. */
+export const kindName = (type, kind) => (kind ? `${type}.${kind}` : type);
+
+/** All kinds of the catalogue, each with its `type` and its whole `name`. */
+export const KINDS = Object.entries(EVENT_TYPES).flatMap(([type, { kinds }]) =>
+  Object.entries(kinds).map(([kind, facts]) => ({ ...facts, type, name: kindName(type, kind) })),
+);
+
+/** `node 3` and `shard 7` count as one word. */
+const WORD = /-?\b(?:node|shard) \d+\b|[^\s,]+/gi;
+/** `s7`, `shard7`, `shard-7` or `shard 7`. */
+const SHARD = /^s(?:hard)?[- ]?(\d{1,10})$/;
+/** `3`, `n3` or `node 3`. */
+const NODE = /^(?:n|node )?(\d{1,10})$/;
+
+/**
+ * The terms of a text. A word that names nothing has no `field`.
+ * @param {NodeLabels["nodes"]} nodes that are known
+ * @returns {{word: string, isExcluded: boolean, field?: string, values?: any[]}[]}
+ */
+export function parseTerms(text, nodes) {
+  return (text.match(WORD) ?? []).map((word) => {
+    const lower = word.toLowerCase();
+    // The name of a node can begin with a minus.
+    const isExcluded = lower.startsWith("-") && findNode(lower, nodes) === undefined;
+    const name = isExcluded ? lower.slice(1) : lower;
+    return { word, isExcluded, ...meaningOf(name, nodes) };
+  });
+}
+
+function meaningOf(name, nodes) {
+  const type = Object.keys(EVENT_TYPES).find((each) =>
+    [each.toLowerCase(), EVENT_TYPES[each].countName].includes(name),
+  );
+  const exact = type ?? KINDS.find((kind) => kind.name.toLowerCase() === name)?.name;
+  if (exact) return { field: "types", values: [exact] };
+  const node = findNode(name, nodes);
+  if (node !== undefined) return { field: "nodes", values: [node] };
+  const shard = SHARD.exec(name);
+  if (shard) return { field: "shards", values: [Number(shard[1])] };
+  // A part of a name is enough, also in the plural: `votes` means `Raft.VoteReq` and `Raft.VoteGranted`.
+  const part = name.replace(/s$/, "");
+  const similar = KINDS.filter((kind) => part && kind.name.toLowerCase().includes(part));
+  return similar.length ? { field: "types", values: similar.map((kind) => kind.name) } : {};
+}
+
+/** The number of the node with this name or label, or else the number in `name`. */
+function findNode(name, nodes) {
+  const label = name.replace(/^n(?=\d+$)/, "node ");
+  const named = nodes.find((node) => node.name.toLowerCase() === name || node.label.toLowerCase() === label);
+  if (named) return named.id;
+  const number = NODE.exec(name);
+  // Until the nodes are known, `node 3` may be the label of a node with another number.
+  return number && nodes.length ? Number(number[1]) : undefined;
+}
+
+/** The word that selects `value` of a field. */
+export function wordOf(field, value, nodes) {
+  if (field === "types") return value;
+  if (field === "shards") return `shard ${value}`;
+  const label = nodes.find((node) => node.id === value)?.label ?? `node ${value}`;
+  const [term, ...others] = parseTerms(label, nodes);
+  // A label can have several words, or be the name of a type.
+  const isUsable = term?.field === "nodes" && term.values[0] === value && !others.length;
+  return isUsable ? label : String(value);
+}
+
+/**
+ * Return `text` changed to "only this value", or to "not this value" if it `isExcluded`. Without a value, all terms of
+ * the field are removed.
+ */
+export function withChoice(text, /** @type {Choice} */ { field, value, isExcluded = false }, nodes) {
+  const isReplaced = (term) => {
+    if (term.field !== field) return false;
+    if (value === undefined) return true;
+    if (isExcluded) return term.values.every((each) => each === value);
+    const hidesValue = term.values.some((each) => each === value || String(value).startsWith(`${each}.`));
+    return !term.isExcluded || hidesValue;
+  };
+  const kept = parseTerms(text, nodes).filter((term) => !isReplaced(term));
+  const words = kept.map((term) => term.word);
+  if (value !== undefined) words.push((isExcluded ? "-" : "") + wordOf(field, value, nodes));
+  return words.join(", ");
+}
+
+/** The values of a field that `terms` include, or that they exclude. */
+export function valuesOf(terms, field, isExcluded = false) {
+  const ofField = terms.filter((term) => term.field === field && term.isExcluded === isExcluded);
+  return ofField.flatMap((term) => term.values);
+}
+
+/**
+ * The parameters `types`, `nodes` and `shards` of the daemon; an empty one selects all.
+ * @returns {EventQuery}
+ */
+export function queryOf(terms, hasGauges) {
+  const listOf = (field, alsoExcluded = []) => {
+    const excluded = [...valuesOf(terms, field, true), ...alsoExcluded];
+    const mark = field === "types" ? "-" : "not:";
+    const items = [...valuesOf(terms, field), ...excluded.map((value) => mark + value)];
+    return [...new Set(items)].join();
+  };
+  return { types: listOf("types", hiddenKinds(terms, hasGauges)), nodes: listOf("nodes"), shards: listOf("shards") };
+}
+
+const kindsOf = (name) => KINDS.filter((kind) => kind.name === name || kind.type === name);
+
+/** The names of the kinds that are left out although no term says so. A whole type has one name. */
+function hiddenKinds(terms, hasGauges) {
+  // The daemon lets an event without a shard pass, but "only this shard" does not mean those.
+  const needsShard = valuesOf(terms, "shards").length > 0;
+  const isHidden = (kind) => (kind.isGauge && !hasGauges) || (needsShard && kind.hasNoShard);
+  const included = valuesOf(terms, "types").map(kindsOf);
+  // The user wants to see what a term names, so none of them is hidden entirely.
+  const wanted = included.filter((kinds) => kinds.every(isHidden)).flat();
+  const selected = included.length ? included.flat() : KINDS;
+  const hidden = selected.filter((kind) => isHidden(kind) && !wanted.includes(kind));
+  const isWholeType = (type) => kindsOf(type).every((kind) => hidden.includes(kind));
+  return hidden.map(({ type, name }) => (isWholeType(type) ? type : name));
+}

@@ -1,0 +1,175 @@
+/**
+ * Scrolls through any number of rows, of which only those near the view are in the document.
+ *
+ * Rows have the height that their text needs, so the browser lays them out as usual. Before rows are added or removed,
+ * the position of one in view is measured, and it is restored afterwards.
+ */
+import { clamp } from "../data/lists.js";
+import { add, element, setStyles, setText } from "../ui/dom.js";
+
+/** The rows in the document: three screens of the highest kind. */
+const DRAWN_ROWS = 200;
+/** The drawn rows change in steps of this many, and not with each row that is scrolled. */
+const STEP_ROWS = 25;
+/** Browsers round the position, so a smaller difference is no movement. */
+const ROUNDING_PX = 1.5;
+/** By key, how many rows the focus moves. */
+const MOVES = { ArrowUp: -1, ArrowDown: 1, PageUp: -20, PageDown: 20 };
+
+export class Scroller {
+  /** @type {Map<string, RowView>} by id, in the order of the document */
+  #views = new Map();
+  /** The position after the last change by this class. Another one is the user's. */
+  #ownTop = 0;
+  /** The `anchor` of the last drawing, its `top`, and the `width` of the view then. */
+  #lastPlace;
+
+  /**
+   * @param {string[]} headings of the columns
+   * @param {{create: (row: Row) => RowView, scrolled: () => void, moved: (row: Row) => void}} on `scrolled` is called
+   *   when the user has scrolled, and `moved` when a key has moved the focus to a row
+   */
+  constructor(parent, headings, on) {
+    this.on = on;
+    const label = "Events, the oldest first. The arrow keys select a row";
+    this.root = add(parent, "div.event-scroller", undefined, { tabindex: 0, role: "group", "aria-label": label });
+    const cells = headings.map((text) => element("span", text, { role: "columnheader" }));
+    this.head = element("div.event-head", cells, { role: "row" });
+    this.body = element("div.event-rows", undefined, { role: "rowgroup" });
+    this.above = add(this.root, "p.event-edge.above");
+    add(this.root, "div.event-table", [this.head, this.body], { role: "table", "aria-label": "Events" });
+    this.below = add(this.root, "p.event-edge.below");
+    this.root.addEventListener("scroll", () => this.#onScroll());
+    this.root.addEventListener("keydown", (event) => this.#onKey(event));
+  }
+
+  get views() {
+    return [...this.#views.values()];
+  }
+
+  /** The rows of which a part is in view. */
+  get visibleRows() {
+    const top = this.head.getBoundingClientRect().bottom;
+    const { bottom } = this.root.getBoundingClientRect();
+    const isVisible = ({ root }) => {
+      const box = root.getBoundingClientRect();
+      return box.bottom > top && box.top < bottom;
+    };
+    return this.views.filter(isVisible).map((view) => view.row);
+  }
+
+  /** The row in the middle of the view. */
+  get middleRow() {
+    const rows = this.visibleRows;
+    return rows[Math.floor(rows.length / 2)];
+  }
+
+  get focusedRow() {
+    return this.views.find((view) => view.root.contains(document.activeElement))?.row;
+  }
+
+  /** If another width has changed the heights of the rows since they were drawn, `{anchor, top}` of that time. */
+  get placeBeforeResize() {
+    const { anchor, top, width } = this.#lastPlace ?? {};
+    if (!anchor || width === this.root.clientWidth) return undefined;
+    return { anchor, top: Math.min(top, this.root.clientHeight / 2) };
+  }
+
+  get isAtBottom() {
+    const { scrollHeight, scrollTop, clientHeight } = this.root;
+    return scrollHeight - scrollTop - clientHeight < ROUNDING_PX;
+  }
+
+  /** The distance of a row from the top of the view; undefined if it is not drawn. */
+  topOf(id) {
+    const view = this.#views.get(id);
+    return view && view.root.getBoundingClientRect().top - this.root.getBoundingClientRect().top;
+  }
+
+  /**
+   * Draw the rows around `anchor`, or the last ones if there is none.
+   * @param {Row[]} rows
+   * @param {{anchor?: Row, top?: number, above: string, below: string, update: (view: RowView) => void}} options
+   *   `top` is where the anchor has to be; default: in the middle. The texts are for the ends of `rows`.
+   */
+  draw(rows, { anchor, top, above, below, update }) {
+    const hadFocus = this.root.contains(document.activeElement);
+    const index = anchor ? rows.findIndex((row) => row.id === anchor.id) : rows.length;
+    const centred = Math.round(index / STEP_ROWS) * STEP_ROWS - DRAWN_ROWS / 2;
+    const first = clamp(centred, 0, rows.length - DRAWN_ROWS);
+    this.#setRows(rows.slice(first, first + DRAWN_ROWS));
+    this.#views.forEach(update);
+    setText(this.above, first === 0 ? above : "");
+    setText(this.below, first + DRAWN_ROWS >= rows.length ? below : "");
+    if (anchor && index >= 0) this.#place(anchor.id, top);
+    else this.#scrollToBottom();
+    this.#ownTop = this.root.scrollTop;
+    this.#lastPlace = { anchor, top: this.topOf(anchor?.id), width: this.root.clientWidth };
+    const hasLostFocus = hadFocus && !this.root.contains(document.activeElement);
+    if (hasLostFocus) this.root.focus({ preventScroll: true });
+  }
+
+  /** If the table itself has the focus, move it to a row. */
+  passFocusTo(id) {
+    if (document.activeElement === this.root) this.#views.get(id)?.focus();
+  }
+
+  /** Scroll as little as needed to show the whole row. */
+  reveal(id) {
+    this.#views.get(id)?.root.scrollIntoView({ block: "nearest" });
+    this.#ownTop = this.root.scrollTop;
+  }
+
+  /** Rows that stay are not touched, so they keep the focus and selected text. */
+  #setRows(rows) {
+    const views = new Map(rows.map((row) => [row.id, this.#views.get(row.id) ?? this.on.create(row)]));
+    for (const [id, view] of this.#views) {
+      if (!views.has(id)) view.root.remove();
+    }
+    let next = this.body.firstChild;
+    for (const { root } of views.values()) {
+      if (root === next) next = root.nextSibling;
+      else this.body.insertBefore(root, next);
+    }
+    this.#views = views;
+  }
+
+  #place(id, top) {
+    const { root, below } = this;
+    if (top === undefined) setStyles(below, { marginBottom: 0 });
+    const distance = this.topOf(id) - (top ?? root.clientHeight / 2);
+    // Setting the position would end a smooth scroll. Most browsers have already kept the row in its place.
+    if (Math.abs(distance) < 1) return;
+    const wanted = root.scrollTop + distance;
+    root.scrollTop = wanted;
+    const missing = wanted - root.scrollTop;
+    if (top === undefined || missing < 1) return;
+    // Too few rows follow the anchor to keep it that high. Empty space takes their place.
+    const rowsEnd = below.getBoundingClientRect().bottom - root.getBoundingClientRect().top;
+    setStyles(below, { marginBottom: Math.ceil(root.clientHeight - rowsEnd + missing) });
+    root.scrollTop = wanted;
+  }
+
+  #scrollToBottom() {
+    setStyles(this.below, { marginBottom: 0 });
+    this.root.scrollTop = this.root.scrollHeight;
+  }
+
+  #onScroll() {
+    const isOwn = Math.abs(this.root.scrollTop - this.#ownTop) < ROUNDING_PX;
+    if (!isOwn && !this.placeBeforeResize) this.on.scrolled();
+  }
+
+  #onKey(event) {
+    const move = MOVES[event.key];
+    const { views } = this;
+    if (!move || !views.length) return;
+    event.preventDefault();
+    const focused = views.findIndex((view) => view.root.contains(document.activeElement));
+    const first = this.isAtBottom ? views.at(-1).row : this.middleRow;
+    const view = focused < 0 ? this.#views.get(first.id) : views[clamp(focused + move, 0, views.length - 1)];
+    view.focus();
+    this.reveal(view.row.id);
+    this.on.moved(view.row);
+  }
+}
