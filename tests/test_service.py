@@ -2,6 +2,8 @@
 
 import threading
 from collections.abc import Callable
+from contextlib import closing
+from functools import partial
 from typing import Any
 
 import grpc
@@ -13,6 +15,7 @@ from websockets.sync.client import connect
 from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.processes.daemon import Publisher, close_of, hear, hear_events
+from tests.support.suspend import simulate_suspend
 from vizd.config.options import Config
 from vizd.eventlog.marks import PublisherMark
 from vizd.service import CannotStart, Vizd
@@ -50,6 +53,19 @@ class ServiceTests(TestCase):
     def publish(self, node: Publisher, first: int) -> None:
         node.send([event_of(event_json("Wal.Fsync", ts=1, node=1, ms=first))])
         node.wait_stored()
+
+    async def test_after_a_suspend_the_log_has_the_new_time_at_once(self) -> None:
+        simulate_suspend(self, 8 * HOUR_MS)
+        self.set_clock(8 * HOUR_MS)
+        woke_ms = self.wall_ms
+
+        def run() -> dict[str, Any]:
+            with self.watch() as ws, closing(Publisher(self.vizd.grpc_port, 1, "one")) as node:
+                self.publish(node, 1)
+                return next(message for message in iter(partial(hear, ws), None) if message["type"] == "batch")
+
+        batch = await self.in_thread(run)
+        self.assertGreater(batch["data"]["window_start"], woke_ms - 60_000)
 
     async def test_setting_the_clock_by_hours_does_not_change_the_times_of_the_log(self) -> None:
         def run() -> list[dict[str, Any]]:

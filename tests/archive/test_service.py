@@ -13,6 +13,7 @@ from tests.support.eventlog.disk import HeldWorker
 from tests.support.events.decoded import window_event
 from tests.support.folds.logged_cluster import START_MS
 from tests.support.log_lines import logged
+from tests.support.suspend import simulate_suspend
 from tests.support.web.archive_case import ALL, DAY_MS, HOUR_MS, MINUTE_MS, ArchiveCase
 from tests.support.web.memory_http import Browser, step
 from vizd.archive.directory import Directory
@@ -162,6 +163,13 @@ class KeepingTests(ArchiveCase):
         self.assertEqual([each["days"] for each in lines], [365])
         self.skip_time(2 * DAY_MS)
         self.assertEqual(self.listed(), [])
+
+    def test_a_suspend_is_no_jump_of_the_clock_and_counts_for_the_age(self) -> None:
+        self.outage(5)
+        simulate_suspend(self, 31 * DAY_MS)
+        with capturedLogs() as lines:
+            self.step_clock(31 * DAY_MS)
+        self.assertEqual(([each for each in lines if "days" in each], self.listed()), ([], []))
 
     def test_a_clock_that_is_ahead_at_the_start_and_is_then_corrected_deletes_nothing(self) -> None:
         self.outage(5)

@@ -2,8 +2,10 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.suspend import simulate_suspend
 from tests.support.watch.views import view_of
 from vizd.watch.restarts import Process
+from vizd.watch.watched_node import monotonic_ms
 
 
 class ProcessTests(SynchronousTestCase):
@@ -20,3 +22,8 @@ class ProcessTests(SynchronousTestCase):
             process = Process(before, 0)
             process.has_refused = has_refused
             self.assertEqual(process.is_source_of(view, after_s * 1_000), is_same, (before, view))
+
+    def test_a_restart_during_a_suspend_of_the_watcher_is_noticed(self) -> None:
+        process = Process(view_of(50_000), monotonic_ms())
+        simulate_suspend(self, 8 * 3_600_000)
+        self.assertFalse(process.is_source_of(view_of(3_600), monotonic_ms()))
