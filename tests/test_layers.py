@@ -57,7 +57,7 @@ ALLOWED_PACKAGES = {
                    "schema", "ingest", "web", "config", "coalescer", "staleness", "folds", "util"),
     "client": ("wire", "messages", "events", "util.text_file"),
     "client/tx": ("client", "util.tcp_client", "util.tls_client"),
-    "sim": ("client", "events", "wire"),
+    "sim": ("client", "events", "wire", "util.suspend"),
     "watch": ("client", "events", "wire", "util.suspend"),
     "incident_file": ("client", "events", "wire", "eventlog", "state", "folds", "legacy.export"),
     "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "notify.message", "notify.receivers_file",

@@ -8,6 +8,7 @@ from tests.support.durations import timed
 from tests.support.grpc.scripted_peer import PATIENCE_S, Conversation, PeerTestCase, store_each_life
 from tests.support.ports import reserved_port
 from tests.support.sim.fast_cluster import FastCluster
+from tests.support.suspend import simulate_suspend
 from vizd.client.stream import StreamTiming
 from vizd.sim import runner as runner_module
 from vizd.sim.cluster import SimulatedCluster
@@ -46,6 +47,15 @@ class SimulationRunnerTests(PeerTestCase):
         self.assertEqual(times_ms, sorted(times_ms))
         self.assertTrue(before_ms <= times_ms[0] and times_ms[-1] <= wall_ms())
         self.assertEqual((peer.logs[1][0].swim.node, peer.logs[1][0].swim.kind), (1, SWIM_KIND_ALIVE))
+
+    def test_after_a_suspend_the_events_have_the_new_time(self) -> None:
+        peer = self.converse()
+        self.run_against(peer.target, nodes=1)
+        peer.until(lambda: peer.logs.get(1))
+        night_ms = 8 * 3_600_000
+        woke_ms = wall_ms() + night_ms
+        simulate_suspend(self, night_ms)
+        peer.until(lambda: peer.logs[1][-1].ts_ms >= woke_ms)
 
     def test_two_hundred_nodes_run_in_one_thread(self) -> None:
         peer = self.converse()

@@ -22,6 +22,7 @@ from vizd.sim.accounting import Accounting
 from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.model.encoded import EncodedEvent
 from vizd.sim.process import NodeProcess, WaitUntilCleared
+from vizd.util.suspend import suspended_ms
 
 __all__ = ["NODE_VERSION", "SimulationRunner", "wall_ms"]
 
@@ -149,12 +150,15 @@ class SimulationRunner:
         loop = asyncio.get_running_loop()
         # The wall clock only gives the start time, so setting it later causes no jump.
         start_ms = wall_ms()
+        suspended_before_ms = suspended_ms()
         start_s = loop.time()
         log_connected_s = start_s + CONNECTED_LOGGED_EVERY_S
         while not self._stopping.is_set():
             now_s = loop.time()
             elapsed_ms = int((now_s - start_s) * 1000)
-            self._emit_until(start_ms + elapsed_ms)
+            # The clock of the loop stands still during a suspend. The cluster skips that time.
+            slept_ms = suspended_ms() - suspended_before_ms
+            self._emit_until(start_ms + elapsed_ms + slept_ms)
             if now_s >= log_connected_s:
                 log_connected_s = now_s + CONNECTED_LOGGED_EVERY_S
                 self._log_connected()
