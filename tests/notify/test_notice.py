@@ -4,6 +4,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import ScriptedCluster
 from vizd.notify.notice import Notice
+from vizd.notify.state import decode_state
 
 
 def _text(cluster: ScriptedCluster) -> str:
@@ -13,6 +14,11 @@ def _text(cluster: ScriptedCluster) -> str:
 
 
 class NoticeTests(SynchronousTestCase):
+    def test_the_advice_that_an_older_release_has_stored_can_be_replaced(self) -> None:
+        stored = b'{"format": 2, "notices": {"x": {"id": "x", "lines": ["Impact: none.", "What to do: Look.", "ls"]}}}'
+        notice = decode_state(stored, receivers=(), cluster_name=None, now_s=0).notices["x"]
+        self.assertEqual((notice.lines, notice.advice), (["Impact: none."], ["What to do: Look.", "ls"]))
+
     def test_the_first_of_many_nodes_are_named(self) -> None:
         cluster = ScriptedCluster(19, 1)
         cluster.kill(*range(11, 20))

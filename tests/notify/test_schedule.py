@@ -186,7 +186,7 @@ class StakeTests(ScheduleCase):
         notice.update(replace(opened("x", stopped=12), advice=(Advice("End node 3.", "kill 3"),)), now_s=0)
         notice.update(replace(opened("x", stopped=3), advice=(Advice("Start node 2."),)), now_s=1)
         self.assertIn("12 shards", notice.lines[0])
-        self.assertEqual(notice.lines[-1], "What to do: Start node 2.")
+        self.assertEqual(notice.advice, ["What to do: Start node 2."])
         self.assertNotIn("node 3", " ".join(notice.lines))
 
     def test_a_dip_of_the_verdicts_is_no_news_and_a_stop_after_a_short_recovery_only_if_it_is_long(self) -> None:

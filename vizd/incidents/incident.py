@@ -137,6 +137,7 @@ class Headline:
     :ivar about_writes: the sentence of the title or the rest that says which shards take no writes; empty if none does.
     :ivar is_recurring: writes keep stopping, so a recovery does not count yet.
     :ivar stop_ms: the start of the longest stop that a shard has now; 0 if all take writes.
+    :ivar sentences: the parts of ``Incident.rest``.
     """
 
     clause: str = ""
@@ -152,6 +153,7 @@ class Headline:
     about_writes: str = ""
     is_recurring: bool = False
     stop_ms: int = 0
+    sentences: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

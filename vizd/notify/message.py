@@ -95,7 +95,7 @@ def compose(
         title = f"{cluster_name}: {title}"
     title = _shortened(_plain(title), _MAX_TITLE_CHARACTERS)
 
-    lines = [line for line in (caveat, _change(first, first_news), *first.lines) if line]
+    lines = [line for line in (caveat, _change(first, first_news), *first.lines, *first.advice) if line]
     lines += _lines_about_others(others, news, still_open)
     link = ""
     if public_url:

@@ -5,7 +5,6 @@ Such a ``Notice`` is stored, so it outlasts the incident in the log.
 
 import hashlib
 from datetime import UTC, datetime
-from itertools import takewhile
 
 import msgspec
 
@@ -16,7 +15,6 @@ from vizd.verdicts.phrases import duration_text
 
 __all__ = ["Knowledge", "Notice"]
 
-_ADVICE = "What to do: "
 _EARLIER_PROBLEM_MS = 30_000
 """An incident that is so much older than the problem in its title began with another problem."""
 
@@ -51,7 +49,8 @@ class Notice(msgspec.Struct):
     """An incident that has reached the severity for notifications.
 
     :ivar level: its highest severity so far, as a result of ``level_of``; or ``ENDED``.
-    :ivar lines: the body of a message about it.
+    :ivar lines: the part of a message that says what has happened.
+    :ivar advice: the lines after these, which say what to do.
     :ivar outage: its shards without writes, with the number that receivers are told.
     :ivar is_ending: its problems are over.
     :ivar is_lost: it has ended because the log does not have it any more.
@@ -79,6 +78,7 @@ class Notice(msgspec.Struct):
     held_s: float | None = None
     is_only_possible: bool = False
     is_forecast: bool = False
+    advice: list[str] = []
 
     @property
     def stake(self) -> Stake:
@@ -137,14 +137,15 @@ class Notice(msgspec.Struct):
         waits_for_lower_stake = incident.open and self.outage.has_halved
         if waits_for_lower_stake:
             # Outdated advice can do harm.
-            self.lines = [*takewhile(lambda line: not line.startswith(_ADVICE), self.lines), *_advice_lines(incident)]
+            self.advice = _advice_lines(incident)
         else:
             self.describe(incident)
 
     def describe(self, incident: Incident) -> None:
         """Take the sentences of a version of the incident."""
         self.title = incident.title
-        self.lines = [*_impact_lines(incident), _time_line(incident), *_advice_lines(incident)]
+        self.lines = [*_impact_lines(incident), _time_line(incident)]
+        self.advice = _advice_lines(incident)
 
     def end_as_lost(self, now_s: float) -> None:
         """End it, because the log does not have the incident any more."""
@@ -153,6 +154,7 @@ class Notice(msgspec.Struct):
         self.is_ending = True
         self.is_lost = True
         self.lines = ["The daemon has lost this incident. The problem may still last."]
+        self.advice = []
 
     def reopen(self) -> None:
         """Undo ``end_as_lost``. For a receiver that was sent the end, the next ``update`` makes it a new incident."""
@@ -184,11 +186,11 @@ def _impact_lines(incident: Incident) -> list[str]:
     about_writes = incident.headline.about_writes
     if about_writes == incident.title:
         impact = []
-    rest = incident.rest
     # The impact says more than the sentence about the same shards.
     repeated = [about_writes, *impact] if impact and _is_stopped(incident) else impact
-    for sentence in filter(None, repeated):
-        rest = " ".join(rest.replace(sentence, "").split())
+    # The alarms of the daemon itself, and incidents that an older daemon has stored, have ``rest`` only as a whole.
+    sentences = incident.headline.sentences or (incident.rest,)
+    rest = " ".join(sentence for sentence in sentences if sentence not in repeated)
     lines = []
     if rest:
         lines.append(rest)
@@ -198,7 +200,12 @@ def _impact_lines(incident: Incident) -> list[str]:
 
 
 def _advice_lines(incident: Incident) -> list[str]:
-    return [line for advice in incident.advice[:1] for line in (_ADVICE + advice.text, advice.command) if line]
+    """Return the most urgent advice, and its command if it has one."""
+    if not incident.advice:
+        return []
+    advice = incident.advice[0]
+    text = f"What to do: {advice.text}"
+    return [text, advice.command] if advice.command else [text]
 
 
 def _time_text(at_ms: int) -> str:

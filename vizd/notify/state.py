@@ -5,6 +5,7 @@ from typing import Protocol
 
 import msgspec
 
+from vizd.legacy.notice_advice import separate_advice
 from vizd.legacy.notifications_v1 import OldReceiver, OldState
 from vizd.notify.notice import Notice
 from vizd.notify.pace import Pace
@@ -59,8 +60,12 @@ def decode_state(stored: bytes, receivers: Sequence[Addressee], cluster_name: st
     try:
         header = msgspec.json.decode(stored, type=_Header)
         if header.format > 1:
-            return msgspec.json.decode(stored, type=State)
-        old = msgspec.json.decode(stored, type=OldState)
+            state = msgspec.json.decode(stored, type=State)
+        else:
+            old = msgspec.json.decode(stored, type=OldState)
+            state = State(notices=old.converted_notices(receivers, cluster_name, now_s), ended=old.ended)
     except msgspec.DecodeError as error:
         raise ValueError(str(error)) from None
-    return State(notices=old.converted_notices(receivers, cluster_name, now_s), ended=old.ended)
+    for notice in state.notices.values():
+        separate_advice(notice)
+    return state

@@ -76,8 +76,9 @@ class VersionWriter:
         incident = describe(record, self._cluster, is_open=False)
         # Without this sentence, its end would read as if all were well.
         if has_left_over:
-            rest = f"{incident.rest} A lesser problem goes on as another incident."
-            incident = replace(incident, rest=rest.lstrip())
+            sentences = (*incident.headline.sentences, "A lesser problem goes on as another incident.")
+            headline = replace(incident.headline, sentences=sentences)
+            incident = replace(incident, rest=" ".join(sentences), headline=headline)
         observation = self._observer.observation(incident.from_ms, incident.to_ms)
         self._add_version(replace(incident, observation=observation), at_ms)
 

@@ -80,7 +80,7 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
         "shards": len(shards) - MAX_NUMBERS,
     }
     node_labels = labels.in_order(nodes[:MAX_NUMBERS]) if len(nodes) > MAX_LISTED else []
-    headline = parts.headline
+    headline = replace(parts.headline, sentences=_further_sentences(parts, labels))
     # A shard that takes no writes makes the incident critical before its rule has a finding.
     severity = CRITICAL if headline.severity == CRITICAL else worst(record.rules)
     from_ms = record.from_ms
@@ -91,7 +91,7 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
         id=record.id,
         severity=severity,
         title=labels.sentence(parts.text.title + parts.text.suffix),
-        rest=_further_sentences(parts, labels),
+        rest=" ".join(headline.sentences),
         cause=parts.cause,
         open=is_open,
         from_ms=from_ms,
@@ -112,12 +112,12 @@ def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool
     )
 
 
-def _further_sentences(parts: _Parts, labels: Labels) -> str:
+def _further_sentences(parts: _Parts, labels: Labels) -> tuple[str, ...]:
     """Return the sentences after the title."""
     clauses = [clause for clause in parts.text.rest if clause]
     if parts.impact.may_have_lost_data:
         clauses.append("writes may be lost")
-    return " ".join(map(labels.sentence, clauses))
+    return tuple(map(labels.sentence, clauses))
 
 
 def _involved_nodes(record: Record, absences: Sequence[Absence]) -> list[int]:
