@@ -130,7 +130,7 @@ class GroupingTests(ScriptedTests):
         last_message_ms = self.cluster.now_ms + 50
         self.cluster.fall_silent(3)
         self.cluster.wait(6)
-        self.assertEqual([each.from_ms for each in self.cluster.all_incidents()], [last_message_ms, closed_ms])
+        self.assertEqual([each.from_ms for each in self.cluster.all_incidents()], [closed_ms, last_message_ms])
 
     def test_restarts_that_were_too_short_for_a_finding_are_part_of_a_rolling_restart(self) -> None:
         cluster = self.cluster = ScriptedCluster(leaders=[], has_storage=False, names={1: "db-c", 2: "db-a", 3: "db-b"})

@@ -392,7 +392,7 @@ class OtherScenarioTests(SynchronousTestCase):
         smaller = "nodes {} and {}".format(*minority)
         larger = "nodes {}, {} and {}".format(*majority)
         self.assertEqual(during.title, f"The cluster is partitioned: {smaller} can't reach {larger}.")
-        self.assertEqual((during.also, during.nodes), ("The problem began 4 s ago.", {"total": 5, "up": 5}))
+        self.assertEqual((during.also, during.nodes), ("The problem began 3 s ago.", {"total": 5, "up": 5}))
         self.assertEqual({summary.severity for summary in simulated.summaries[6:19]}, {"warning"})
         incident = simulated.one()
         self.assertEqual(incident.title, f"The cluster was partitioned: {smaller} could not reach {larger}.")

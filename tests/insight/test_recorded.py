@@ -23,6 +23,8 @@ class ThreeNodesTests(SynchronousTestCase):
                 ("fsync-slow", "node0"),
                 ("node-silent", "node1"),
                 ("node-silent", "node2"),
+                # Swim does not report the death of node 1.
+                ("node-missing", "node1"),
                 ("node-suspected", "node2"),
                 ("node-dead", "node2"),
                 # Each of these two nodes has no fsync for 40 s, while the two other replicas have hundreds.

@@ -272,7 +272,7 @@ class MembershipTests(ScriptedTests):
         cluster.close(2, 3)
         cluster.start(4, 5, 6)
         cluster.wait(60)
-        self.assertRegex(cluster.said(), r"^\[warning\] Nodes 1, 2 and 3 disconnected\.")
+        self.assertRegex(cluster.said(), r"^\[critical\] Nodes 1, 2 and 3 disconnected\.")
         cluster.wait(3_600)
         self.assertEqual(cluster.said(), "All 3 nodes are up.")
 

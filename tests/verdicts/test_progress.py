@@ -253,12 +253,12 @@ class OverruledReportTests(Case):
         self.apply(3, 1, 2, 3)
         self.assertEqual(self.cluster.verdicts()[3], "up")
 
-    def test_the_node_is_dead_when_it_ends_although_swim_does_not_probe_it_again(self) -> None:
+    def test_the_end_of_the_node_pages_although_swim_does_not_probe_it_again(self) -> None:
         self.cut_off_node_3()
         self.apply(60, 1, 2, 3)
         self.cluster.close(3)
-        self.apply(7, 1, 2)
-        self.assertEqual((self.cluster.verdicts()[3], self.cluster.kinds()), ("dead", ["failure"]))
+        self.apply(18, 1, 2)
+        self.assertEqual(self.cluster.titles(), ["CRITICAL: Node 3 disconnected."])
 
     def test_a_partition_without_traffic_stays_and_hides_no_death(self) -> None:
         self.cut_off_node_3()
@@ -268,7 +268,8 @@ class OverruledReportTests(Case):
         self.cluster.close(2)
         self.cluster.wait(6)
         self.cluster.report("Confirm", [2], [1])
-        self.assertEqual(self.cluster.verdicts()[2], "dead")
+        self.cluster.wait(12)
+        self.assertIn("node 2 disconnected", self.cluster.titles()[0])
 
 
 class ProxyReloadTests(Case):

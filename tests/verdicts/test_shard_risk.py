@@ -171,9 +171,9 @@ class MajorityTests(ScriptedTests):
         cluster = ScriptedCluster(leaders=[2])
         cluster.close(2, 3)
         cluster.write(20, 1)
-        self.assertEqual((at_risk(cluster), cluster.one().severity), (0, "warning"))
+        self.assertEqual((at_risk(cluster), cluster.rules()), (0, {"node-silent", "node-missing"}))
         cluster.wait(15)
-        self.assertEqual((at_risk(cluster), cluster.one().severity), (12, "critical"))
+        self.assertEqual((at_risk(cluster), cluster.one().impact.unknown_shards), (12, 12))
 
     def test_a_node_that_swim_has_confirmed_before_is_not_missed_and_may_have_failed(self) -> None:
         cluster = with_swim(ScriptedCluster(leaders=[1]))

@@ -146,7 +146,7 @@ class WritesTests(ShardTests):
         self.cluster.wait(30)
         self.assertEqual(
             self.cluster.said(),
-            "[warning] Node 2 sends no data. It may still work. It is not known whether 4 shards take writes.",
+            "[critical] Node 2 sends no data. It may still work. It is not known whether 4 shards take writes.",
         )
 
     def test_a_leader_on_the_smaller_side_is_in_doubt_unless_a_majority_is_seen_writing(self) -> None:

@@ -254,6 +254,11 @@ class Cases:
         else:
             self._remove_case(case, self._cluster.time.now_ms)
 
+    def forget_spells(self, subject: Mapping[str, Any]) -> None:
+        """Report that the next case of a subject is a new fault, and no return of an earlier one."""
+        if self._recurrences:
+            self._recurrences.pop(_key(subject), None)
+
     def close_cases_of_node(self, node: int) -> None:
         """Remove all cases about a node, including those about its engines, and close their findings at once."""
         node_cases = [case for case in self._cases.values() if case.subject.get("node") == node]

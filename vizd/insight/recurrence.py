@@ -83,9 +83,11 @@ class Recurrence(msgspec.Struct, array_like=True, frozen=True):
         began_ms = max(spell.began_ms, self.ended_ms)
         lead_ms = max(0, spell.first_ms - began_ms)
         lasted_ms = self.ended_ms - self.began_ms
-        is_return = self.has_recovered and lasted_ms >= _MIN_SPELL_MS
-        returns = self.returns + is_return
         collected_ms = self.collected_ms + lasted_ms - (began_ms - self.ended_ms) // _DRAIN_FACTOR
+        # A spell that had no finding and no longer adds up, such as an ordinary election, was no part of this fault.
+        still_counts = self.is_reported or collected_ms > 0
+        is_return = self.has_recovered and lasted_ms >= _MIN_SPELL_MS and still_counts
+        returns = self.returns + is_return
         if self.is_reported or collected_ms <= 0:
             return Recurrence(began_ms, lead_ms, returns=returns)
         earlier = (*self.earlier, (self.began_ms, self.ended_ms))[-_MAX_EARLIER:]

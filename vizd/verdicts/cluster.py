@@ -114,6 +114,8 @@ class Cluster:
                 self.events[index] = event
                 self._process_event(event)
         self.shards.events.process_facets(window.facets)
+        for leader in self.shards.events.new_leaders:
+            self.shards.process_win(leader)
         self.settle()
         for leader in self.shards.events.new_leaders:
             if not leader.is_first:

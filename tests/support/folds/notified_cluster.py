@@ -9,12 +9,13 @@ from vizd.eventlog.window import Window
 
 
 class NotifiedCluster(ScriptedCluster):
-    def __init__(self, *arguments: Any, **options: Any) -> None:
+    def __init__(self, *arguments: Any, has_swim: bool = True, **options: Any) -> None:
         self._messages: Messages | None = None
         super().__init__(*arguments, **options)
         self._messages = Messages(self.folds)
         self.received = self._messages.received
-        self.report("Alive", self.nodes, self.nodes)
+        if has_swim:
+            self.report("Alive", self.nodes, self.nodes)
 
     def _fold(self, window: Window) -> None:
         super()._fold(window)

@@ -21,12 +21,13 @@ from vizd.incidents.tracking.absence import EXPIRED, Absence
 from vizd.incidents.tracking.impact import impact_clauses, impact_of
 from vizd.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, cause_of, nodes_of, shards_of, worst
 from vizd.incidents.tracking.record import Measured, Record
+from vizd.incidents.tracking.related import NOTICED_LATE_MS
 from vizd.insight.case import OVER
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.labels import Labels
 from vizd.verdicts.phrases import MAX_LISTED
 from vizd.verdicts.shards.shard_recovery import MAX_RECOVERY_MS
-from vizd.verdicts.status import LEFT, PARTITIONED, UNOPENED_REASONS
+from vizd.verdicts.status import LEFT, UNOPENED_REASONS
 
 __all__ = ["MAX_FINDINGS", "describe"]
 
@@ -36,8 +37,6 @@ MAX_FINDINGS = 100
 
 _HOLD_MS = 10_000
 """The summary keeps the sentences about a minor topic for this time: enough to read them and to look at a plot."""
-_PARTITION_HOLD_MS = 4_000
-"""The same for a partition that stops no writes. It is shorter, because the end of a partition is known at once."""
 
 
 class _Parts(NamedTuple):
@@ -146,8 +145,9 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     text = text._replace(rest=[*text.rest, recurrence_clause(cause, affected, impact)])
 
     severity = CRITICAL if affected.stopped else worst(record.lasting_rules)
-    is_urgent = severity == CRITICAL or affected.is_any_in_doubt
-    hold_ms = 0 if is_urgent else _hold_ms(cause.absences)
+    # A sentence about a node that is away is never held, because it is false as soon as the node is back.
+    is_any_away = any(absence.kind != LEFT for absence in cause.absences)
+    hold_ms = 0 if severity == CRITICAL or affected.is_any_in_doubt or is_any_away else _HOLD_MS
     long_at_risk = affected.long_at_risk(with_failing=impact.may_have_failed_writes)
     at_risk_now = max(impact.at_risk_now, len(long_at_risk))
     headline = Headline(
@@ -189,9 +189,9 @@ def _present_rule_and_text(
     if not text.absences and (may_be_recovering or affected.recurring):
         now_ms = cluster.time.now_ms
         original = past_cause(record, absences, now_ms)
-        if _has_just_ended(original, now_ms):
+        if _explains_outage(cluster, original, cause):
             original_text = past_text(cluster, record, original, impact=(), ended_ms=now_ms)
-            return original.rule, recovery_text(original_text, affected)
+            return original.rule, recovery_text(cluster, original_text, affected)
     return rule, text
 
 
@@ -210,23 +210,18 @@ def _current_outage_rule(cluster: Cluster, cause: Cause, affected: AffectedShard
     return cause_of(fitting) if fitting else cause.rule
 
 
-def _has_just_ended(cause: Cause, now_ms: int) -> bool:
-    """Return whether an outage had a cause that ended so recently that the shards may still be recovering."""
-    ends_ms = [absence.end.at_ms for absence in cause.absences if absence.end]
-    failures = [problem for problem in cause.problems if not problem.traits.is_outage]
+def _explains_outage(cluster: Cluster, original: Cause, outage: Cause) -> bool:
+    """Return whether a cause that has ended still explains an outage: its shards are recovering, and not hit anew."""
+    ends_ms = [absence.end.at_ms for absence in original.absences if absence.end]
+    failures = [problem for problem in original.problems if not problem.traits.is_outage]
     ends_ms += [problem.to_ms for problem in failures if problem.to_ms is not None]
-    return bool(ends_ms) and now_ms - max(ends_ms) <= MAX_RECOVERY_MS
-
-
-def _hold_ms(absences: Sequence[Absence]) -> int:
-    """Return how long the summary keeps the sentences about a warning that does not affect writes."""
-    kinds = {absence.kind for absence in absences} - {LEFT}
-    if not kinds:
-        return _HOLD_MS
-    if kinds == {PARTITIONED}:
-        return _PARTITION_HOLD_MS
-    # Statements about nodes that send no data are never delayed.
-    return 0
+    if not ends_ms or cluster.time.now_ms - max(ends_ms) > MAX_RECOVERY_MS:
+        return False
+    evidence = cluster.shards.evidence
+    troubles_ms = [evidence[shard].trouble_ms for shard in shards_of(outage.problems) if shard in evidence]
+    # Between two returns of a fault, no shard is in trouble.
+    starts_ms = list(filter(None, troubles_ms)) or [problem.current_from_ms for problem in outage.problems]
+    return min(starts_ms) <= max(ends_ms) + NOTICED_LATE_MS
 
 
 # After the problems have ended.

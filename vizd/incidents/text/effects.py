@@ -12,6 +12,7 @@ from vizd.incidents.incident import Effect
 from vizd.incidents.text.affected import AffectedShards, risk_clause
 from vizd.incidents.tracking.problem import Problem
 from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.nodes.members import SEEN
 from vizd.verdicts.nodes.partitions import Sides
 from vizd.verdicts.phrases import shard_count, shards_text
 from vizd.verdicts.status import UNREACHABLE, UNUSED_REASONS, WritesReason
@@ -145,7 +146,7 @@ def _lost_replica_effects(groups: Mapping[_ReplicaCount, _ShardGroup]) -> Iterat
 def unopened_clauses(cluster: Cluster, nodes: Iterable[int]) -> Iterator[str]:
     """Yield which shards in use some nodes have not opened since their restart, and a warning; or nothing."""
     members = cluster.members
-    restarted = {node for node in nodes if members.is_up(node) and members[node].is_restart}
+    restarted = {node for node in nodes if members.liveness(node) == SEEN and members[node].is_restart}
     shards_by_node: dict[int, list[int]] = {}
     for number, shard in cluster.shards.evidence.items() if restarted else ():
         # This saves the counting for most shards.

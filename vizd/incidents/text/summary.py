@@ -145,7 +145,8 @@ def _overview(cluster: Cluster) -> Summary:
         rest = []
     else:
         severity = _SEVERITY_BY_STAKE.get(_cluster_stake(statuses))
-        if severity is None and not working and _is_starting(cluster):
+        # Shards are also ``left`` while the first nodes start after a planned stop.
+        if severity is None and not working and (statuses.shards_by_reason["left"] or _is_starting(cluster)):
             severity = "warning"
         short = _up_clause(cluster, nodes["up"], nodes["total"])
         rest = [*_stake_clauses(statuses), *_doubt_clauses(statuses, working), *_node_clauses(cluster)]
@@ -279,7 +280,9 @@ def _node_clauses(cluster: Cluster) -> Iterator[str]:
     unwatched = unpublished & members.unwatched
     recent_ms = cluster.time.now_ms - _LEFT_NAMED_MS
     recently_left = [status.node for status in statuses if status.verdict == LEFT and status.since_ms >= recent_ms]
+    reported = [status.node for status in statuses if status.verdict == UP and members.reports.about(status.node)]
     nodes_by_template: dict[str, Collection[int]] = {
+        "{node} [is|are] starting": [node for node in reported if members[node].is_starting(cluster.time.now_ms)],
         "the daemon waits for {node} to reconnect": interrupted,
         "{node} [is|are] known only from Swim": unpublished - unwatched,
         "{node} [is|are] not watched: check that --watch has [its address|their addresses]": unwatched,
@@ -297,7 +300,7 @@ def _node_clauses(cluster: Cluster) -> Iterator[str]:
 def _all_work_clause(cluster: Cluster) -> str:
     """Return what is known of shards without a problem. An idle disk looks like one that hangs, unless it is probed."""
     shards = cluster.statuses.shards
-    template = "[has|have] a leader" if cluster.shards.has_unproven_disks else "[takes|take] writes"
+    template = "[has|have] a leader" if cluster.shards.has_unproven_writes else "[takes|take] writes"
     predicate = inflected(template, len(shards))
     if len(shards) == 1:
         return f"the shard {predicate}"

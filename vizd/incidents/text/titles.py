@@ -188,7 +188,7 @@ def _shards_clause(
     clause = affected.clause() or _new_leaders_clause(cluster, absences, is_past=False)
     # Nodes that only seem partitioned may be frozen, and their shards about to notice it.
     if not clause and not links and not affected.recurring and _do_all_shards_work(cluster):
-        return "all shards have a leader" if cluster.shards.has_unproven_disks else "all shards take writes"
+        return "all shards have a leader" if cluster.shards.has_unproven_writes else "all shards take writes"
     return clause
 
 
@@ -266,12 +266,15 @@ def _present_problems(labels: Labels, rule: type[Rule], problems: Sequence[Probl
     return Text(title, rest, start_of(problems), about_writes=affected.clause())
 
 
-def recovery_text(past: Text, affected: AffectedShards) -> Text:
+def recovery_text(cluster: Cluster, past: Text, affected: AffectedShards) -> Text:
     """Return the sentences for the time in which the cause has ended, and its shards have not recovered yet."""
     rest = [affected.clause()]
+    nodes = {absence.node for absence in past.absences}
     # A cause that keeps returning has only paused.
     if not affected.recurring:
         rest.insert(0, "this has ended, and the shards have to recover")
+    elif nodes and all(map(cluster.members.is_up, nodes)) and not affected.clause():
+        rest.insert(0, cluster.members.labels.clause("{node} [is|are] up again", nodes))
     return Text(past.title, rest, past.since_ms, sides=past.sides, about_writes=affected.clause())
 
 

@@ -15,7 +15,7 @@ import msgspec
 from vizd.eventlog.marks import CLOSED
 from vizd.eventlog.window import Position
 from vizd.incidents.spans import Span
-from vizd.verdicts.nodes.node_timeouts import RELOAD_MS
+from vizd.verdicts.nodes.node_evidence import is_reload
 from vizd.verdicts.nodes.partitions import Link
 from vizd.verdicts.status import PARTITIONED
 
@@ -136,7 +136,7 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     @property
     def is_reconnect(self) -> bool:
         """Whether only its stream was closed, for a moment. The reload of a proxy causes this."""
-        is_back_at_once = self.end is not None and self.end.kind == BACK and self.end.at_ms - self.since_ms <= RELOAD_MS
+        is_back_at_once = self.end is not None and self.end.kind == BACK and is_reload(self.since_ms, self.end.at_ms)
         return is_back_at_once and self.milestone_by_kind.keys() == {CLOSED}
 
     @property

@@ -11,10 +11,11 @@ from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wor
 from vizd.insight.rules.watching import TROUBLE_LAPSES_MS, trouble_text
 from vizd.insight.traits import Traits
 from vizd.verdicts.event import Event
+from vizd.verdicts.nodes.members import PLANNED_START_MS
 from vizd.verdicts.phrases import duration_text, exact_duration_text
 from vizd.verdicts.status import ENDED, FORGOTTEN, LEFT, TALKING, NodeStatus
 
-__all__ = ["NodeSilent", "ClusterSilent", "NodeLossy", "ClockSkew", "DaemonLate"]
+__all__ = ["NodeSilent", "NodeMissing", "ClusterSilent", "NodeLossy", "ClockSkew", "DaemonLate"]
 
 _FIRST_ANSWER_MS = 50_000
 """Watched nodes that have never answered get this further time, because they may be starting with the daemon."""
@@ -35,7 +36,7 @@ class NodeSilent(Rule):
     name = "node-silent"
     severity = "warning"
     symbol = "nodata"
-    traits = Traits(precedence=16, is_absence=True, absence_kinds=(CLOSED, SILENT), explains_shards=True)
+    traits = Traits(precedence=17, is_absence=True, absence_kinds=(CLOSED, SILENT), explains_shards=True)
     wording = Wording(title="{node} [sends|send] no data", ended="{node} sent no data")
     advice = Guidance(
         action="Check whether {node} [runs|run], and the network between [it|them] and the daemon.",
@@ -63,6 +64,54 @@ class NodeSilent(Rule):
         else:
             # The node has left, is forgotten, or is not to blame for its missing stream. None of these is a recovery.
             self.cases.close_case(subject)
+
+
+class NodeMissing(Rule):
+    """A node sends no data, and nothing shows that it works. Swim need not report a failure."""
+
+    name = "node-missing"
+    severity = "critical"
+    symbol = "nodata"
+    traits = Traits(precedence=16, is_absence=True, explains_shards=True)
+    wording = Wording(title="{node} [has|have] not come back", ended="{node} [was|were] missing")
+    advice = Guidance(
+        action="Start {node} if [it does|they do] not run. If [it is|they are] gone for good, use vizctl forget.",
+        check="Look at the [log|logs] of {node} around {since}.",
+    )
+    opens_when = (
+        "A node that has not left sends no data for `after_s`, unless Swim would notice its failure and reports none."
+        f" Or all nodes had left, and it is not back {duration_text(PLANNED_START_MS)} after the first one."
+    )
+    closes_when = "It sends data again, is dead or unreachable (`node-dead`), leaves, or is forgotten."
+    limitations = "The node may be running, and only be unable to reach the daemon."
+    inputs = ("Hello",)
+    thresholds = (after_s(15),)
+
+    def process_node_status(self, status: NodeStatus) -> None:
+        subject = {"node": status.node}
+        if status.state != FORGOTTEN and self._is_missing(status):
+            now_ms = self.cluster.time.now_ms
+            away_ms = self.cluster.members[status.node].away_ms or now_ms
+            # If Swim has vouched for the node until now, its witness may be away for only a moment. So the wait begins.
+            is_recent = now_ms - away_ms < self.threshold_values["after_s"] * 1_000
+            detail = f"{self.cluster.node_text(status.node)} sends no data, and nothing shows that it works."
+            self.cases.report_condition(subject, detail, since_ms=away_ms if is_recent else now_ms)
+        else:
+            self.cases.close_case(subject)
+
+    def process_second(self) -> None:
+        # What Swim would notice depends on other nodes, so it changes without a new status of this one.
+        for status in self.cluster.statuses.nodes.values():
+            self.process_node_status(status)
+
+    def _is_missing(self, status: NodeStatus) -> bool:
+        members = self.cluster.members
+        if status.verdict == LEFT:
+            ends_ms = members.planned_start_ends_ms(members.evidence)
+            is_overdue = ends_ms is not None and self.cluster.time.now_ms >= ends_ms
+            return is_overdue and self.cluster.shards.has_replicas(status.node)
+        has_no_stream = status.stream in (CLOSED, SILENT, ENDED)
+        return has_no_stream and status.state != "dead" and not members.absent.is_probed_without_report(status.node)
 
 
 class ClusterSilent(Rule):

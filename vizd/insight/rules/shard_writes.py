@@ -5,7 +5,7 @@
 
 from vizd.insight.rule import Guidance, Rule, Wording, after_s
 from vizd.insight.traits import Traits
-from vizd.verdicts.status import FORGOTTEN, ShardStatus
+from vizd.verdicts.status import FORGOTTEN, LEFT, ShardStatus
 
 __all__ = ["ShardWithoutMajority", "ShardWithoutLeader", "ShardAtRisk"]
 
@@ -21,8 +21,6 @@ _NO_LEADER_TEXTS = {
 _OUT_OF_USE_REASONS = ("left", "not-open", "unreported")
 """The values of ``writes_reason`` with which nothing shows that a shard is still in use. ``partly-open`` is not among
 them: such a shard is in use on some node, and still has no leader."""
-_RECONNECT_WAIT_MS = 2_000
-"""A closed stream puts shards at risk only after a second, which is noticed within another."""
 _CLOSES_WHEN = "The shard takes writes again; or its nodes have left or are forgotten, or have not opened it again."
 
 
@@ -54,6 +52,12 @@ class _ShardRule(Rule):
             self._continue_problem(status)
         else:
             self.cases.close_case(subject, may_return=not _is_out_of_use(status))
+
+    def process_node_end(self, node: int, reason: str) -> None:
+        # Each leave of a rolling restart can stop a shard. That is no fault that keeps returning by itself.
+        if reason == LEFT:
+            for shard in self.cluster.shards.of_node(node):
+                self.cases.forget_spells({"shard": shard})
 
     def _continue_problem(self, status: ShardStatus) -> None:
         """Keep the finding of a shard that has another verdict now, and has not shown that it takes writes."""
@@ -190,8 +194,7 @@ class ShardAtRisk(Rule):
             now_ms = self.cluster.time.now_ms
             cause_ms = shard.trouble_ms if shard.noticed_ms == now_ms else None
             # The moment in which closed streams may come back does not delay the finding.
-            away_ms = self.cluster.members.last_away_ms(status.replicas) if cause_ms else 0
-            since_ms = away_ms if now_ms - away_ms <= _RECONNECT_WAIT_MS else now_ms
+            since_ms = self.cluster.members.reconnect_wait_began_ms(status.replicas) if cause_ms else now_ms
             self.cases.report_condition(subject, detail, since_ms=since_ms, cause_ms=cause_ms)
             return
         # As in ``_ShardRule``, this saves the work for thousands of shards without a case.

@@ -19,6 +19,7 @@ export const SYMBOLS = {
   "restart-loop": "dead",
   "two-processes": "suspect",
   "node-silent": "nodata",
+  "node-missing": "nodata",
   "cluster-silent": "nodata",
   "node-lossy": "limit",
   "clock-skew": "limit",

@@ -29,6 +29,7 @@ class Membership:
     :ivar frozen_nodes: nodes whose processes are stopped, and keep their connections.
     :ivar unreachable_nodes: nodes that take no part in Raft: down, frozen, cut off from all, or with a disk that hangs.
     :ivar isolated_nodes: one side of a network partition. These nodes reach each other, but not the rest.
+    :ivar swim: what the nodes report about each other.
     """
 
     def __init__(
@@ -65,7 +66,7 @@ class Membership:
         self._on_ended = on_ended
         self._on_started = on_started
         self._on_changed = on_changed
-        self._swim = Swim(context, nodes, sends_probes=self._sends_probes, reaches=self._reaches)
+        self.swim = Swim(context, nodes, sends_probes=self._sends_probes, reaches=self._reaches)
         # Each fault occurs once within the first minutes, so that a viewer sees all of them. Later, most are harmless.
         first_faults = (self.suspect_temporarily, self.crash, self.leave)
         later_faults = (*first_faults, self.suspect_temporarily, self.suspect_temporarily)
@@ -73,7 +74,7 @@ class Membership:
 
     def report_all_alive(self) -> None:
         """Report each node as alive."""
-        self._swim.report_all_alive()
+        self.swim.report_all_alive()
 
     def disturb_random_node(self) -> None:
         """Apply the next fault to a random node, unless a node is away or the cluster has only one."""
@@ -118,7 +119,7 @@ class Membership:
             if node in self._silent_nodes:
                 return
             observers = [other for other in self._nodes if other != node and self._reaches(other, node)]
-            self._swim.leave(node, observers)
+            self.swim.leave(node, observers)
             away_ms = self._context.rng.uniform(*_DEPARTED_MS)
             self._end_process(node, away_ms, then=lambda: None, crashed=False)
 
@@ -143,7 +144,7 @@ class Membership:
             self.down_nodes.discard(node)
             # ``join`` asks whom the node reaches, so it must not count as silent any more.
             self._update_derived_sets()
-            self._swim.join(node)
+            self.swim.join(node)
             self._on_started(node, crashed)
             self._propagate_change()
             then()
@@ -166,9 +167,9 @@ class Membership:
         self._update_derived_sets()
         if self.isolated_nodes:
             # In a partition, each node is missed by the other side.
-            self._swim.probe(self._nodes)
+            self.swim.probe(self._nodes)
         else:
-            self._swim.probe(self._silent_nodes)
+            self.swim.probe(self._silent_nodes)
         self._on_changed()
 
     def _sends_probes(self, node: int) -> bool:

@@ -34,7 +34,10 @@ _ALIVE_MS = (10, 400)
 
 
 class Swim:
-    """Reports changes of who reaches whom, with the delays of real nodes."""
+    """Reports changes of who reaches whom, with the delays of real nodes.
+
+    :ivar gives_up: as in NoriKV, an observer reports nothing more about a subject that it has confirmed.
+    """
 
     def __init__(
         self,
@@ -48,6 +51,7 @@ class Swim:
         :param sends_probes: returns whether a node probes at present. One that is down, frozen or cut off does not.
         :param reaches: returns whether an observer gets answers from a subject.
         """
+        self.gives_up = False
         self._context = context
         self._nodes = nodes
         self._sends_probes = sends_probes
@@ -112,6 +116,8 @@ class Swim:
         if not self._sends_probes(observer):
             return
         missed = self._missed.get(subject, {})
+        if self.gives_up and observer in missed and missed[observer] is None:
+            return
         if self._reaches(observer, subject):
             if observer in missed:
                 self._forget(observer, subject)

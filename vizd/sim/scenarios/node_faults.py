@@ -60,6 +60,12 @@ def _crash_all(cluster: ScenarioCluster) -> None:
         cluster.membership.crash(node, for_ms=_OUTAGE_MS)
 
 
+def _crash_twice(cluster: ScenarioCluster) -> None:
+    cluster.membership.swim.gives_up = True
+    crash = partial(cluster.membership.crash, cluster.busiest_leader(), for_ms=_OUTAGE_MS)
+    crash(then=lambda: cluster.context.scheduler.after(_OUTAGE_MS, crash))
+
+
 def _crash_repeatedly(cluster: ScenarioCluster) -> None:
     crash = partial(cluster.membership.crash, cluster.busiest_leader(), for_ms=_QUICK_RESTART_MS)
     for index in range(_CRASHES):
@@ -124,7 +130,16 @@ SCENARIOS: Mapping[str, Scenario] = {
         f"all nodes die for {time_text(_OUTAGE_MS)}: none is left to report the others",
         first_ms=5_000,
         every_ms=2 * MINUTE_MS,
-        findings=("cluster-silent", "shard-at-risk", "node-silent"),
+        findings=("cluster-silent", "shard-at-risk", "node-silent", "node-missing"),
+    ),
+    "second-death": repeated_fault(
+        _crash_twice,
+        f"one node dies for {time_text(_OUTAGE_MS)}, runs as long, and dies again: Swim does not report it a second "
+        "time",
+        first_ms=5_000,
+        every_ms=3 * MINUTE_MS,
+        findings=("node-missing", "node-dead", "node-suspected", "node-silent"),
+        min_nodes=3,
     ),
     "restart-loop": repeated_fault(
         _crash_repeatedly,

@@ -4,14 +4,15 @@ The daemon sees the same in both cases, but the other nodes do not. They probe e
 suspect a node that fails. So an absent node is probably alive if nobody suspects it. This conclusion needs a *witness*:
 another node that probes the absent one, and that would tell the daemon of a failure.
 
-The result changes no verdict about a node. It decides whether the shards that need the node are at risk.
+The result changes no verdict about a node. It decides whether its absence pages, and whether the shards that need
+the node are at risk.
 """
 
 from collections.abc import Mapping
 
 from vizd.eventlog.marks import INTERRUPTED
 from vizd.verdicts.event import LogTime
-from vizd.verdicts.nodes.node_evidence import MAX_CONFIRMATIONS, Member
+from vizd.verdicts.nodes.node_evidence import Member
 from vizd.verdicts.nodes.reports import Reports
 from vizd.verdicts.status import SUSPECT, TALKING, UP, Statuses
 
@@ -59,6 +60,11 @@ class AbsentNodes:
         """Return whether ``judge`` would change ``is_still_reached`` of a member. Time alone can cause that."""
         return self._members[node].is_still_reached != self._is_still_reached(node)
 
+    def is_probed_without_report(self, node: int) -> bool:
+        """Return whether Swim would notice the failure of an absent node, and has reported none so far."""
+        # Unlike in the verdict about the node, a report counts here even if its reporter is partitioned or away.
+        return node in self._probed_since_ms and not self._reports.about(node)
+
     def restore(self) -> None:
         """Compute ``probably_down`` again, after the members were restored from a keyframe."""
         # ``is_still_reached`` stays as it was stored. It changes with time, and the shards of the node must be judged
@@ -100,44 +106,20 @@ class AbsentNodes:
         if member.vouched_ms is None and not member.is_alive:
             return False
         # The Swim of NoriKV does not probe a node again that it has confirmed.
-        if self._count_confirming(member):
+        if member.confirmed_ms:
             return False
-        # In a keyframe of an older version, a member can be alive and yet have no ``vouched_ms``.
-        vouched_ms = member.vouched_ms or 0
-        # The witness knows the member if the member was alive at some time since the witness started.
-        if member.away_ms is None or vouched_ms >= witness.process_ms:
+        if not (member.is_restart or witness.is_restart):
             return True
-        # A witness that has restarted knows only the nodes that have run for some seconds beside its new process. So
-        # after all nodes have died, the first one that starts again suspects none of the others.
-        joined_ms = witness.process_ms
-        if witness.is_restart:
-            joined_ms += _SWIM_NOTICES_MS
-        return member.away_ms >= joined_ms
-
-    def is_given_up(self, member: Member) -> bool:
-        """Return whether no talking node would report the death of a member, since all have confirmed its process."""
-        confirming_count = self._count_confirming(member, since_ms=member.process_ms)
-        if not confirming_count:
+        # A restart can split the Swim of NoriKV: the first seed joins nobody, and a node that has left is not probed
+        # again. So only a process that has reported this one as alive is known to probe it.
+        voucher = None if member.voucher is None else self._members.get(member.voucher)
+        if voucher is None or voucher.is_away or voucher.has_left:
             return False
-        talking_count = sum(other.stream == TALKING for other in self._members.values())
-        return confirming_count >= min(talking_count, MAX_CONFIRMATIONS)
-
-    def _count_confirming(self, member: Member, since_ms: int = 0) -> int:
-        """Return how many talking nodes have confirmed the member after ``since_ms``, and not restarted since."""
-        count = 0
-        for node, confirmed_ms in member.confirmed_ms.items():
-            reporter = self._members.get(node)
-            if reporter is not None and reporter.stream == TALKING:
-                count += confirmed_ms >= max(reporter.process_ms, since_ms)
-        return count
+        return (member.vouched_ms or 0) >= voucher.process_ms
 
     def _is_still_reached(self, node: int) -> bool:
         """Return whether Swim has had the time to notice a failure of an absent node, and reports nothing."""
-        probed_since_ms = self._probed_since_ms.get(node)
-        if probed_since_ms is None:
+        if not self.is_probed_without_report(node):
             return False
-        # Unlike in the verdict about the node, a report counts here even if its reporter is partitioned or away.
-        if self._reports.about(node):
-            return False
-        observed_ms = self._time.now_ms - max(probed_since_ms, self._time.listening_ms)
+        observed_ms = self._time.now_ms - max(self._probed_since_ms[node], self._time.listening_ms)
         return observed_ms >= _SWIM_NOTICES_MS

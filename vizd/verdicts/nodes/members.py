@@ -15,13 +15,13 @@ from vizd.state.coverage import Coverage
 from vizd.verdicts.event import NEVER_MS, LogTime
 from vizd.verdicts.labels import Labels
 from vizd.verdicts.nodes.absent_nodes import AbsentNodes
-from vizd.verdicts.nodes.node_evidence import FormerMember, Member
+from vizd.verdicts.nodes.node_evidence import FormerMember, Member, is_reload
 from vizd.verdicts.nodes.node_verdict import NodeJudge
 from vizd.verdicts.nodes.partitions import Link
 from vizd.verdicts.nodes.reports import Reachability, Reports, find_reachability
 from vizd.verdicts.status import ALIVE, DEAD, LEFT, SUSPECT, TALKING, UP, NodeStatus, Statuses
 
-__all__ = ["GONE", "SEEN", "SILENCE_MS", "UNSEEN", "VOUCHED", "Members", "NodeChanges"]
+__all__ = ["GONE", "PLANNED_START_MS", "SEEN", "SILENCE_MS", "UNSEEN", "VOUCHED", "Members", "NodeChanges"]
 
 # The liveness of a node: what its shards can rely on.
 SEEN = "seen"
@@ -35,6 +35,8 @@ GONE = "gone"
 
 SILENCE_MS = 5_000
 """A stream is marked as silent after this time without a message. It must equal ``SILENT_AFTER_S`` of the ingest."""
+PLANNED_START_MS = 300_000
+"""After an orderly stop of all nodes, the others have this long to follow the first. A host needs minutes to boot."""
 
 
 class NodeChanges(NamedTuple):
@@ -170,6 +172,15 @@ class Members:
         listed = [node for node in self.unpublished if self.evidence[node].name is not None]
         return {node for node in listed if self.evidence[node].address is None}
 
+    def planned_start_ends_ms(self, nodes: Iterable[int]) -> int | None:
+        """If some nodes had all left in order, and only a part of them is back: return when the others are overdue."""
+        members = [self.evidence[node] for node in nodes if node in self.evidence]
+        starts_ms = [member.process_ms for member in members if not member.has_left]
+        if not 0 < len(starts_ms) < len(members):
+            return None
+        last_stop_ms = max(member.left_ms or member.former_left_ms or NEVER_MS for member in members)
+        return min(starts_ms) + PLANNED_START_MS if last_stop_ms <= min(starts_ms) else None
+
     def has_report_between(self, one: int, other: int) -> bool:
         """Return whether one of two nodes reports that it can't reach the other."""
         return one in self.reports.about(other) or one in self.reports.by(other)
@@ -186,6 +197,12 @@ class Members:
         if nodes is None:
             nodes = self.evidence
         return max((self.evidence[node].away_ms or 0 for node in nodes if node in self.evidence), default=0)
+
+    def reconnect_wait_began_ms(self, nodes: Iterable[int]) -> int:
+        """Return when the last of these nodes went away, if its time to reconnect has only just ended; else now."""
+        away_ms = self.last_away_ms(nodes)
+        # ``node_timeouts`` looks once a second, so it has noticed the end of that time only since its last look.
+        return away_ms if is_reload(away_ms, self._time.now_ms - 1_000) else self._time.now_ms
 
     def talking_since_ms(self, nodes: Iterable[int]) -> list[int]:
         """Return when each of these nodes last started talking, without those that are not talking now."""
@@ -255,12 +272,28 @@ class Members:
         for node in sorted(nodes):
             if self.is_up(node) or not self.is_talking(node):
                 continue
-            for other, report in [*self.reports.about(node).items(), *self.reports.by(node).items()]:
-                is_reached = other in nodes or (is_with_majority and self.is_up(other))
-                if is_reached and report.since_ms < before_ms:
-                    self.reports.end([report], self._time.now_ms)
-                    self.reconsider_reported(report.node)
-                    self.reconsider_link(report.reporter, report.node)
+            reached = nodes | set(filter(self.is_up, self.evidence)) if is_with_majority else nodes
+            self.overrule_links(node, reached, before_ms)
+
+    def overrule_links(self, node: int, reached: Set[int], before_ms: int) -> None:
+        """End the reports from before an instant between a node and those that it has reached since."""
+        for other, report in [*self.reports.about(node).items(), *self.reports.by(node).items()]:
+            if other in reached and report.since_ms < before_ms:
+                self.reports.end([report], self._time.now_ms)
+                self.reconsider_reported(report.node)
+                self.reconsider_link(report.reporter, report.node)
+                if report.state == SUSPECT:
+                    self.evidence[report.node].overruled_ms = self._time.now_ms
+
+    def end_start(self, node: int, *, keeps_reports: bool = False) -> None:
+        """End the start of a node, if it is starting, and the reports that show only that it had not started yet."""
+        member = self.evidence.get(node)
+        if member is None or not member.awaits_contact or member.stream != TALKING:
+            return
+        member.awaits_contact = False
+        self.reconsider_reported(node)
+        if not keeps_reports:
+            self.overrule_links(node, self.evidence.keys(), before_ms=NEVER_MS)
 
     # Who is a member.
 
@@ -343,9 +376,7 @@ class Members:
 
     def rows(self) -> list[tuple[int, Member]]:
         """Return a copy of the evidence, for a keyframe."""
-        return [
-            (node, replace(member, confirmed_ms=dict(member.confirmed_ms))) for node, member in self.evidence.items()
-        ]
+        return [(node, replace(member)) for node, member in self.evidence.items()]
 
     def restore(self, rows: Iterable[tuple[int, Member]], former: Iterable[tuple[int, FormerMember]]) -> None:
         """Restore the members from a keyframe, after the statuses and the reports."""

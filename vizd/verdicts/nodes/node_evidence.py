@@ -10,15 +10,22 @@ from vizd.events.watchers import is_stand_in
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.status import NEVER_OPENED
 
-__all__ = ["MAX_CONFIRMATIONS", "FormerMember", "Member"]
+__all__ = ["FormerMember", "Member", "is_reload"]
 
-MAX_CONFIRMATIONS = 8
+_MAX_CONFIRMATIONS = 8
 """A member remembers at most this many nodes that have confirmed it. By then, gossip has told all others."""
+_RELOAD_MS = 1_000
+"""The time for a node to connect again after a proxy has closed its stream."""
 _MAX_START_MS = 60_000
 """A publisher can connect long before the Swim of its process starts: in a recording, 38 s before."""
 _REFUSING_MS = 5_000
 """A watched node whose port has been closed for this time is dead. Swim needs as long to confirm a node, but it can't
 if no other node is left, as in a cluster of one."""
+
+
+def is_reload(closed_ms: int, at_ms: int) -> bool:
+    """Return whether a stream has been closed for so short a time that the reload of a proxy can explain it."""
+    return at_ms - closed_ms <= _RELOAD_MS
 
 
 class Member(msgspec.Struct, array_like=True):
@@ -30,6 +37,8 @@ class Member(msgspec.Struct, array_like=True):
     :ivar incarnation: identifies the process; ``None`` if the node has never published.
     :ivar process_ms: when its process first connected.
     :ivar is_restart: this process has replaced another one.
+    :ivar former_left_ms: when that process left; ``None`` if it has not left in order.
+    :ivar awaits_contact: it has restarted, and has not been seen working with another node since.
     :ivar is_new: this process had never published before ``process_ms``.
     :ivar stream: one of ``status.STREAMS``.
     :ivar stream_ms: when ``stream`` last changed.
@@ -51,10 +60,12 @@ class Member(msgspec.Struct, array_like=True):
 
     :ivar is_alive: Swim has reported it as alive, and nothing else since.
     :ivar vouched_ms: when Swim last reported it as alive, or a watched node listed it; ``None``: never.
+    :ivar voucher: the last other node that has done so for this process; ``None`` if none has.
     :ivar is_dead: Swim has confirmed it and its stream is closed, or its watched port stays closed. The node stays dead
         even if the nodes that have confirmed it go away.
-    :ivar confirmed_ms: for each reporter, when it confirmed this or an earlier process of the node as dead. A report
-        that the node is alive removes the entry.
+    :ivar confirmed_ms: when each reporter confirmed the node as dead, until it reports the node as alive.
+    :ivar overruled_ms: when newer evidence last ended a suspicion of it. Swim may still confirm that suspicion.
+    :ivar has_won: it has won an election since the first of the present reports about it.
     :ivar healed_ms: when the node came back after a confirmation; ``None`` once Swim has had the time to agree.
     :ivar left_ms: when it was reported to leave; ``None`` if it has not left.
     :ivar is_unproven: it was reported as unreachable before its restart, and not as alive since.
@@ -108,6 +119,11 @@ class Member(msgspec.Struct, array_like=True):
     reports_engines: bool = False
     has_listed_shards: bool = False
     may_reconnect: bool = False
+    former_left_ms: int | None = None
+    awaits_contact: bool = False
+    overruled_ms: int = 0
+    has_won: bool = False
+    voucher: int | None = None
 
     @property
     def is_watched(self) -> bool:
@@ -139,9 +155,14 @@ class Member(msgspec.Struct, array_like=True):
         usual_skew_ms = min(self.max_skew_ms or 0, 0)
         return max(0, usual_skew_ms - self.skew_ms)
 
+    def note_confirmation(self, reporter: int, at_ms: int) -> None:
+        """Record who has confirmed it as dead. The mapping is replaced, because the copies for keyframes share it."""
+        if len(self.confirmed_ms) < _MAX_CONFIRMATIONS:
+            self.confirmed_ms = {**self.confirmed_ms, reporter: at_ms}
+
     def is_starting(self, now_ms: int) -> bool:
-        """Return whether it has restarted, and is too early in its start to answer the other nodes."""
-        return self.awaits_swim and now_ms - self.process_ms < _MAX_START_MS
+        """Return whether it has restarted, and may be too early in its start to answer the other nodes."""
+        return self.awaits_contact and now_ms - self.process_ms < _MAX_START_MS
 
     def complete_since_ms(self, now_ms: int) -> int:
         """Return since when it has neither lost events nor waited for the daemon. While it waits, that is now."""
@@ -156,11 +177,7 @@ class Member(msgspec.Struct, array_like=True):
 
     def keeps_refusing(self, now_ms: int) -> bool:
         """Return whether its watched port has been closed for so long that its process has ended."""
-        return self.is_seen_from_outside and self.stays_closed(now_ms)
-
-    def stays_closed(self, now_ms: int) -> bool:
-        """Return whether its stream has been closed for as long as Swim needs to confirm a node."""
-        return self.stream == CLOSED and now_ms - self.stream_ms >= _REFUSING_MS
+        return self.is_seen_from_outside and self.stream == CLOSED and now_ms - self.stream_ms >= _REFUSING_MS
 
 
 class FormerMember(msgspec.Struct, array_like=True, frozen=True):

@@ -9,15 +9,13 @@ from collections.abc import Callable
 from vizd.eventlog.marks import INTERRUPTED, SILENT
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.nodes.members import Members
-from vizd.verdicts.nodes.node_evidence import Member
+from vizd.verdicts.nodes.node_evidence import Member, is_reload
 from vizd.verdicts.status import TALKING
 
-__all__ = ["RELOAD_MS", "NodeTimeouts"]
+__all__ = ["NodeTimeouts"]
 
 _RECONNECT_MS = 10_000
 """The time for a node to connect again after the daemon has ended its stream: twice the longest delay of publishers."""
-RELOAD_MS = 1_000
-"""The time for a node to connect again after a proxy has closed its stream."""
 _HEALING_MS = 6_000
 """When a confirmed node is back, the reports of Swim contradict each other for up to this time."""
 _BEHIND_MS = 2_000
@@ -75,23 +73,21 @@ class NodeTimeouts:
             member.is_unproven = False
             member.missed_by = frozenset()
             self._members.reconsider_node(node)
-        if member.may_reconnect and now_ms - member.stream_ms >= RELOAD_MS:
+        if member.may_reconnect and not is_reload(member.stream_ms, now_ms):
             member.may_reconnect = False
             self._members.reconsider_node(node)
-        if member.is_dead or not member.stays_closed(now_ms):
-            return
-        # For these nodes, no confirmation is to be expected.
-        if member.is_seen_from_outside or self._members.absent.is_given_up(member):
+        # If no other node is left, as in a cluster of one, no confirmation is to be expected.
+        if not member.is_dead and member.keeps_refusing(now_ms):
             member.is_dead = True
             member.is_alive = False
             self._members.reconsider_node(node)
 
     def _follow_start(self, node: int, member: Member) -> None:
-        """Notice when a talking node that has restarted should have started its Swim, and reported its shards."""
+        """Notice when the start of a talking node has taken too long, and when it should have reported its shards."""
         members = self._members
-        is_swim_overdue = member.awaits_swim and not member.is_starting(self._time.now_ms)
-        if is_swim_overdue and members.is_up(node) and members.reports.about(node):
-            members.reconsider_reported(node)
+        if member.awaits_contact and not member.is_starting(self._time.now_ms):
+            # Without a sign of its Swim, the node is probably stuck in its start, and the reports about it are right.
+            members.end_start(node, keeps_reports=member.awaits_swim)
         if member.is_restart and member.reports_engines and not member.has_listed_shards:
             has_all_events = member.is_new and not member.lost_ms
             wait_ms = _OPENING_MS if has_all_events else _ENGINE_REPORT_MS

@@ -81,9 +81,20 @@ class NodeJudge:
             self._smaller_side = find_isolated(reporters)
         # When a confirmed node is back, the reports contradict each other for some seconds. They isolate nobody new.
         is_healing = any(self._members[node].healed_ms is not None for node in talking)
-        if is_healing:
-            return self._smaller_side & self._isolated
-        return self._smaller_side
+        isolated = self._judge_single_links(self._smaller_side)
+        return isolated & self._isolated if is_healing else isolated
+
+    def _judge_single_links(self, smaller_side: set[int]) -> set[int]:
+        """Return the isolated nodes. Of two that only report each other, both are, unless one has won an election."""
+        isolated = set(smaller_side)
+        for node in smaller_side:
+            pair = {node, *self._reporters[node]}
+            involved = {each for each, reporters in self._reporters.items() if reporters & pair or each in pair}
+            is_mutual = all(self._reporters[each] == pair - {each} for each in pair)
+            if len(involved) == 2 and is_mutual and not pair <= smaller_side:
+                losers = {each for each in pair if not self._members[each].has_won}
+                isolated = (isolated - pair) | (losers or pair)
+        return isolated
 
     def _cut_off_from(self, node: int) -> Iterable[int]:
         """Return the nodes whose reports about a talking node show a broken link."""
@@ -139,25 +150,17 @@ class NodeJudge:
     def _reported_states(self, node: int) -> set[str]:
         """Return ``SUSPECT``, ``CONFIRMED``, both or none, from the reports about a node that count."""
         member = self._members[node]
-        is_missed_by_all = member.stream == CLOSED and bool(self._isolated) and self._is_missed_by_all(node)
         # Its own reports show that the node ran while it was missed. So a proxy may have closed its stream.
         may_be_cut_off = member.may_reconnect and bool(self._reports.by(node))
         states = set()
         for report in self._reports.about(node).values():
             reporter = self._members.get(report.reporter)
             is_talking = reporter is not None and reporter.stream == TALKING
-            # An isolated node suspects all others, so its reports do not show that one of them is down. A new one does
-            # if no side reaches the node: the reporter may only seem isolated, by reports that were never withdrawn.
-            is_shared = is_missed_by_all and report.since_ms > member.stream_ms
-            if is_talking and (is_shared or report.reporter not in self._isolated):
+            # An isolated node suspects all others, so its reports do not show that one of them is down.
+            if is_talking and report.reporter not in self._isolated:
                 is_in_doubt = may_be_cut_off and report.since_ms < member.stream_ms
                 states.add(SUSPECT if is_in_doubt else report.state)
         return states
-
-    def _is_missed_by_all(self, node: int) -> bool:
-        """Return whether each talking node reports a node, or has confirmed it before and so no longer probes it."""
-        talking = {other for other, member in self._members.items() if member.stream == TALKING and member.reports_swim}
-        return talking <= {*self._reports.about(node), *self._members[node].confirmed_ms}
 
     def _verdict(self, node: int, member: Member, reported: set[str]) -> str:
         """Return the first verdict that applies to a member. ``reported`` is the result of ``_reported_states``."""

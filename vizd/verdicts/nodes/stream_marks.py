@@ -91,17 +91,20 @@ class StreamMarks:
             incarnation=mark.publisher.incarnation,
             process_ms=self._time.now_ms,
             is_new=mark.last_seq == 0,
+            former_left_ms=before.left_ms,
             is_alive=before.is_alive,
             vouched_ms=before.vouched_ms,
             address=before.address,
             reports_swim=before.reports_swim,
             reports_engines=before.reports_engines,
-            confirmed_ms={reporter: at_ms for reporter, at_ms in before.confirmed_ms.items() if reporter in members},
+            confirmed_ms=before.confirmed_ms,
         )
         # A node that starts to publish takes over from its watcher without a restart, unless its port was closed.
         takes_over = before.is_watched and not member.is_watched and before.stream != CLOSED
         member.is_restart = before.incarnation is not None and not takes_over
         member.awaits_swim = member.is_restart and member.reports_swim and not member.is_watched
+        member.awaits_contact = member.awaits_swim
+        member.overruled_ms = member.process_ms if member.awaits_swim else 0
         members.set_process(node, member)
         # If the process has only just started, the Swim reports so far are about an earlier process, or by one.
         if member.is_restart or member.is_new:

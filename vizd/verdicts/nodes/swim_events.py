@@ -12,12 +12,14 @@ about a node:
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.event_time import event_time_ms
 from vizd.verdicts.nodes.members import Members
-from vizd.verdicts.nodes.node_evidence import MAX_CONFIRMATIONS, Member
+from vizd.verdicts.nodes.node_evidence import Member
 from vizd.verdicts.nodes.reports import CONFIRMED, Report
 from vizd.verdicts.status import NEVER_OPENED, SUSPECT, TALKING
 
 __all__ = ["SwimEvents"]
 
+_CONFIRMING_MS = 10_000
+"""Swim confirms a suspicion within this time. NoriKV needs 5 s."""
 _OLD_SUSPICION_MS = 3_000
 """For this time after a restart, a suspicion is taken to come from a probe of the previous process."""
 
@@ -39,7 +41,12 @@ class SwimEvents:
             return
         at_ms = event_time_ms(event, members, self._time.now_ms)
         self._note_reporter(event)
-        if node in members.former or self._is_outdated(event, at_ms):
+        is_outdated = node in members.former or self._is_outdated(event, at_ms)
+        # Even after an outdated confirmation, the reporter no longer probes the node.
+        if event.kind == "Confirm" and reporter != node and (node in members or not is_outdated):
+            members.get_or_add(node).note_confirmation(reporter, at_ms)
+            members.reconsider_reported(node)
+        if is_outdated:
             return
         # If a watched node reports itself as alive, it has only answered its watcher. Its stream shows that already.
         if event.kind == "Alive" and reporter == node and members.is_watched(node):
@@ -74,17 +81,10 @@ class SwimEvents:
         if member is None or member.is_watched:
             return
         member.reports_swim = True
-        if not member.awaits_swim:
-            return
         member.awaits_swim = False
-        reporters = members.reports.about(event.node)
-        if not reporters:
-            return
-        members.reconsider_node(event.node)
-        # The reports so far show only that it had not started, and NoriKV may never withdraw them.
-        if event.kind == "Alive":
-            member.missed_by |= {reporter for reporter in reporters if reporter in members}
-            members.end_reports(event.node)
+        if event.data["node"] != event.node:
+            # If it misses another node itself, the reports about it may show a partition.
+            members.end_start(event.node, keeps_reports=event.kind != "Alive")
 
     def _facts_for_all_shards(self, node: int, member: Member) -> tuple[object, ...]:
         """Return what an event can change for all shards of a node, even if the status of the node stays the same."""
@@ -105,14 +105,14 @@ class SwimEvents:
         # An old, restated event must not bring back a node that would be forgotten by now.
         if member is None or member.incarnation is None:
             return at_ms < self._time.now_ms - members.forget_after_ms
-        # A watched node may go on to confirm a suspicion that the return of the node has overruled.
-        # So may any node, if the start of the node has overruled it.
-        may_be_overruled = members.is_watched(reporter) or reporter in member.missed_by
+        # A node may go on to confirm a suspicion that a return, a start, a write or an election has overruled.
+        is_just_overruled = at_ms - member.overruled_ms < _CONFIRMING_MS
+        may_be_overruled = is_just_overruled or members.is_watched(reporter) or reporter in member.missed_by
         if event.kind == "Confirm" and member.stream == TALKING and may_be_overruled:
             return reporter not in members.reports.about(node)
         # The event may be about the process before the restart.
         if member.is_restart and reporter != node:
-            if event.kind == "Suspect":
+            if event.kind == "Suspect" and not member.awaits_contact:
                 return at_ms < member.process_ms + _OLD_SUSPICION_MS
             return at_ms < member.process_ms
         # A restated event may be about an earlier process that the daemon has never seen.
@@ -121,9 +121,8 @@ class SwimEvents:
     def _process_report(self, member: Member, report: Report) -> None:
         """Process a suspicion or a confirmation of a member."""
         member.is_alive = False
-        has_room = len(member.confirmed_ms) < MAX_CONFIRMATIONS or report.reporter in member.confirmed_ms
-        if report.state == CONFIRMED and report.reporter in self._members and has_room:
-            member.confirmed_ms[report.reporter] = report.since_ms
+        if not self._members.reports.about(report.node):
+            member.has_won = False
         # For the shards of a talking node, a confirmation says no more than the suspicion before it.
         if member.stream != TALKING or report.reporter not in self._members.reports.about(report.node):
             self._members.reconsider_link(report.reporter, report.node)
@@ -149,7 +148,9 @@ class SwimEvents:
 
         member.is_alive = True
         member.vouched_ms = max(at_ms, member.vouched_ms or 0)
-        member.confirmed_ms.pop(reporter, None)
+        member.confirmed_ms = {other: ms for other, ms in member.confirmed_ms.items() if other != reporter}
+        if reporter != node and member.stream == TALKING:
+            member.voucher = reporter
         self._end_doubts(node, member, reporter)
         if withdrawn is not None and withdrawn.state == CONFIRMED:
             # Only a closed port keeps the node dead. If others still confirm it, the next verdict makes it dead again.
@@ -161,6 +162,7 @@ class SwimEvents:
         # What a node says about itself shows no contact.
         if reporter != node:
             member.is_unproven = False
+            self._members.end_start(node)
         self._members.reconsider_link(reporter, node)
         member.missed_by -= {reporter}
         if reporter in self._members:

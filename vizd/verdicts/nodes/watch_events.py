@@ -29,16 +29,17 @@ class WatchEvents:
         elif event.kind == "Trouble" and event.data.get("cause") == REFUSED:
             self._process_refusal(event.data["address"])
         elif event.kind == "Peer" and node not in members.former:
-            self._process_peer(node, event.data["name"])
+            self._process_peer(node, event.data["name"], lister=event.node)
         # To lead a shard, or to know a commit index, a node must have been in contact with a majority or its leader.
         elif node in members and (event.kind == "Leads" or event.data.get("commit_index")):
             members[node].has_contact = True
 
-    def _process_peer(self, node: int, name: str) -> None:
+    def _process_peer(self, node: int, name: str, lister: int) -> None:
         """Process that a watched node lists another one as a member of its cluster."""
         members = self._members
         member = members.get_or_add(node)
         member.vouched_ms = self._time.now_ms
+        member.voucher = lister
         if member.stream != TALKING:
             members.reconsider_node(node)
         # For a node that has never published, the list is the only source of its name, and of its return after a leave.

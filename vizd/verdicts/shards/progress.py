@@ -136,10 +136,9 @@ class Progress(msgspec.Struct, array_like=True):
     @property
     def expected_until_ms(self) -> int:
         """Until when a write is expected as proof that the last election has ended an outage; 0 if none is."""
-        pause_ms = self.elected_ms - self.written_ms
         outage_ms = min(self.first_trouble_ms or self.elected_ms, self.elected_ms)
         was_idle_before = outage_ms - self.written_ms > _MAX_GAP_MS
-        follows_outage = self.elections > 0 and pause_ms >= self.longest_pause_ms and not was_idle_before
+        follows_outage = self.elections > 0 and not was_idle_before
         return self.elected_ms + _RESUMING_MS if self.is_used and follows_outage else 0
 
     def may_be_blocked_by(self, trouble_ms: int) -> bool:

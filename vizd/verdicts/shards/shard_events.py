@@ -26,6 +26,8 @@ __all__ = ["NewLeader", "ShardEvents"]
 
 _ENGINE_REPORT = next(kind for kind in KINDS if str(kind) == "Lsm.WritePressureUpdate")
 """Each open engine of NoriKV sends this every 10 s."""
+_WAL_RECOVERY = next(kind for kind in KINDS if str(kind) == "Wal.CorruptionTruncated")
+"""An engine reports this while it is still opening: in a recording, 46 s before it was open."""
 _TOGETHER_MS = 2_000
 """The replicas of a shard receive a write, apply it and report it within this time."""
 _CHANGED_BY_COMMITS = ("majority-unseen", "stalled", "quiet", "recovering", "electing", "no-leader")
@@ -81,7 +83,7 @@ class ShardEvents:
         occurrences = sorted(
             (facet.shard, facet.nodes[0], facet.kind.type.shard == OWNER_SHARD, facet.kind is FSYNC)
             for facet in new_facets
-            if facet.shard is not None
+            if facet.shard is not None and facet.kind is not _WAL_RECOVERY
         )
         for number, node, is_storage, is_fsync in occurrences:
             shard = self._store.note_occurrence(number)
@@ -130,6 +132,7 @@ class ShardEvents:
         # A follower may be catching up on old writes.
         if node == shard.leadership.winner:
             self._process_commit(number, shard, node)
+        self._members.end_start(node)
         if self._members.reports:
             replica.applied_ms = event_time_ms(event, self._members, self._time.now_ms)
             self._note_contact(shard, replica.applied_ms)

@@ -119,10 +119,7 @@ class ShardJudge:
         position = shard.leaderless or self._time.position
         if status.writes_reason == "no-leader":
             return self._leader_lost_ms(status, shard, position), position
-        quorum = self._quorums.of(shard)
-        # A shard whose nodes have all left has no problem. Its problem starts only when the first of them is back.
-        first_return_ms = min(self._members.talking_since_ms(quorum.voters), default=0)
-        since_ms = max(majority_lost_ms(shard, quorum), first_return_ms)
+        since_ms = majority_lost_ms(shard, self._quorums.of(shard))
         return since_ms or status.changed_ms, position
 
     def _leader_lost_ms(self, status: ShardStatus, shard: Shard, leaderless: Position) -> int:

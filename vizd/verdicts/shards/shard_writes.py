@@ -5,6 +5,7 @@ The answer depends first on whether the shard has enough replicas, and then on w
 """
 
 from collections.abc import Callable
+from functools import partial
 from typing import NamedTuple
 
 from vizd.eventlog.window import Position
@@ -52,6 +53,7 @@ class Writes(NamedTuple):
 _MAJORITY = Writes("majority")
 _QUIET = Writes("quiet", "It has a leader and a majority, and has stored no write for some time.")
 _LEFT = Writes("left", "All its replicas have left.")
+_STARTING = Writes("left", "All its replicas had left, and too few have started again.")
 
 
 class WritesJudge:
@@ -101,14 +103,19 @@ class WritesJudge:
         shard.leaderless = None
         shard.recovery = None
 
+        leader = leader_state.leader
+        is_planned = leader is None and self._is_in_planned_start(shard, quorum)
+        if is_planned and not quorum.is_majority([node for node in quorum.voters if not self._members[node].has_left]):
+            return _STARTING
         if not quorum.is_possible:
             return self._without_majority(shard, quorum)
-        leader = leader_state.leader
         if leader is None:
             # Nodes that have left may publish for some time. They are not expected to elect a leader.
             if self._have_all_left(shard, quorum):
                 return _LEFT
-            return self._without_leader(shard, quorum, leader_state.state, leaderless, before)
+            # In a planned start, a leader that has not come back yet is like one that has restarted.
+            state = "unknown" if is_planned else leader_state.state
+            return self._without_leader(shard, quorum, state, leaderless, before)
         writes = self._with_leader(shard, quorum, leader)
         failing = self._failing_nodes(shard, leader)
         if failing and _do_failures_outrank(writes, quorum):
@@ -121,8 +128,11 @@ class WritesJudge:
                 return self._verdict("recovering", "it has a leader again, but its replicas may still be catching up")
         # After an outage of any length, an election does not show that writes get through again.
         if writes.reason == "majority" and self._time.now_ms < shard.progress.expected_until_ms:
-            shard.judge_again(shard.progress.expected_until_ms)
-            return _QUIET
+            ended_ms = shard.progress.written_ms + shard.progress.longest_pause_ms
+            if self._time.now_ms >= ended_ms:
+                shard.judge_again(shard.progress.expected_until_ms)
+                return _QUIET
+            shard.judge_again(ended_ms)
         return writes
 
     def _verdict(self, reason: WritesReason, template: str, nodes: tuple[int, ...] = ()) -> Writes:
@@ -155,6 +165,14 @@ class WritesJudge:
         # If no replica is known, any member may be one.
         nodes = quorum.voters if shard.group.replicas else statuses.keys()
         return bool(nodes) and all(node in statuses and statuses[node].verdict == LEFT for node in nodes)
+
+    def _is_in_planned_start(self, shard: Shard, quorum: Quorum) -> bool:
+        """Return whether the replicas of a shard are coming back from an orderly stop, and still have time for it."""
+        ends_ms = self._members.planned_start_ends_ms(quorum.voters)
+        if ends_ms is None or self._time.now_ms >= ends_ms:
+            return False
+        shard.judge_again(ends_ms)
+        return True
 
     def was_elected_without(self, shard: Shard, quorum: Quorum) -> bool:
         """Return whether a talking leader was elected after the missing replicas went away, and so without them."""
@@ -247,6 +265,7 @@ class WritesJudge:
         if shard.reports_commits:
             signs["{node} [was|were] cut off"] = self._cut_off_ms
             signs["the [disk|disks] of {node} became slow"] = self._disks.probes.slow_since_ms
+            signs["{node} had to catch up"] = partial(self._catching_up_since_ms, shard)
         for clause, since_ms_of in signs.items():
             troubles_ms = {node: since_ms for node in quorum.voters if (since_ms := since_ms_of(node))}
             blocking = tuple(node for node, since_ms in troubles_ms.items() if progress.may_be_blocked_by(since_ms))
@@ -262,6 +281,14 @@ class WritesJudge:
         # The status starts again with each stream of the node, but the reports stay.
         reported_ms = [report.since_ms for report in self._members.reports.about(node).values()]
         return min([status.since_ms, *reported_ms]) - _SWIM_DELAY_MS
+
+    def _catching_up_since_ms(self, shard: Shard, node: int) -> int | None:
+        """Return when a restarted follower opened a shard, if it is storing entries now; else ``None``."""
+        replica = shard.group.replicas.get(node)
+        if replica is None or node == shard.leadership.winner or not self._members[node].is_restart:
+            return None
+        is_storing = self._time.second - max(replica.first_s, replica.fsync_s) <= _WRITING_S
+        return replica.first_s * 1_000 if is_storing else None
 
     def _have_writes_ended(self, shard: Shard, quorum: Quorum, leader: int, blocking: tuple[int, ...]) -> bool:
         """Return whether the writes of a shard have ended, and if so note that these replicas block them."""

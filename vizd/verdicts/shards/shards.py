@@ -14,7 +14,7 @@ from vizd.verdicts.nodes.members import GONE, Members, NodeChanges
 from vizd.verdicts.shards.departures import Departures, last_reports_s
 from vizd.verdicts.shards.quorum import Quorums
 from vizd.verdicts.shards.replicas import Group
-from vizd.verdicts.shards.shard_events import ShardEvents
+from vizd.verdicts.shards.shard_events import NewLeader, ShardEvents
 from vizd.verdicts.shards.shard_evidence import Shard
 from vizd.verdicts.shards.shard_store import ShardStore
 from vizd.verdicts.shards.shard_verdict import ShardJudge
@@ -93,8 +93,10 @@ class Shards:
         return self._store.is_full
 
     @property
-    def has_unproven_disks(self) -> bool:
-        """Whether the steady fsyncs of a node have ended, and no probe shows that its disk still works."""
+    def has_unproven_writes(self) -> bool:
+        """Whether a shard is ``quiet``, or a node's steady fsyncs have ended and no probe shows that its disk works."""
+        if self._statuses.shards_by_reason["quiet"]:
+            return True
         return any(disk.pause and self.has_replicas(node) for node, disk in self.disks.evidence.items())
 
     def of_node(self, node: int) -> set[int]:
@@ -161,6 +163,36 @@ class Shards:
         self._store.index.classify(number, shard, self.quorums.size_of(shard.group))
 
     # Evidence about nodes.
+
+    def process_win(self, leader: NewLeader) -> None:
+        """Process that the winner of an election has reached a majority of its shard. That outranks older reports."""
+        members = self._members
+        election = leader.election
+        winner = election.node
+        if election.is_process_absent(members):
+            return
+        members.end_start(winner)
+        members[winner].has_contact = True
+        reports = [*members.reports.about(winner).values(), *members.reports.by(winner).values()]
+        if not any(report.since_ms < election.at_ms for report in reports):
+            return
+        members[winner].has_won = True
+        members.reconsider_reported(winner)
+
+        # ``quorums`` can't count before the nodes are judged. The replicas that are not known may all have voted.
+        group = self.evidence[leader.shard].group
+        known = {winner, *group.replicas}
+        size = self.quorums.size_of(group)
+        needed = size // 2 + 1 - max(0, size - len(known))
+        running = {node for node in known if members.liveness(node) != GONE}
+        same_side = {node for node in running if members.is_up(node) == members.is_up(winner)}
+        unreported = {node for node in running if not members.has_report_between(node, winner)}
+        if len(same_side) < needed and not members.is_up(winner):
+            # It has needed a vote from the larger side, so it is not isolated any more.
+            members.overrule_links(winner, set(filter(members.is_up, members.evidence)), election.at_ms)
+        elif len(unreported) < needed:
+            voters = same_side if len(same_side) >= needed else running
+            members.overrule_links(winner, set(filter(members.is_talking, voters)), election.at_ms)
 
     def _process_changes(self, changes: NodeChanges) -> None:
         """Find the shards that need a new verdict because of their nodes."""
