@@ -4,7 +4,9 @@ By default, a cluster has three nodes and 12 shards. ``report("Suspect", [2], [1
 """
 
 from tests.support.folds.scripted_cluster import HOUR_MS, ScriptedCluster, ScriptedTests
-from vizd.eventlog.marks import INTERRUPTED
+from tests.support.folds.windows import mark
+from vizd.eventlog.marks import CLOSED, INTERRUPTED
+from vizd.events.watchers import STAND_IN
 from vizd.ingest.publish import SILENT_AFTER_S
 from vizd.insight.thresholds import Thresholds
 from vizd.verdicts.nodes.members import SILENCE_MS, Members
@@ -185,6 +187,16 @@ class DaemonTests(ScriptedTests):
         self.cluster.wait(4_000)
         self.cluster.reconnect(1, 2, 3)
         self.assertEqual(self.cluster.said(), ALL_UP)
+
+    def test_a_pause_does_not_count_as_time_in_which_a_watched_port_is_closed(self) -> None:
+        cluster = self.cluster
+        cluster.send(marks=[mark(4, STAND_IN + 1, connected=True)])
+        cluster.send(marks=[mark(4, STAND_IN + 1, connected=False, end=CLOSED)])
+        cluster.pause_daemon(8 * 3_600)
+        cluster.wait(4)
+        self.assertEqual(cluster.statuses.nodes[4].verdict, "not-reporting")
+        cluster.wait(3)
+        self.assertEqual(cluster.statuses.nodes[4].verdict, "dead")
 
     def test_a_pause_does_not_count_as_time_without_progress_or_without_a_leader(self) -> None:
         cluster = self.cluster

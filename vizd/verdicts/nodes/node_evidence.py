@@ -175,9 +175,13 @@ class Member(msgspec.Struct, array_like=True):
         observed_from_ms = max(from_ms, self.stream_ms, self.complete_since_ms(time.now_ms), time.listening_ms)
         return time.now_ms - observed_from_ms
 
-    def keeps_refusing(self, now_ms: int) -> bool:
-        """Return whether its watched port has been closed for so long that its process has ended."""
-        return self.is_seen_from_outside and self.stream == CLOSED and now_ms - self.stream_ms >= _REFUSING_MS
+    def keeps_refusing(self, now_ms: int, listening_ms: int = 0) -> bool:
+        """Return whether its watched port has been closed for so long that its process has ended.
+
+        :param listening_ms: earlier time does not count, because the daemon did not run.
+        """
+        closed_ms = now_ms - max(self.stream_ms, listening_ms)
+        return self.is_seen_from_outside and self.stream == CLOSED and closed_ms >= _REFUSING_MS
 
 
 class FormerMember(msgspec.Struct, array_like=True, frozen=True):

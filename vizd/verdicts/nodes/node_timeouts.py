@@ -77,7 +77,7 @@ class NodeTimeouts:
             member.may_reconnect = False
             self._members.reconsider_node(node)
         # If no other node is left, as in a cluster of one, no confirmation is to be expected.
-        if not member.is_dead and member.keeps_refusing(now_ms):
+        if not member.is_dead and member.keeps_refusing(now_ms, self._time.listening_ms):
             member.is_dead = True
             member.is_alive = False
             self._members.reconsider_node(node)
