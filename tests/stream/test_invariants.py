@@ -7,6 +7,7 @@ content of a message is exactly what the log has between the last position of th
 import json
 from collections import deque
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import Any
 
 import msgpack
@@ -19,6 +20,7 @@ from tests.support.events.decoded import draft, followed, memory_log, window_eve
 from tests.support.search import examples
 from tests.support.stream.conversation import Conversation
 from tests.support.stream.reference_filter import passes
+from vizd.eventlog.base_log import PAUSE_MS
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import PageLimits, Position, WindowDraft
 from vizd.state.newest.projection import Projection
@@ -276,7 +278,7 @@ class AnyClient(RuleBasedStateMachine):
     @rule()
     def ping(self) -> None:
         self.tell(type="ping")
-        self.replies.append({"type": "pong", "timestamp_ms": 1_234 if not self.is_binary else 5})
+        self.replies.append({"type": "pong", "timestamp_ms": 1_234})
 
     @rule()
     def invalid_message(self) -> None:
@@ -539,6 +541,9 @@ class AnyClient(RuleBasedStateMachine):
         right = self.cursor
         assert parse_position(self.log.epoch, message["position"]).position.seq == right
         is_slow = bool(self.max_lag_ms and lag_ms > self.least_lag_ms + self.max_lag_ms + self.interval_ms)
+        ends_ms = [window.end_ms for window in self.windows[max(0, left - 1) :]]
+        was_daemon_paused = any(later - earlier > PAUSE_MS for earlier, later in pairwise(ends_ms))
+        is_slow = is_slow and not was_daemon_paused
         found = self.matching(left, right, self.limits)
         text = self.text(right, is_before_state=self.postponed_at is not None)
         match message["type"]:

@@ -349,6 +349,16 @@ class SlowTests(SynchronousTestCase):
         log.append(draft(10**9, [window_event("Swim.Alive")]))
         self.assertEqual(kinds(conversation.hear_all()), ["batch"])
 
+    def test_a_pause_of_the_daemon_is_no_lag_but_the_time_after_it_is(self) -> None:
+        log = memory_log()
+        conversation = Conversation(log)
+        append(log, 0)
+        log.append(draft(100_000, [window_event("Swim.Alive")]))
+        self.assertEqual(kinds(conversation.hear_all()), ["batch"])
+        for number in range(1, 300):
+            log.append(draft(100_000 + 50 * number, [window_event("Swim.Alive")]))
+        self.assertEqual([gap["reason"] for gap in gaps(conversation.hear_all())], ["slow"])
+
 
 class PauseTests(SynchronousTestCase):
     """``pause`` and ``resume``, with and without ``catch_up``."""

@@ -49,6 +49,8 @@ less than a millisecond.
 """
 MIN_SEGMENTS = 32
 """A segment is full at 1/MIN_SEGMENTS of the limit in bytes, so that a small log is trimmed in small steps."""
+PAUSE_MS = 5_000
+"""A running daemon appends a window each second. If two windows end this far apart, it was paused or suspended."""
 MAX_SKIPPED_BLOCKS = PageLimits().scanned // SCANNED_PER_BLOCK
 """Blocks that ``stretch_before`` checks in one call: as many as a page does."""
 
@@ -142,6 +144,7 @@ class BaseLog:
         self.oldest = START
         self.newest_event_ms: int | None = None
         self.is_trimmed_by_size = False
+        self.after_pause_seq = 0
 
     def _restore(
         self, segments: Iterable[Segment], plain: list[Window], before: Position, latest_before_ms: int
@@ -252,6 +255,8 @@ class BaseLog:
         if len(self._plain) > SEPARATE_WINDOWS:
             newest_to_join = self._plain[-1 - SEPARATE_WINDOWS]
             newest_to_join.join_events()
+        if self.head.seq and window.end_ms - self._head_ms > PAUSE_MS:
+            self.after_pause_seq = window.seq
         self.head = window.position
         if window.types:
             self.newest_event_ms = window.end_ms

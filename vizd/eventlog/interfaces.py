@@ -51,6 +51,7 @@ class ILog(Interface):
     is_trimmed_by_size: bool = Attribute("Whether windows were last trimmed because of the log's size, not their age.")
     oldest_event_ms: int | None = Attribute("start_ms of the oldest window with events; None if there is none.")
     newest_event_ms: int | None = Attribute("end_ms of the newest window with events; None if there is none.")
+    after_pause_seq: int = Attribute("The first window after the last time in which no daemon ran, or 0.")
 
     peer_lag_s: float = Attribute(
         "How many seconds another daemon of the same log may be ahead. A client that comes from it with a position"

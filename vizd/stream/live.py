@@ -273,9 +273,9 @@ class LiveCursor:
 
     def _required_skip(self) -> Skip | None:
         """Return where the stream has to continue; ``None``: it can continue at its position."""
-        # The client is not slow if the log has stored its windows late.
-        was_stored_late = self.position.seq < self._stalling.late_through_seq
-        if not was_stored_late and self._lag_limit.is_exceeded(self.lag_ms()):
+        # The client is not slow if the log has stored its windows late, or if the daemon was paused since.
+        is_daemon_late = self.position.seq < max(self._stalling.late_through_seq, self._log.after_pause_seq)
+        if not is_daemon_late and self._lag_limit.is_exceeded(self.lag_ms()):
             return Skip(self._log.head, "slow")
         if self.position.seq < self._log.oldest.seq:
             return Skip(self._log.oldest, "trimmed")
