@@ -21,6 +21,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.page.chromium import open_page
+from tests.support.page.event_table import EventTable
 from tests.support.processes import preloaded
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, environment
 from vizd.client.publisher import Publisher
@@ -262,8 +263,9 @@ def _read_answers(
             cells={int(shard): label for shard, label in cells},
         )
         page.press("e")
-        page.wait_for("events are listed", lambda: page.find("[data-part=events] .rows li"))
-        found.events = page.part("events")
+        table = EventTable(page)
+        table.loaded_rows()
+        found.events = table.text
         return found
 
 
@@ -275,7 +277,7 @@ def answers() -> Answers:
         _publish_cases,
         report=_report_gauges,
         shown={"headline": "stalled", "incident": "stalled"},
-        query="?types=raft,swim,wal",
+        query="?filter=raft,swim,wal",
         width=390,
     )
 
@@ -325,9 +327,9 @@ class ConsistencyTests(SynchronousTestCase):
         self.assertNoIncident("restarted")
         self.assertEqual(self.answers.node("restarted"), ("up", "up", "alive"))
 
-    def test_a_truncated_wal_is_only_a_line_in_the_event_list(self) -> None:
+    def test_a_truncated_wal_is_only_a_row_in_the_table_of_events(self) -> None:
         self.assertNoIncident("killed")
-        self.assertIn("killed: tail cut after a crash", self.answers.events)
+        self.assertRegex(self.answers.events, r"killed \d* Wal.CorruptionTruncated tail cut after a crash")
         self.assertNotIn(" cut ", self.answers.problems)
 
     def test_the_newest_leader_counts_after_the_terms_have_restarted(self) -> None:
@@ -365,7 +367,7 @@ class ConsistencyTests(SynchronousTestCase):
 
     def test_all_sources_show_names_instead_of_hashes_and_node_0(self) -> None:
         self.assertLeader(90, "hashed")
-        self.assertIn("Shard 90: hashed elected", self.answers.events)
+        self.assertIn("hashed 90 Raft.LeaderElected hashed elected", self.answers.events)
         for text in (self.answers.problems, self.answers.story, self.answers.events):
             self.assertNotRegex(text, r"(?i)\bnode 0\b|\b\d{8,}\b")
         names = {row["name"] for row in self.answers.top["nodes"]}

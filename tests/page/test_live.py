@@ -105,11 +105,11 @@ class OpeningTests(PageTestCase):
         page = self.open()
         page.wait_for("the page is empty", lambda: page.mode == "empty")
         page.wait_for("the summary is shown", lambda: "No node has sent data yet" in page.part("headline"))
-        self.assertIn(f"127.0.0.1:{self.daemon.grpc_port}", page.text("main"))
+        self.assertIn(f"127.0.0.1:{self.daemon.grpc_port}", page.text("#cluster"))
         with socket.create_connection(("127.0.0.1", self.daemon.http_port)) as node_at_http_port:
             node_at_http_port.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
             remedy = f"HTTP port. Give it 127.0.0.1:{self.daemon.grpc_port}"
-            page.wait_for("the right port is named", lambda: remedy in page.text("main"))
+            page.wait_for("the right port is named", lambda: remedy in page.text("#cluster"))
         self.tell(self.connect(1, "node-1"), alive(1), elected(1, 1))
         page.wait_for("the node is shown", lambda: page.mode == "live" and page.leads("1", shard=1))
         page.wait_for(
@@ -251,8 +251,12 @@ class UnusualInputTests(PageTestCase):
         self.tell(self.connect(2, picture), alive(2), elected(2, 2))
         self.tell(self.connect(3), event_json("Cache", name="<script>alert(2)</script>", hit_ratio=0.5))
         page = self.open("/?types=raft,swim,cache&events")
+        page.wait_for("all events are shown", lambda: len(page.find(".event-row")) == 5)
+        page.wait_for("all nodes can be chosen", lambda: len(page.find("[name=nodes] :enabled")) == 1 + 3)
+        self.assertIn("<script>alert(2)</script> cache", EventTable(page).text)
+        self.assertEqual(page.find("u, img, body script"), [])
+        page.press(Keys.ESCAPE)
         page.wait_for("all nodes are shown", lambda: len(page.find("[data-part=nodes] [data-node]")) == 3)
-        page.wait_for("all events are shown", lambda: len(page.find("[data-part=events] li")) == 5)
         names = [each.get_attribute("title") for each in page.find("[data-part=nodes] .name")]
         self.assertLessEqual({underlined, picture}, set(names))
         page.shown("[data-node='2']").send_keys(Keys.ENTER)

@@ -57,7 +57,7 @@ export class PageUrl {
     zone.isUtc = isUtc ?? false;
     page.selection = isWall ? {} : selection;
     this.#linkedIncident = page.selection.incident;
-    page.events.restore(isWall ? {} : { text, hasGauges, eventId });
+    page.events.restore({ text, hasGauges, eventId: isWall ? undefined : eventId });
     page.invalidate();
   }
 

@@ -53,6 +53,11 @@ def _go_to_past(page: PageContent, daemon: Daemon) -> None:
     time.sleep(1.0)  # Until all data of the past is shown. The page has no sign for that.
 
 
+def _open_events(page: PageContent, daemon: Daemon) -> None:
+    page.press("e")
+    page.wait_for("it has rows", lambda: page.text(".event-row"))
+
+
 def _suspend_daemon(page: PageContent, daemon: Daemon) -> None:
     daemon.process.send_signal(signal.SIGSTOP)
     page.wait_for("it is stale", lambda: page.mode == "stale")
@@ -107,6 +112,7 @@ SCENES = [
     *(Scene(name, (*USUAL, f"--scenario={name}"), FAULT_LOOKS) for name in SCENARIOS if name != "healthy"),
     Scene("past", (*USUAL, "--scenario=node-crash"), [replace(look, act=_go_to_past) for look in LOOKS[:3]]),
     Scene("hour", (*USUAL, "--scenario=node-crash"), [replace(look, act=_wait_for_fault) for look in LOOKS], True),
+    Scene("events", USUAL, [replace(look, act=_open_events) for look in LOOKS[:5]]),
     Scene("empty", None, LOOKS[:3]),
     Scene("small", ("--nodes=3", "--shards=8", "--rate=300")),
     Scene("rows-of-44", ("--nodes=9", "--shards=96", "--rate=500")),

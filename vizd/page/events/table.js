@@ -297,7 +297,7 @@ export class EventTable {
     if (unknownWord && knowsNodes) return [`“${unknownWord}” is no node, shard, type or kind.`, true];
     if (source?.request.failureText) return [source.request.failureText, true];
     if (source instanceof LiveFeed && source.data.isIncomplete) {
-      return ["Too many to follow: events are left out. Scroll or pause to see all.", true];
+      return ["The live stream has left out some events. Scroll or pause to see all.", true];
     }
     if (!source?.isReady || source.request.canRetry) return [LOADING];
     if (this.#isLinkLost) return ["The log does not have the event of this link.", true];
