@@ -58,6 +58,8 @@ export class PageUrl {
     page.selection = isWall ? {} : selection;
     this.#linkedIncident = page.selection.incident;
     page.events.restore({ text, hasGauges, eventId: isWall ? undefined : eventId });
+    // The URL of a wall must not name a time or a selection that it does not show.
+    if (isWall) this.updateSoon();
     page.invalidate();
   }
 

@@ -69,6 +69,12 @@ test("a row has the node that filters select it by, and names another publisher"
   assert.equal(cells({ ...stall(0), node: 4 }).node, 4);
 });
 
+test("a leader that reports itself by an unknown number is its publisher", () => {
+  const knownName = (node, publisher) => `node ${node === 2 ? node : publisher}`;
+  const { node, others } = cellsOf({ event: elected(7, 1, 726_198_927, 2), at: 0 }, knownName);
+  assert.deepEqual([node, others], [2, []]);
+});
+
 test("a row names a time of the node that is far from its window", () => {
   const timeOf = (ts) => cellsOf({ event: { ...stall(3), ts }, at: 5 }, nameOf).others.at(-1);
   assert.match(timeOf(1_765_000_000_123).join(" "), /^time on the node 2025-12-0\d \d\d:\d\d:40\.123$/);

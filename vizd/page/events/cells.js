@@ -17,10 +17,8 @@ export function cellsOf({ event, at }, nameOf) {
   const { type } = event.event;
   const { kind, facts, values } = fieldsOf(event);
   const { text, value } = describe(event, nameOf);
-  // An engine that does not know its node reports 0.
-  const isUnknown = facts.isOfEngine && values[facts.subject] === 0;
-  const node = isUnknown ? event.node : (values[facts.subject] ?? event.node);
   const placeholders = [...facts.text, ...(facts.value ?? [])].filter(Array.isArray);
+  const node = nodeOf(values[facts.subject], event.node, { facts, placeholders, nameOf });
   const shownFields = ["kind", "shard", "publisher", facts.subject, ...placeholders.flatMap((part) => part.slice(1))];
   const otherFields = Object.entries(values).filter(([name]) => !shownFields.includes(name));
   const others = otherFields.map(([name, each]) => withUnit(name, each));
@@ -29,6 +27,15 @@ export function cellsOf({ event, at }, nameOf) {
   if (at !== event.ts) others.push(["time on the node", dateAndTime(event.ts)]);
   const sentence = value ? `${text}${facts.separator}${value}` : text;
   return { node, shard: values.shard ?? event.shard, type, kind: kindName(type, kind), sentence, others };
+}
+
+/** The node that an event is about: its `subject`, or else its publisher. */
+function nodeOf(subject, publisher, { facts, placeholders, nameOf }) {
+  // An engine that does not know its node reports 0.
+  if (subject === undefined || (facts.isOfEngine && subject === 0)) return publisher;
+  // A leader can report itself by a hash that the page does not know. Its sentence then names the publisher.
+  const mayBePublisher = placeholders.some((part) => part[2] === "publisher");
+  return mayBePublisher && nameOf(subject, publisher) === nameOf(publisher) ? publisher : subject;
 }
 
 /** `[name, text]` of a field. The catalogue has the unit of a field in its name. */
