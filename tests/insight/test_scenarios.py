@@ -113,7 +113,11 @@ class RuleTests(TestCase):
             # These terms start at 1, so the daemon may know another leader of an old term.
             if rule == "term-back":
                 found.discard("two-leaders")
-            self.assertEqual(found, set(SCENARIOS[story.scenario].findings))
+            expected = set(SCENARIOS[story.scenario].findings)
+            # These nodes publish no Swim events, so nothing shows that a silent one works.
+            if rule == "node-silent":
+                expected.add("node-missing")
+            self.assertEqual(found, expected)
             opened = self.check_first(rule, story, simulation)
             if "node" in opened.subject:
                 self.assertEqual(opened.subject["name"], simulation.cluster.names[opened.subject["node"]])
