@@ -33,8 +33,6 @@ _TITLES = {
     "Watch": "Watcher",
 }
 """The titles of the types whose name says too little. Any other type has its name as its title."""
-_SPACE_FIELDS = {("free_bytes",), ("total_bytes",)}
-"""The space of a disk has binary units everywhere on the page, as in the sentences of the daemon."""
 
 
 def javascript() -> str:
@@ -83,8 +81,7 @@ def _properties(facts: Mapping[str, object]) -> str:
 def _part(part: Part) -> str | list[str]:
     if isinstance(part, str):
         return part
-    format_name = "space" if part.fields in _SPACE_FIELDS else part.format
-    return [format_name, *part.fields]
+    return [part.format, *part.fields]
 
 
 _SYMBOLS_HEADER = """\

@@ -34,6 +34,10 @@ class EventTextTests(SynchronousTestCase):
             (event_json("Swim.Confirm", node=5), "Swim | N5 | confirmed dead"),
             (event_json("Lsm.FlushTriggered", node=3, reason="WalAge"), "Lsm | N3 | flush requested: WAL old"),
             (event_json("Lsm.FlushComplete", node=3, bytes=64_000_000), "Lsm | N3 | flush done, 64 MB"),
+            (
+                event_json("Lsm.DiskProbe", node=3, ms=2, free_bytes=55 << 30, total_bytes=100 << 30),
+                "Lsm | N3 | disk probe, 55 GiB of 100 GiB free, 2 ms",
+            ),
             (event_json("Compaction.Progress", node=3, level=0, pct=62), "Comp | N3 | L0 to L1 62%"),
             (
                 event_json("Compaction.Finish", node=1, level=2, in_bytes=1_200, out_bytes=198),

@@ -4,7 +4,7 @@ An event is a map as clients receive it, such as ``{"ts": ..., "node": 1, "event
 The ``kind`` in its ``data`` is a name, or a map with the name and the fields of that kind.
 """
 
-from collections.abc import Callable, Container, Mapping
+from collections.abc import Callable, Container, Mapping, Sequence
 from typing import Any
 
 from vizd.cli.text import escape_unprintable
@@ -28,6 +28,7 @@ _SHARD_FIELDS = {event_type.name: event_type.subject_shard for event_type in TYP
 """For each type whose events are about a shard, the field with that shard."""
 _TEMPLATES = {(kind.type.name, kind.name): parse_template(kind, kind.text) for kind in KINDS}
 """The template of each kind, by the names of its type and of the kind. ``vizd.events.text_template`` has the syntax."""
+_BINARY_UNITS = ("B", "KiB", "MiB", "GiB", "TiB", "PiB")
 _BYTE_UNITS = ("B", "KB", "MB", "GB", "TB", "PB", "EB")
 
 NameOf = Callable[[int], str]
@@ -116,13 +117,13 @@ def _part_text(part: Part, fields: Mapping[str, Any], name_of: NameOf) -> str:
     return _FORMATS[part.format](*values)
 
 
-def _bytes_text(size: float) -> str:
-    """Return a text such as ``512 B``, ``1.5 KB`` or ``64 MB``."""
+def _bytes_text(size: float, units: Sequence[str] = _BYTE_UNITS, factor: int = 1_000) -> str:
+    """Return a text such as ``512 B``, ``1.5 KB`` or ``64 MB``. Each unit is ``factor`` times the previous one."""
     exponent = 0
-    while size >= 1_000 and exponent < len(_BYTE_UNITS) - 1:
-        size /= 1_000
+    while size >= 1_000 and exponent < len(units) - 1:
+        size /= factor
         exponent += 1
-    unit = _BYTE_UNITS[exponent]
+    unit = units[exponent]
     if size >= 10 or unit == "B":
         return f"{size:.0f} {unit}"
     return f"{size:.1f} {unit}"
@@ -134,6 +135,7 @@ _FORMATS: dict[str, Callable[..., str]] = {
     "ratio": lambda value: f"{value:.2f}",
     "reason": lambda value: str(REASON_TEXTS.get(value, value)),
     "bytes": _bytes_text,
+    "space": lambda size: _bytes_text(size, _BINARY_UNITS, factor=1_024),
     "ms": lambda value: f"{value:,} ms",
     "percent": lambda value: f"{value}%",
     "levels": lambda level: f"L{level} to L{level + 1}",

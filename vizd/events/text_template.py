@@ -23,6 +23,7 @@ FORMATS = {
     "reason": "the value in `REASON_TEXTS`",
     "node": "the name of a node. With a second field: the name of that node, if the first is not known",
     "bytes": "`64 MB`",
+    "space": "the space of a disk, in binary units as in findings: `55 GiB`",
     "ms": "`1,240 ms`",
     "percent": "`62%`",
     "levels": "a level and the next one: `L0 to L1`",

@@ -14,7 +14,7 @@ export function readUrl(search) {
   // `types` selects whole types, with their gauges. The page writes them as a part of `filter`.
   const filterTexts = [query.get("types"), query.get("filter")].filter(Boolean);
   return {
-    at: readNumber(query.get("at")),
+    at: readTime(query.get("at")),
     seconds: WINDOWS_S.find((seconds) => windowText(seconds) === query.get("window")),
     measure: Object.keys(MEASURES).find((field) => field === query.get("measure")),
     shardView: Object.keys(SHARD_VIEWS).find((name) => name === query.get("view")),
@@ -39,6 +39,14 @@ const flag = (isSet) => (isSet ? true : undefined);
 /** A whole number of up to 15 digits. JavaScript could round a longer one. */
 function readNumber(text) {
   return /^\d{1,15}$/.test(text ?? "") ? Number(text) : undefined;
+}
+
+/** A time in ms. As in the daemon's API, it may have a fraction, and with ten digits it is in seconds. */
+function readTime(text) {
+  if (!/^\d{1,15}(\.\d+)?$/.test(text ?? "")) return undefined;
+  const time = Number(text);
+  const isSeconds = time >= 1e9 && time < 1e10;
+  return isSeconds ? Math.round(time * 1_000) : Math.floor(time);
 }
 
 function readId(text) {

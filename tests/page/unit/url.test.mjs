@@ -28,6 +28,7 @@ test("a URL restores the same page", () => {
   assert.equal(writeUrl({ seconds: 20 }), "?window=20s");
   assert.deepEqual(readUrl("?at=x&window=7&node=-1&incident=a/b&compare=9-5"), readUrl(""));
   assert.equal(readUrl("?wall").isWall, true);
+  for (const at of ["1765000000123.9", "1765000000.123"]) assert.equal(readUrl(`?at=${at}`).at, 1_765_000_000_123);
 });
 
 test("the types of a link become a part of the filter, with their gauges", () => {

@@ -62,7 +62,7 @@ function format(part, values, nameOf) {
   return FORMATS[name](...found);
 }
 
-/** The formats of `vizd/events/text_template.py`, without `node`; and `space` for the bytes of a disk. */
+/** The formats of `vizd/events/text_template.py`, without `node`. */
 const FORMATS = {
   plain: String,
   yes_no: (value) => (value ? "yes" : "no"),
