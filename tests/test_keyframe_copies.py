@@ -15,10 +15,10 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.folds.scripted_cluster import HOUR_MS, ScriptedCluster
 from tests.support.sim.daemon import SimulatedDaemon, Simulation
 from tests.support.sim.recordings import played
+from vizd.diagnosis.findings.cases import Cases
+from vizd.diagnosis.findings.rules import RULES
 from vizd.eventlog.window import Position, Window
 from vizd.folds import Folds, Settings
-from vizd.insight.cases import Cases
-from vizd.insight.rules import RULES
 from vizd.sim.scenarios import SCENARIOS
 from vizd.state.snapshots import CopiedDict
 

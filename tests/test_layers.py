@@ -20,7 +20,15 @@ ROOT = Path(vizd.__file__).parent
 
 STREAM = ("ingest", "coalescer", "staleness", "eventlog", "state", "stream", "web.websocket", "web.endpoints.history")
 """The half that receives, stores and serves events. It imports nothing of ``DIAGNOSIS``, directly or not."""
-DIAGNOSIS = ("verdicts", "storage", "insight", "incidents", "availability", "archive", "notify")
+DIAGNOSIS = (
+    "diagnosis.verdicts",
+    "diagnosis.engines",
+    "diagnosis.findings",
+    "diagnosis.incidents",
+    "diagnosis.availability",
+    "diagnosis.archive",
+    "diagnosis.notify",
+)
 """The half that concludes from the events."""
 
 ALLOWED_PACKAGES = {
@@ -32,37 +40,45 @@ ALLOWED_PACKAGES = {
     "eventlog/disk": ("events", "eventlog"),
     "eventlog/redis": ("events", "eventlog", "util"),
     "state": ("events", "eventlog.marks", "eventlog.window", "eventlog.zstd"),
-    "verdicts": ("events", "messages", "eventlog.marks", "eventlog.window", "state", "util.time_units"),
-    "storage": ("events", "eventlog.window", "state", "verdicts"),
-    "insight": ("events", "messages", "eventlog.marks", "eventlog.window", "state", "verdicts"),
-    "incidents": ("events", "messages", "eventlog.marks", "eventlog.window", "state", "verdicts", "insight"),
-    "availability": ("messages", "eventlog.window", "state.codec", "verdicts.status", "incidents",
-                     "util.time_units"),
-    "legacy": ("eventlog.window", "state", "verdicts", "insight", "incidents", "client", "incident_file.chunks",
-               "incident_file.content", "incident_file.writer", "notify.message", "notify.notice", "notify.stake"),
+    "diagnosis/verdicts": ("events", "messages", "eventlog.marks", "eventlog.window", "state", "util.time_units"),
+    "diagnosis/engines": ("events", "eventlog.window", "state", "diagnosis.verdicts"),
+    "diagnosis/findings": ("events", "messages", "eventlog.marks", "eventlog.window", "state", "diagnosis.verdicts"),
+    "diagnosis/incidents": ("events", "messages", "eventlog.marks", "eventlog.window", "state", "diagnosis.verdicts",
+                            "diagnosis.findings"),
+    "diagnosis/availability": ("messages", "eventlog.window", "state.codec", "diagnosis.verdicts.status",
+                               "diagnosis.incidents", "util.time_units"),
+    "legacy": ("eventlog.window", "state", "diagnosis.verdicts", "diagnosis.findings", "diagnosis.incidents", "client",
+               "incident_file.chunks", "incident_file.content", "incident_file.writer", "diagnosis.notify.message",
+               "diagnosis.notify.notice", "diagnosis.notify.stake"),
     "stream": ("events", "messages", "eventlog", "state", "util.bounded", "util.time_units"),
-    "schema": ("events", "messages", "state", "verdicts", "insight", "storage", "stream"),
+    "schema": ("events", "messages", "state", "diagnosis.verdicts", "diagnosis.findings", "diagnosis.engines",
+               "stream"),
     "access": ("util",),
     "ingest": ("access", "events", "wire", "eventlog.marks", "eventlog.window", "eventlog.window_builder",
                "state.silences", "util"),
-    "archive": ("availability", "eventlog", "incidents", "util.hang_detector", "util.time_units"),
-    "web": ("access", "archive", "stream", "incidents", "insight", "verdicts", "state", "eventlog", "events",
-            "incident_file.chunks", "incident_file.stored", "incident_file.writer", "messages", "schema",
-            "availability", "storage", "folds", "util.debug_lines", "util.time_units"),
-    "config": ("access", "eventlog.redis.url", "incident_file", "ingest", "insight.thresholds", "util",
-               "notify.receivers", "notify.receivers_file", "watch.address", "web"),
-    "notify": ("folds", "incidents", "insight.finding", "legacy.notice_advice", "legacy.notifications_v1",
-               "messages", "staleness", "state.silences", "util", "verdicts.phrases"),
-    "monitoring": ("archive", "events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "stream",
-                   "schema", "ingest", "web", "config", "coalescer", "staleness", "folds", "util"),
+    "diagnosis/archive": ("diagnosis.availability", "eventlog", "diagnosis.incidents", "util.hang_detector",
+                          "util.time_units"),
+    "web": ("access", "diagnosis.archive", "stream", "diagnosis.incidents", "diagnosis.findings", "diagnosis.verdicts",
+            "state", "eventlog", "events", "incident_file.chunks", "incident_file.stored", "incident_file.writer",
+            "messages", "schema", "diagnosis.availability", "diagnosis.engines", "folds", "util.debug_lines",
+            "util.time_units"),
+    "config": ("access", "eventlog.redis.url", "incident_file", "ingest", "diagnosis.findings.thresholds", "util",
+               "diagnosis.notify.receivers", "diagnosis.notify.receivers_file", "watch.address", "web"),
+    "diagnosis/notify": ("folds", "diagnosis.incidents", "diagnosis.findings.finding", "legacy.notice_advice",
+                         "legacy.notifications_v1", "messages", "staleness", "state.silences", "util",
+                         "diagnosis.verdicts.phrases"),
+    "monitoring": ("diagnosis.archive", "events", "messages", "eventlog", "state", "diagnosis.verdicts",
+                   "diagnosis.findings", "diagnosis.incidents", "stream", "schema", "ingest", "web", "config",
+                   "coalescer", "staleness", "folds", "util"),
     "client": ("wire", "messages", "events", "util.text_file"),
     "client/tx": ("client", "util.tcp_client", "util.tls_client"),
     "sim": ("client", "events", "wire", "util.suspend"),
     "watch": ("client", "events", "wire", "util.suspend"),
     "incident_file": ("client", "events", "wire", "eventlog", "state", "folds", "legacy.export"),
-    "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "notify.message", "notify.receivers_file",
-            "daemon.loaded_file", "daemon.file_server", "incidents.incident", "incidents.text.report",
-            "incidents.tracking.impact", "util.time_units"),
+    "cli": ("client", "events", "incident_file", "sim", "watch", "wire", "diagnosis.notify.message",
+            "diagnosis.notify.receivers_file", "daemon.loaded_file", "daemon.file_server",
+            "diagnosis.incidents.incident", "diagnosis.incidents.text.report", "diagnosis.incidents.tracking.impact",
+            "util.time_units"),
 }  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has
 the version, are always allowed. ``daemon`` and the modules directly in ``vizd`` may import everything."""
@@ -76,24 +92,24 @@ ALLOWED_DEPENDENCIES = {
     "eventlog/disk": ("zope.interface", "msgspec", "twisted"),
     "eventlog/redis": ("zope.interface", "msgspec", "twisted", "txredisapi", "OpenSSL"),
     "state": ("msgspec",),
-    "insight": ("msgspec",),
-    "storage": ("msgspec",),
-    "verdicts": ("msgspec",),
-    "incidents": ("msgspec",),
-    "availability": ("msgspec",),
+    "diagnosis/findings": ("msgspec",),
+    "diagnosis/engines": ("msgspec",),
+    "diagnosis/verdicts": ("msgspec",),
+    "diagnosis/incidents": ("msgspec",),
+    "diagnosis/availability": ("msgspec",),
     "legacy": ("msgspec",),
     "stream": ("zope.interface", "msgpack", "msgspec"),
     "schema": ("msgspec",),
     "access": ("cryptography", "OpenSSL", "twisted"),
     "ingest": ("google.protobuf", "grpc", "grpc_health", "grpc_reflection", "twisted"),
-    "archive": ("msgspec", "twisted"),
+    "diagnosis/archive": ("msgspec", "twisted"),
     "web": ("zope.interface", "twisted", "autobahn", "OpenSSL", "msgspec"),
     "config": ("cryptography", "OpenSSL", "twisted"),
     "monitoring": ("prometheus_client", "twisted", "zope.interface"),
     "client": ("grpc", "google.protobuf", "httpx", "msgspec", "websockets"),
     "client/tx": ("OpenSSL", "twisted", "websockets", "zope.interface"),
     "incident_file": ("grpc", "msgpack", "msgspec", "zope.interface", "zstandard"),  # gRPC only for a type.
-    "notify": ("apprise", "httpx", "msgspec", "requests", "twisted", "urllib3"),
+    "diagnosis/notify": ("apprise", "httpx", "msgspec", "requests", "twisted", "urllib3"),
     "cli": ("click", "grpc", "msgspec", "rich"),  # As with incident_file.
     "watch": ("anyio", "google.protobuf", "grpc", "httpx", "msgspec"),
     "sim": ("grpc",),  # As above.
@@ -101,15 +117,15 @@ ALLOWED_DEPENDENCIES = {
 """What each package may import besides ``vizd`` and the standard library."""
 
 PURE = (
-    "storage",
+    "diagnosis/engines",
     "events",
     "messages",
     "eventlog",
     "state",
-    "verdicts",
-    "insight",
-    "incidents",
-    "availability",
+    "diagnosis/verdicts",
+    "diagnosis/findings",
+    "diagnosis/incidents",
+    "diagnosis/availability",
     "stream",
     "schema",
 )
@@ -117,8 +133,8 @@ FORBIDDEN_IN_PURE = {"asyncio", "datetime", "selectors", "socket", "sqlite3", "s
 """Modules of the standard library. Clocks, threads and sockets are passed to pure packages as arguments."""
 EXCEPTIONS = {
     "vizd.eventlog.zstd": {"threading"},
-    "vizd.incidents.text.report": {"datetime"},
-    "vizd.availability.days": {"datetime"},
+    "vizd.diagnosis.incidents.text.report": {"datetime"},
+    "vizd.diagnosis.availability.days": {"datetime"},
 }
 """The first module starts no thread, but several threads use it. The others use the calendar, and read no clock."""
 NOT_LOADED_WITH_PURE = ("autobahn", "grpc", "sqlite3", "twisted", "txaio", "vizd.client", "vizd.ingest", "vizd.web")
@@ -215,14 +231,15 @@ class TwoHalves(TestCase):
         self.assertEqual(self.chains_to_diagnosis(imports(ROOT.parent / "tests/test_stream_alone.py")), [])
 
     def test_an_indirect_import_is_found(self) -> None:
-        chain = "vizd.web.sliced_endpoint > vizd.web.parts > vizd.insight.fold > vizd.insight"
+        chain = "vizd.web.sliced_endpoint > vizd.web.parts > vizd.diagnosis.findings.fold > vizd.diagnosis.findings"
         self.assertIn(chain, self.chains_to_diagnosis(["vizd.web.sliced_endpoint"]))
 
 
 class ImportGraph(TestCase):
     def test_every_package_is_in_the_tables(self) -> None:
-        packages = {path.parent.name for path in ROOT.glob("*/__init__.py")}
-        self.assertLessEqual(packages, {*ALLOWED_PACKAGES, "daemon"})
+        inits = [*ROOT.glob("*/__init__.py"), *ROOT.glob("diagnosis/*/__init__.py")]
+        packages = {path.parent.relative_to(ROOT).as_posix() for path in inits}
+        self.assertLessEqual(packages, {*ALLOWED_PACKAGES, "daemon", "diagnosis"})
         self.assertEqual(set(ALLOWED_PACKAGES), set(ALLOWED_DEPENDENCIES))
 
     def test_a_package_imports_only_allowed_packages(self) -> None:

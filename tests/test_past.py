@@ -10,13 +10,13 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.folds.served_cluster import ServedCluster
 from tests.support.search import examples, given
 from tests.support.web.served_log import Served
+from vizd.diagnosis.findings.finding import FindingStore
+from vizd.diagnosis.incidents.history import versions
+from vizd.diagnosis.incidents.history.store import IncidentStore
+from vizd.diagnosis.verdicts.nodes.reports import Reports
+from vizd.diagnosis.verdicts.status_history import StatusHistory
 from vizd.folds import Folds, Settings
-from vizd.incidents.history import versions
-from vizd.incidents.history.store import IncidentStore
-from vizd.insight.finding import FindingStore
 from vizd.state.codec import KeyframeCodec
-from vizd.verdicts.nodes.reports import Reports
-from vizd.verdicts.status_history import StatusHistory
 
 QUESTIONS = ("state?types=raft,swim&at", "cluster?to", "incidents?at", "reachability?at", "shards?at")
 

@@ -13,21 +13,21 @@ from tests.support.folds.restored import MAX_AGE_MS, Keyframes, answers, fold
 from tests.support.folds.strategies import HASTY, LOUD, SPICES, Step, WindowWriter, spiced, steps
 from tests.support.folds.windows import Windows, mark
 from tests.support.search import examples, given
+from vizd.diagnosis.findings import keyframe as insight_keyframe
+from vizd.diagnosis.findings.cases import Cases
+from vizd.diagnosis.findings.finding import FindingStore
+from vizd.diagnosis.findings.rule import Subjects
+from vizd.diagnosis.findings.thresholds import parse_thresholds
+from vizd.diagnosis.verdicts.nodes.members import Members
+from vizd.diagnosis.verdicts.shards.shard_store import ShardStore
+from vizd.diagnosis.verdicts.status_history import StatusHistory
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.window import Window
 from vizd.events.catalogue import KINDS
 from vizd.folds import PART_RETENTION_MS, Folds, Settings
-from vizd.insight import keyframe as insight_keyframe
-from vizd.insight.cases import Cases
-from vizd.insight.finding import FindingStore
-from vizd.insight.rule import Subjects
-from vizd.insight.thresholds import parse_thresholds
 from vizd.state import snapshots as copied_dict
 from vizd.state.stored_publishers import StoredPublishers
 from vizd.state.timeline import keyframe as timeline_keyframe
-from vizd.verdicts.nodes.members import Members
-from vizd.verdicts.shards.shard_store import ShardStore
-from vizd.verdicts.status_history import StatusHistory
 
 
 class AnyLogTests(SynchronousTestCase):

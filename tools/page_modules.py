@@ -3,10 +3,10 @@
 import json
 from collections.abc import Mapping
 
+from vizd.diagnosis.findings.rules import RULES
 from vizd.events.catalogue import OWNER_SHARD, REASON_TEXTS, TYPES, EventClass, EventType, Kind
 from vizd.events.text_template import Part, parse_template
 from vizd.incident_file import replay
-from vizd.insight.rules import RULES
 from vizd.sim import runner
 
 __all__ = ["javascript", "symbols"]
@@ -86,7 +86,7 @@ def _part(part: Part) -> str | list[str]:
 
 _SYMBOLS_HEADER = """\
 /**
- * Generated from the rules in `vizd/insight/rules/`; do not edit. To update it, run `python tools/generate.py`.
+ * Generated from `vizd/diagnosis/findings/rules/`; do not edit. To update it, run `python tools/generate.py`.
  *
  * The symbol of each rule, for the incidents that it causes. The symbols are in `index.html`.
  */

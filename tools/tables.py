@@ -3,18 +3,18 @@
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 
+from vizd.diagnosis.findings.rules import RULES
+from vizd.diagnosis.incidents.text.sentences import problem_clause
+from vizd.diagnosis.incidents.tracking.problem import CAUSES, RULES_BY_NAME, Problem
+from vizd.diagnosis.verdicts.labels import Labels
 from vizd.eventlog.window import START
 from vizd.events.catalogue import TYPES, Field, Kind
-from vizd.incidents.text.sentences import problem_clause
-from vizd.incidents.tracking.problem import CAUSES, RULES_BY_NAME, Problem
-from vizd.insight.rules import RULES
 from vizd.messages import incidents
 from vizd.monitoring.metric_definitions import METRICS
 from vizd.schema import daemon_stats
 from vizd.schema.messages import schema_of
 from vizd.schema.schema import Schema
 from vizd.schema.shared import ALL_FORMATS
-from vizd.verdicts.labels import Labels
 
 __all__ = ["TABLES", "markdown"]
 

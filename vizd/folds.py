@@ -12,14 +12,16 @@ from typing import Protocol, TypeVar
 import msgspec
 from twisted.logger import Logger
 
-from vizd.availability.fold import Availability
+from vizd.diagnosis.availability.fold import Availability
+from vizd.diagnosis.engines.fold import STORAGE_PART, Storage
+from vizd.diagnosis.findings.fold import Insight
+from vizd.diagnosis.findings.rules.shard_writes import ShardWithoutLeader
+from vizd.diagnosis.findings.thresholds import Thresholds
+from vizd.diagnosis.incidents.fold import CLOSES_AFTER_MS, Incidents
+from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.window import Position, Window
-from vizd.incidents.fold import CLOSES_AFTER_MS, Incidents
-from vizd.insight.fold import Insight
-from vizd.insight.rules.shard_writes import ShardWithoutLeader
-from vizd.insight.thresholds import Thresholds
 from vizd.legacy import incidents_v1, insight_v1, tables_v1
 from vizd.legacy.running_compactions import with_open_spans
 from vizd.legacy.time_at_risk import with_recurrences
@@ -30,8 +32,6 @@ from vizd.state.silences import Silences
 from vizd.state.stored_publishers import StoredPublishers
 from vizd.state.timeline import keyframe as timeline_keyframe
 from vizd.state.timeline.fold import Timeline
-from vizd.storage.fold import STORAGE_PART, Storage
-from vizd.verdicts.cluster import Cluster
 
 __all__ = ["PART_RETENTION_MS", "Folds", "Settings"]
 

@@ -13,8 +13,6 @@ from twisted.internet.defer import Deferred, ensureDeferred, maybeDeferred
 from twisted.logger import Logger
 
 from vizd import __version__
-from vizd.archive.directory import Directory
-from vizd.archive.service import Archive
 from vizd.coalescer import Coalescer
 from vizd.config.credentials import Credentials
 from vizd.config.options import Config
@@ -30,10 +28,12 @@ from vizd.daemon.ports import create_http, create_ingest, left_by_nodes, log_add
 from vizd.daemon.process_end import STOP_LIMIT_S
 from vizd.daemon.systemd import SupervisorNotifier
 from vizd.daemon.updates import ClusterUpdates
+from vizd.diagnosis.archive.directory import Directory
+from vizd.diagnosis.archive.service import Archive
+from vizd.diagnosis.incidents.present import Present
 from vizd.eventlog.interfaces import ILog, UnusableDirectory
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds
-from vizd.incidents.present import Present
 from vizd.ingest.allowance import CpuTimes
 from vizd.ingest.limits import Limits
 from vizd.monitoring.activity import ActivityLogger
@@ -55,9 +55,9 @@ if TYPE_CHECKING:
     from vizd.daemon.demo import Demo, DemoFile
     from vizd.daemon.shared_log import SharedLog
     from vizd.daemon.watch_service import WatchService
-    from vizd.notify.heartbeat import Heartbeat
-    from vizd.notify.service import Notifier
-    from vizd.notify.stores import Memory
+    from vizd.diagnosis.notify.heartbeat import Heartbeat
+    from vizd.diagnosis.notify.service import Notifier
+    from vizd.diagnosis.notify.stores import Memory
 
 __all__ = ["CannotStart", "Vizd", "create_incident_dir"]
 

@@ -193,13 +193,13 @@ def _import_used_modules(config: Config) -> None:
         import_module("vizd.daemon.watch_service")
         import_module("vizd.watch.probe").load_http_modules()
     if config.notify_file:
-        import_module("vizd.notify.service")
+        import_module("vizd.diagnosis.notify.service")
     if config.heartbeat_url:
-        import_module("vizd.notify.heartbeat")
+        import_module("vizd.diagnosis.notify.heartbeat")
         # httpx would import it at its first request.
         import_module("httpcore")
     if config.redis_url:
-        for name in ("daemon.node_handover", "daemon.redis_addresses", "daemon.shared_log", "notify.stores"):
+        for name in ("daemon.node_handover", "daemon.redis_addresses", "daemon.shared_log", "diagnosis.notify.stores"):
             import_module(f"vizd.{name}")
 
 
@@ -236,8 +236,8 @@ def _create_with_own_log(config: Config, reactor: Any, credentials: "Credentials
 def _create_with_shared_log(config: Config, reactor: Any, credentials: "Credentials") -> Service:
     """Return the service that creates a daemon for the log in Redis, and a new one whenever that log is replaced."""
     from vizd.daemon.shared_log import SharedLog, SharedLogDaemon
+    from vizd.diagnosis.notify.stores import Memory
     from vizd.eventlog.redis.connector import Connector
-    from vizd.notify.stores import Memory
     from vizd.service import Vizd, create_incident_dir
 
     assert config.redis_url is not None  # noqa: S101 -- only such a daemon has a shared log

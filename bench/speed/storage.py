@@ -19,14 +19,14 @@ from bench.harness.simulated import START_MS, TICK_MS, SimulatedMessages
 from bench.speed.table import Row
 from tests.support.web.memory_http import Browser
 from tests.support.web.served_log import serve_log
+from vizd.diagnosis.engines.fold import Storage
+from vizd.diagnosis.verdicts.event import read_event
+from vizd.diagnosis.verdicts.storage.spans import SPAN_KINDS, Spans, stall_indexes
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Window, WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.events.facet import kind_table
 from vizd.folds import Folds, Settings
-from vizd.storage.fold import Storage
-from vizd.verdicts.event import read_event
-from vizd.verdicts.storage.spans import SPAN_KINDS, Spans, stall_indexes
 from vizd.wire.vizd_pb2 import VizEvent
 
 __all__ = ["measure"]

@@ -8,7 +8,7 @@ from unittest import mock
 from twisted.trial.unittest import SynchronousTestCase
 
 from vizd.config.options import Config
-from vizd.notify.receivers_file import read_all_receivers
+from vizd.diagnosis.notify.receivers_file import read_all_receivers
 from vizd.tap import Options
 
 

@@ -12,8 +12,8 @@ from tests.support.certificates import Authority
 from tests.support.search import examples, given
 from vizd.config import options as options_module
 from vizd.config.options import OPTIONS, Config, ConfigError
+from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.eventlog.redis.url import RedisAddress
-from vizd.insight.thresholds import Thresholds
 from vizd.tap import Options
 from vizd.watch.address import NodeAddress
 
@@ -149,7 +149,7 @@ CASES: dict[str, Case] = {
     "replication-factor": Case(default=None, valid={"1": 1, "5": 5}, invalid=["0", "16", "three"]),
     "forget-after-hours": Case(default=24, valid={"1": 1, "8760": 8760}, invalid=["", "0", "8761", "1d"]),
     "incident-end-s": Case(default=30, valid={"1": 1, "3600": 3600}, invalid=["", "0", "3601", "1.5", "30s"]),
-    # Valid files are in tests/notify/.
+    # Valid files are in tests/diagnosis/notify/.
     "notify-file": Case(default=None, valid={}, invalid=INVALID_FILES),
     "notify-severity": Case(
         default="critical", valid={"Warning": "warning", "warn": "warning", "info": "info"}, invalid=["", "all"]

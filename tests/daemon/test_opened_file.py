@@ -21,6 +21,7 @@ from tests.support.web.memory_http import Browser
 from tests.support.web.served_log import Served, serve_file, serve_log, without_folds
 from vizd.daemon.loaded_file import load_path
 from vizd.daemon.opened_file import OpenedFile
+from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.eventlog.interfaces import ILog
 from vizd.events.watchers import WATCHER
 from vizd.incident_file.chunks import (
@@ -32,7 +33,6 @@ from vizd.incident_file.chunks import (
     write_chunk,
     write_file_header,
 )
-from vizd.insight.thresholds import Thresholds
 from vizd.state.rounding import round_up
 from vizd.web.admission import Admission
 from vizd.web.file_export import write_file

@@ -9,7 +9,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import fsyncs, window_event
 from tests.support.folds.logged_cluster import EPOCH, START_MS, LoggedCluster
 from vizd.daemon.updates import ClusterUpdates
-from vizd.incidents.present import Present
+from vizd.diagnosis.incidents.present import Present
 from vizd.messages.websocket import Connected
 from vizd.state.newest.projection import Projection
 from vizd.stream.encoding import JSON, MESSAGEPACK

@@ -4,7 +4,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.restored import Keyframes, fold
 from tests.support.folds.scripted_cluster import ScriptedCluster
-from vizd.incidents.tracking.problem import Problem
+from vizd.diagnosis.incidents.tracking.problem import Problem
 from vizd.legacy.tables_v1 import incidents_codec
 
 KEPT_MS = 3_600_000

@@ -14,13 +14,13 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import WindowEvent, draft, elected
 from tests.support.folds.windows import mark
+from vizd.diagnosis.findings.keyframe import StoredInsight
+from vizd.diagnosis.verdicts.shards.leaders import RaftEvidence
+from vizd.diagnosis.verdicts.status import NodeStatus, ShardStatus
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.window import Position, Window, WindowDraft
 from vizd.folds import Folds, Settings
-from vizd.insight.keyframe import StoredInsight
 from vizd.legacy.insight_v1 import OldHeader, codec, read_insight
-from vizd.verdicts.shards.leaders import RaftEvidence
-from vizd.verdicts.status import NodeStatus, ShardStatus
 
 KEYFRAME = Path(__file__).with_name("keyframe-1.msgpack")
 HOUR_MS = 3_600_000

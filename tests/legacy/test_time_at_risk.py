@@ -6,9 +6,9 @@ import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import ScriptedCluster
+from vizd.diagnosis.findings.keyframe import RuleMemory, StoredInsight
+from vizd.diagnosis.findings.recurrence import Recurrence
 from vizd.folds import Folds, Settings
-from vizd.insight.keyframe import RuleMemory, StoredInsight
-from vizd.insight.recurrence import Recurrence
 from vizd.legacy.time_at_risk import with_recurrences
 
 

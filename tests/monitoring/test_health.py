@@ -15,12 +15,12 @@ from tests.support.folds.windows import mark
 from tests.support.grpc.server import ingest_service
 from tests.support.web.schemas import Described
 from vizd import __version__
+from vizd.diagnosis.incidents.present import Present
 from vizd.eventlog.disk.log import RETRY_S, DiskLog
 from vizd.eventlog.marks import PublisherId
 from vizd.eventlog.window import WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds, Settings
-from vizd.incidents.present import Present
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.monitoring.health import DaemonStatus

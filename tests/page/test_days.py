@@ -7,10 +7,10 @@ from tests.support.events.decoded import event_json
 from tests.support.page.axe import violations
 from tests.support.page.case import PageTestCase, alive, elected
 from tests.support.processes.daemon import Daemon
-from vizd.archive.catalog import new_entry
-from vizd.archive.directory import Directory
-from vizd.availability.record import Period
-from vizd.incidents.incident import Incident
+from vizd.diagnosis.archive.catalog import new_entry
+from vizd.diagnosis.archive.directory import Directory
+from vizd.diagnosis.availability.record import Period
+from vizd.diagnosis.incidents.incident import Incident
 
 DAY_MS = 86_400_000
 _MARKS = "return [...document.querySelectorAll('.days button')].map(each => each.dataset.day)"

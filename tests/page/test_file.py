@@ -15,7 +15,7 @@ from tests.support.page.case import PageTestCase
 from tests.support.page.event_table import EventTable
 from tests.support.processes.vizctl import RunningCommand
 from tests.support.web.served_log import serve_log, without_folds
-from vizd.verdicts.status_history import StatusHistory
+from vizd.diagnosis.verdicts.status_history import StatusHistory
 
 
 class FileTests(PageTestCase):

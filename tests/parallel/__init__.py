@@ -40,9 +40,13 @@ SHARED_GROUPS = (
         "tests.page.test_incident",
         "tests.page.test_accessibility",
         "tests.web.test_proxies",
-        "tests.insight.test_everywhere",
+        "tests.diagnosis.findings.test_everywhere",
     ),
-    ("tests.insight.test_scenarios", "tests.incidents.test_scenarios", "tests.incidents.test_restored"),
+    (
+        "tests.diagnosis.findings.test_scenarios",
+        "tests.diagnosis.incidents.test_scenarios",
+        "tests.diagnosis.incidents.test_restored",
+    ),
     (
         "tests.page.test_tasks",
         "tests.page.test_comparison",
@@ -51,10 +55,14 @@ SHARED_GROUPS = (
         "tests.page.test_archive",
         "tests.page.test_file",
     ),
-    ("tests.verdicts.test_real_clusters", "tests.availability.test_record", "tests.test_keyframe_copies"),
+    (
+        "tests.diagnosis.verdicts.test_real_clusters",
+        "tests.diagnosis.availability.test_record",
+        "tests.test_keyframe_copies",
+    ),
     ("tests.watch.test_both_sources", "tests.test_past"),
-    ("tests.web.endpoints.test_state", "tests.archive.test_service"),
-    ("tests.verdicts.test_random_faults", "tests.incidents.test_limits"),
+    ("tests.web.endpoints.test_state", "tests.diagnosis.archive.test_service"),
+    ("tests.diagnosis.verdicts.test_random_faults", "tests.diagnosis.incidents.test_limits"),
     ("bench.tests.test_durability", "tests.eventlog.redis.test_log", "tests.system.test_paused"),
     ("tests.incident_file.test_recorded", "tests.web.endpoints.test_schemathesis", "tests.eventlog.disk.test_log"),
     (

@@ -12,7 +12,7 @@ from unittest import mock
 
 from twisted.internet.task import Clock
 
-from vizd.incidents.incident import Headline, Impact, Incident
+from vizd.diagnosis.incidents.incident import Headline, Impact, Incident
 from vizd.util.certificate_expiry import Expiry
 
 

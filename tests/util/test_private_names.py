@@ -13,7 +13,7 @@ from twisted.internet.task import LoopingCall
 from twisted.trial.unittest import SynchronousTestCase
 from twisted.web import server
 
-from vizd.notify.receivers import Receiver
+from vizd.diagnosis.notify.receivers import Receiver
 from vizd.util.private_names import require_server_names
 
 JIRA = "jira://key/"

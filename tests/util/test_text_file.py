@@ -16,7 +16,7 @@ from vizd.client.address import Address
 from vizd.client.credentials import first_token, tls_credentials
 from vizd.client.publisher import Publisher
 from vizd.config.options import Config
-from vizd.insight.thresholds import Thresholds
+from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.util.text_file import to_utf8
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent
 

@@ -4,7 +4,7 @@ from msgspec.structs import replace
 from twisted.internet.defer import ensureDeferred
 
 from tests.support.web.archive_case import ArchiveCase
-from vizd.archive.catalog import Span
+from vizd.diagnosis.archive.catalog import Span
 from vizd.web import opened_files
 
 

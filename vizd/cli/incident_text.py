@@ -107,8 +107,8 @@ def _step_time(at_ms: int, day: str) -> str:
 def impact_texts(impact: Impact) -> Iterator[str]:
     """Yield the sentences about what users of the database have noticed. They are those of the daemon."""
     # These imports take 0.1 s, and most commands need none.
-    from vizd.incidents.incident import Impact as StoredImpact
-    from vizd.incidents.tracking.impact import impact_sentences
+    from vizd.diagnosis.incidents.incident import Impact as StoredImpact
+    from vizd.diagnosis.incidents.tracking.impact import impact_sentences
 
     # An older daemon sends fewer fields, and a newer one perhaps more.
     known: dict[str, Any] = {name: value for name, value in impact.items() if name in Impact.__annotations__}

@@ -22,7 +22,7 @@ from vizd.web.tls import TlsConnectionCreator
 
 # Only a daemon with --notify-file loads Apprise.
 if TYPE_CHECKING:
-    from vizd.notify.receivers import Receiver
+    from vizd.diagnosis.notify.receivers import Receiver
 
 __all__ = ["Credentials", "PublisherAccess"]
 
@@ -172,7 +172,7 @@ def _read_redis_certificate(cert: Path | None, key: Path | None) -> ClientCertif
 def _read_receivers(paths: Sequence[Path], cluster_name: str) -> Sequence["Receiver"]:
     if not paths:
         return []
-    from vizd.notify.receivers_file import read_all_receivers
+    from vizd.diagnosis.notify.receivers_file import read_all_receivers
 
     with _errors_naming(*paths):
         return read_all_receivers(paths, cluster_name)

@@ -15,8 +15,8 @@ from vizd.access.forwarded import Network, parse_network
 from vizd.access.hosts import Origin, parse_host, parse_origin
 from vizd.config import parsers
 from vizd.config.environment import is_quoted, rust_log_level, variable_text
+from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.eventlog.redis.url import RedisAddress, parse_address
-from vizd.insight.thresholds import Thresholds
 from vizd.watch.address import NodeAddress, parse_addresses
 
 __all__ = ["OPTIONS", "Config", "ConfigError", "Option", "has_ipv6_loopback"]
@@ -584,7 +584,7 @@ def _certificate_warnings(config: Config) -> Iterator[str]:
 def _receiver_warnings(config: Config) -> Iterator[str]:
     if config.notify_file is None:
         return
-    from vizd.notify.receivers_file import read_all_receivers
+    from vizd.diagnosis.notify.receivers_file import read_all_receivers
 
     for receiver in read_all_receivers(config.notify_file):
         if receiver.warning:

@@ -19,7 +19,7 @@ from urllib.parse import urlsplit
 from vizd.util.text_file import describe_read_error, to_utf8
 
 if TYPE_CHECKING:
-    from vizd.insight.thresholds import Thresholds
+    from vizd.diagnosis.findings.thresholds import Thresholds
 
 __all__ = [
     "certificates_file",
@@ -143,7 +143,7 @@ def _is_http_url(text: str) -> bool:
 
 def thresholds_file(name: str) -> "Thresholds":
     """Return the thresholds in a JSON file."""
-    from vizd.insight.thresholds import parse_thresholds
+    from vizd.diagnosis.findings.thresholds import parse_thresholds
 
     try:
         with _expand_home(name).open("rb") as file:
@@ -226,7 +226,7 @@ def incident_file(name: str) -> Path:
 
 def receivers_files(names: Iterable[str]) -> tuple[Path, ...]:
     """Return the paths of valid files with the receivers of notifications."""
-    from vizd.notify.receivers_file import read_receivers
+    from vizd.diagnosis.notify.receivers_file import read_receivers
 
     return tuple(_checked_path(name.strip(), read_receivers) for name in names)
 

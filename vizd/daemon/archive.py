@@ -10,16 +10,16 @@ from functools import partial
 from io import BytesIO
 from typing import Any
 
-from vizd.archive.availability_saver import AvailabilitySaver
-from vizd.archive.catalog import Catalog
-from vizd.archive.directory import Directory
-from vizd.archive.disk import Disk
-from vizd.archive.expiry import Expiry
-from vizd.archive.saver import IncidentSaver
-from vizd.archive.service import Archive
-from vizd.archive.store import IncidentStore
 from vizd.config.options import Config
 from vizd.daemon.opened_file import open_file
+from vizd.diagnosis.archive.availability_saver import AvailabilitySaver
+from vizd.diagnosis.archive.catalog import Catalog
+from vizd.diagnosis.archive.directory import Directory
+from vizd.diagnosis.archive.disk import Disk
+from vizd.diagnosis.archive.expiry import Expiry
+from vizd.diagnosis.archive.saver import IncidentSaver
+from vizd.diagnosis.archive.service import Archive
+from vizd.diagnosis.archive.store import IncidentStore
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
 from vizd.folds import Folds
 from vizd.incident_file.window_starts import read_window_starts

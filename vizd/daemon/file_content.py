@@ -10,6 +10,7 @@ from typing import TypeVar
 
 import msgspec
 
+from vizd.diagnosis.engines.fold import STORAGE_PART
 from vizd.eventlog.interfaces import EPOCH_BYTES
 from vizd.eventlog.window import START, Position
 from vizd.events.facet import Facets
@@ -20,7 +21,6 @@ from vizd.incident_file.log import FileLog
 from vizd.incident_file.reader import IncidentReader
 from vizd.incident_file.stored import FOLD_PARTS, Index, LogHeader, Piece
 from vizd.state.codec import piece_body
-from vizd.storage.fold import STORAGE_PART
 
 __all__ = ["FileContent", "Steps"]
 

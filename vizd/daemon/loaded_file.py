@@ -12,6 +12,7 @@ import msgspec
 
 from vizd.daemon.file_content import FileContent, Steps
 from vizd.daemon.rebuilt_log import compress_keyframe, rebuild_log
+from vizd.diagnosis.engines.fold import STORAGE_PART, Storage
 from vizd.eventlog.keyframe import STATE, Keyframe
 from vizd.eventlog.window import Position
 from vizd.folds import Folds, Settings
@@ -25,7 +26,6 @@ from vizd.state.codec import KeyframeCodec
 from vizd.state.newest.keyframe import restore_projection
 from vizd.state.newest.projection import Projection
 from vizd.state.timeline.keyframe import RECORD_PARTS, TIMELINE_PART
-from vizd.storage.fold import STORAGE_PART, Storage
 
 __all__ = ["LoadedFile", "load", "load_path"]
 

@@ -15,9 +15,9 @@ from vizd.util.certificate_expiry import Expiry
 
 # These are imported only when they are used, so that a daemon without them starts sooner.
 if TYPE_CHECKING:
-    from vizd.notify.heartbeat import Heartbeat
-    from vizd.notify.service import Notifier
-    from vizd.notify.stores import Memory
+    from vizd.diagnosis.notify.heartbeat import Heartbeat
+    from vizd.diagnosis.notify.service import Notifier
+    from vizd.diagnosis.notify.stores import Memory
 
 __all__ = ["create_heartbeat", "create_notifier"]
 
@@ -39,9 +39,9 @@ def create_notifier(
     config = context.config
     if not context.credentials.receivers:
         return None
-    from vizd.notify.inputs import Settings
-    from vizd.notify.service import Notifier
-    from vizd.notify.stores import FileStore, Memory, RedisStore
+    from vizd.diagnosis.notify.inputs import Settings
+    from vizd.diagnosis.notify.service import Notifier
+    from vizd.diagnosis.notify.stores import FileStore, Memory, RedisStore
 
     memory = memory or Memory()
     # What has been sent is remembered where the log is. The problems of one daemon are never shared.
@@ -81,7 +81,7 @@ def create_heartbeat(
     """Return the service that requests ``--heartbeat-url`` while the daemon works; ``None`` without this option."""
     if context.config.heartbeat_url is None:
         return None
-    from vizd.notify.heartbeat import Heartbeat
+    from vizd.diagnosis.notify.heartbeat import Heartbeat
 
     problem = partial(_find_problem, folds, staleness, status, notifier)
     return Heartbeat(context.config.heartbeat_url, problem, context.reactor, context.monotonic)

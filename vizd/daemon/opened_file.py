@@ -17,9 +17,9 @@ from vizd import __version__
 from vizd.daemon.loaded_file import LoadedFile, load
 from vizd.daemon.parts import create_parts
 from vizd.daemon.updates import ClusterUpdates
+from vizd.diagnosis.incidents.present import Present
 from vizd.eventlog.interfaces import ILog
 from vizd.incident_file.chunks import MAX_FILE_BYTES
-from vizd.incidents.present import Present
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Totals
 from vizd.monitoring.cluster_metrics import ClusterCollector

@@ -3,9 +3,9 @@
 from dataclasses import fields
 from typing import Any, Protocol
 
-from vizd.archive.service import Archive
+from vizd.diagnosis.archive.service import Archive
+from vizd.diagnosis.incidents.present import Present
 from vizd.folds import Folds
-from vizd.incidents.present import Present
 from vizd.monitoring.metrics import Exposition
 from vizd.web.parts import DaemonParts
 from vizd.web.stream_parts import StreamParts

@@ -10,11 +10,11 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import Any
 
-from vizd.incidents.fold import Incidents
-from vizd.incidents.incident import Incident, Summary
-from vizd.incidents.present import Present
-from vizd.insight.finding import Finding
-from vizd.insight.fold import Insight
+from vizd.diagnosis.findings.finding import Finding
+from vizd.diagnosis.findings.fold import Insight
+from vizd.diagnosis.incidents.fold import Incidents
+from vizd.diagnosis.incidents.incident import Incident, Summary
+from vizd.diagnosis.incidents.present import Present
 from vizd.stream.frames import Frame, FrameCache
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.position import position_to_text

@@ -11,16 +11,16 @@ from dataclasses import replace
 
 import msgspec
 
+from vizd.diagnosis.incidents.history.versions import History
+from vizd.diagnosis.incidents.incident import Headline, Impact, Incident
+from vizd.diagnosis.incidents.keyframe import IncidentsHeader, StoredIncidents
+from vizd.diagnosis.incidents.spans import join_spans
+from vizd.diagnosis.incidents.tracking.absences import Absences
+from vizd.diagnosis.incidents.tracking.problem import RULES_BY_NAME, Problem, case_key_of, nodes_of
+from vizd.diagnosis.incidents.tracking.record import Record
+from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.eventlog.window import Position
-from vizd.incidents.history.versions import History
-from vizd.incidents.incident import Headline, Impact, Incident
-from vizd.incidents.keyframe import IncidentsHeader, StoredIncidents
-from vizd.incidents.spans import join_spans
-from vizd.incidents.tracking.absences import Absences
-from vizd.incidents.tracking.problem import RULES_BY_NAME, Problem, case_key_of, nodes_of
-from vizd.incidents.tracking.record import Record
 from vizd.legacy.tables_v1 import incidents_codec, rows_of
-from vizd.verdicts.cluster import Cluster
 
 __all__ = ["read_incidents"]
 

@@ -15,19 +15,14 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from vizd.eventlog.window import Position
-from vizd.insight.keyframe import Evidence, InsightHeader, RuleContent, RuleMemory, StoredInsight
-from vizd.legacy.tables_v1 import incidents_codec, rows_of, table_types
-from vizd.state.codec import KeyframeCodec
-from vizd.state.newest.leadership import ShardTerm
-from vizd.state.nodes import Node
-from vizd.verdicts.event import LogTime
-from vizd.verdicts.labels import short_name
-from vizd.verdicts.nodes.node_evidence import Member
-from vizd.verdicts.nodes.reports import EndedReport, Report
-from vizd.verdicts.shards.leaders import ENDED_PROCESS, Election, RaftEvidence
-from vizd.verdicts.shards.shard_evidence import Shard
-from vizd.verdicts.status import (
+from vizd.diagnosis.findings.keyframe import Evidence, InsightHeader, RuleContent, RuleMemory, StoredInsight
+from vizd.diagnosis.verdicts.event import LogTime
+from vizd.diagnosis.verdicts.labels import short_name
+from vizd.diagnosis.verdicts.nodes.node_evidence import Member
+from vizd.diagnosis.verdicts.nodes.reports import EndedReport, Report
+from vizd.diagnosis.verdicts.shards.leaders import ENDED_PROCESS, Election, RaftEvidence
+from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
+from vizd.diagnosis.verdicts.status import (
     DEAD,
     ENDED,
     LEFT,
@@ -38,6 +33,11 @@ from vizd.verdicts.status import (
     ShardStatus,
     SubjectStatus,
 )
+from vizd.eventlog.window import Position
+from vizd.legacy.tables_v1 import incidents_codec, rows_of, table_types
+from vizd.state.codec import KeyframeCodec
+from vizd.state.newest.leadership import ShardTerm
+from vizd.state.nodes import Node
 
 __all__ = ["OldHeader", "codec", "read_insight"]
 

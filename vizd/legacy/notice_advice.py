@@ -1,6 +1,6 @@
 """Reads the notices of releases up to 1.3.0, which stored the advice among the other lines of a message."""
 
-from vizd.notify.notice import Notice
+from vizd.diagnosis.notify.notice import Notice
 
 __all__ = ["separate_advice"]
 

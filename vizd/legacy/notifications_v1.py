@@ -11,9 +11,9 @@ from typing import Any, Protocol
 
 import msgspec
 
-from vizd.notify.message import News, compose
-from vizd.notify.notice import Knowledge, Notice
-from vizd.notify.stake import CRITICAL, ENDED, Outage, Stake
+from vizd.diagnosis.notify.message import News, compose
+from vizd.diagnosis.notify.notice import Knowledge, Notice
+from vizd.diagnosis.notify.stake import CRITICAL, ENDED, Outage, Stake
 
 __all__ = ["OldReceiver", "OldState", "old_alert_key"]
 

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import msgspec
 
-from vizd.insight.keyframe import RuleMemory, StoredInsight
-from vizd.verdicts.storage.span import COMPACTION, Engine, Span
-from vizd.verdicts.storage.spans import OpenSpan
+from vizd.diagnosis.findings.keyframe import RuleMemory, StoredInsight
+from vizd.diagnosis.verdicts.storage.span import COMPACTION, Engine, Span
+from vizd.diagnosis.verdicts.storage.spans import OpenSpan
 
 __all__ = ["with_open_spans"]
 

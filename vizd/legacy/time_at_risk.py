@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import msgspec
 
-from vizd.insight.keyframe import RuleContent, RuleMemory, StoredInsight
-from vizd.insight.recurrence import Recurrence
+from vizd.diagnosis.findings.keyframe import RuleContent, RuleMemory, StoredInsight
+from vizd.diagnosis.findings.recurrence import Recurrence
 
 __all__ = ["with_recurrences"]
 

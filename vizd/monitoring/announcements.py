@@ -6,10 +6,10 @@ so that many findings of one rule do not hide those of another.
 
 from twisted.logger import Logger, LogLevel
 
+from vizd.diagnosis.findings.finding import SEVERITIES, Finding
+from vizd.diagnosis.incidents.incident import Incident
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Window
-from vizd.incidents.incident import Incident
-from vizd.insight.finding import SEVERITIES, Finding
 from vizd.util.time_units import exact_duration_text
 
 __all__ = ["FindingsLogger", "IncidentsLogger", "ShortHistoryWarning"]

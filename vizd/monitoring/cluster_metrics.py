@@ -12,11 +12,12 @@ from typing import NamedTuple
 
 from prometheus_client.registry import Collector
 
+from vizd.diagnosis.findings.finding import SEVERITIES
+from vizd.diagnosis.findings.rules import RULES
+from vizd.diagnosis.incidents.present import Present
+from vizd.diagnosis.verdicts.status import TALKING, UP, VERDICTS, WRITES_REASONS, NodeStatus, Statuses
 from vizd.eventlog.interfaces import ILog
 from vizd.folds import Folds
-from vizd.incidents.present import Present
-from vizd.insight.finding import SEVERITIES
-from vizd.insight.rules import RULES
 from vizd.monitoring import metric_definitions as defined
 from vizd.monitoring.label_values import escape_controls
 from vizd.monitoring.metric_definitions import MAX_INCIDENTS, READING_STEP_S, READING_STEPS
@@ -25,7 +26,6 @@ from vizd.monitoring.tally import Tally
 from vizd.state.timeline.fold import Timeline
 from vizd.state.timeline.readings import StorageReading
 from vizd.state.timeline.reports import Report, sum_of_reports
-from vizd.verdicts.status import TALKING, UP, VERDICTS, WRITES_REASONS, NodeStatus, Statuses
 
 __all__ = ["ClusterCollector"]
 

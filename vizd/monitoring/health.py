@@ -10,15 +10,15 @@ from dataclasses import dataclass
 from typing import Any
 
 from vizd import __version__
-from vizd.archive.service import Archive
 from vizd.coalescer import Coalescer
+from vizd.diagnosis.archive.service import Archive
+from vizd.diagnosis.findings.fold import Insight
+from vizd.diagnosis.findings.rules.publisher_streams import DaemonLate
+from vizd.diagnosis.incidents.present import Present
 from vizd.eventlog.interfaces import ILog, Stall, as_stalling
-from vizd.incidents.present import Present
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry, Stream, Totals
 from vizd.ingest.service import IngestService
-from vizd.insight.fold import Insight
-from vizd.insight.rules.publisher_streams import DaemonLate
 from vizd.monitoring.log_time import LogTimeCheck
 from vizd.schema.daemon_stats import STATS, read_fields
 from vizd.stream.traffic import Traffic

@@ -2,9 +2,9 @@
 
 from collections import Counter
 
+from vizd.diagnosis.findings.finding import Finding
 from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES
-from vizd.insight.finding import Finding
 from vizd.monitoring.label_values import escape_controls
 
 __all__ = ["Tally"]

@@ -1,7 +1,7 @@
 """The schemas that the OpenAPI and the AsyncAPI document share, including those that depend on the diagnosis."""
 
-from vizd.insight.finding import SEVERITIES
-from vizd.insight.rules import RULES
+from vizd.diagnosis.findings.finding import SEVERITIES
+from vizd.diagnosis.findings.rules import RULES
 from vizd.messages.fields import Format
 from vizd.messages.websocket import FindingUpdate, Gap, Windows
 from vizd.schema.events import event_schemas

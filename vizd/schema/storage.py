@@ -1,5 +1,8 @@
 """The schemas of the answers of ``/api/storage``, as the fields of their objects."""
 
+from vizd.diagnosis.engines.heat import FSYNCS, OPERATIONS
+from vizd.diagnosis.engines.lanes import KINDS, MARKS
+from vizd.diagnosis.verdicts.storage.span import COMPACTION, ENDS, FLUSH, STALL
 from vizd.schema.schema import (
     BOOLEAN,
     COUNT,
@@ -15,9 +18,6 @@ from vizd.schema.schema import (
     timestamp,
     with_description,
 )
-from vizd.storage.heat import FSYNCS, OPERATIONS
-from vizd.storage.lanes import KINDS, MARKS
-from vizd.verdicts.storage.span import COMPACTION, ENDS, FLUSH, STALL
 
 __all__ = ["FSYNCS_FIELDS", "HEAT_FIELDS", "LANES_FIELDS"]
 

@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from operator import attrgetter
 from typing import Any, NamedTuple
 
+from vizd.diagnosis.engines.fold import STORAGE_PART
 from vizd.eventlog.interfaces import Trimmed
 from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.window import START, Gap, Page, PageLimits, Position, Window
@@ -21,7 +22,6 @@ from vizd.incident_file.writer import CHUNK_BYTES, IncidentWriter
 from vizd.state.newest.keyframe import encode_view
 from vizd.state.newest.view import View
 from vizd.state.timeline.fold import Timeline
-from vizd.storage.fold import STORAGE_PART
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.gaps import gap_fields, trimmed_gap
 from vizd.stream.history import end_of_range

@@ -14,9 +14,9 @@ from twisted.internet.defer import Deferred, gatherResults
 from twisted.internet.task import LoopingCall
 from twisted.web.server import Request
 
-from vizd.archive.catalog import Entry, Span
-from vizd.archive.directory import describe_error
-from vizd.archive.service import Archive
+from vizd.diagnosis.archive.catalog import Entry, Span
+from vizd.diagnosis.archive.directory import describe_error
+from vizd.diagnosis.archive.service import Archive
 from vizd.incident_file.chunks import MAX_FILE_BYTES
 from vizd.web.admission import Refused
 from vizd.web.api_endpoint import BUSY_RETRY_S

@@ -7,22 +7,22 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from vizd.archive.service import Archive
-from vizd.availability.fold import Availability
+from vizd.diagnosis.archive.service import Archive
+from vizd.diagnosis.availability.fold import Availability
+from vizd.diagnosis.engines.fold import Storage
+from vizd.diagnosis.findings.fold import Insight
+from vizd.diagnosis.incidents.fold import Incidents
+from vizd.diagnosis.incidents.present import Present
+from vizd.diagnosis.verdicts.status import Statuses
+from vizd.diagnosis.verdicts.status_history import StatusHistory
 from vizd.eventlog.window import Position
 from vizd.folds import Settings
 from vizd.incident_file.stored import StoredFolds
-from vizd.incidents.fold import Incidents
-from vizd.incidents.present import Present
-from vizd.insight.fold import Insight
 from vizd.messages.incidents import Stale
 from vizd.schema.messages import schema_of
 from vizd.schema.schema import TRUNCATED, timestamp
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.fold import Timeline
-from vizd.storage.fold import Storage
-from vizd.verdicts.status import Statuses
-from vizd.verdicts.status_history import StatusHistory
 from vizd.web.read_slots import ReadSlots
 from vizd.web.stream_parts import StreamParts
 

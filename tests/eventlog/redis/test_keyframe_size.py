@@ -2,14 +2,14 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from vizd.diagnosis.engines.activity import Activity
+from vizd.diagnosis.engines.span_history import SpanHistory
+from vizd.diagnosis.incidents.history import versions
+from vizd.diagnosis.verdicts.nodes.reports import Reports
+from vizd.diagnosis.verdicts.status_history import StatusHistory
 from vizd.eventlog.redis import keyframes
-from vizd.incidents.history import versions
 from vizd.state.newest.projection import Projection
 from vizd.state.timeline.fold import Timeline
-from vizd.storage.activity import Activity
-from vizd.storage.span_history import SpanHistory
-from vizd.verdicts.nodes.reports import Reports
-from vizd.verdicts.status_history import StatusHistory
 
 
 class KeyframeSizeTests(SynchronousTestCase):

@@ -6,6 +6,7 @@ from typing import Any
 
 from tests.support.events.protobuf import event_of
 from vizd.daemon.updates import ClusterUpdates
+from vizd.diagnosis.incidents.present import Present
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Window, WindowDraft
@@ -13,7 +14,6 @@ from vizd.events.catalogue import KINDS, OWNER_SHARD, Kind
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facet, Facets
 from vizd.folds import Folds, Settings
-from vizd.incidents.present import Present
 from vizd.state.newest.projection import Projection
 
 WindowEvent = tuple[Facet, bytes]

@@ -7,12 +7,12 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import WindowEvent
 from tests.support.folds.windows import Windows, mark
+from vizd.diagnosis.findings.finding import Finding
+from vizd.diagnosis.findings.thresholds import Thresholds
+from vizd.diagnosis.incidents.incident import Incident
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.window import Window
 from vizd.folds import Folds, Settings
-from vizd.incidents.incident import Incident
-from vizd.insight.finding import Finding
-from vizd.insight.thresholds import Thresholds
 
 __all__ = ["FoldedCluster", "FoldedIncidents", "RuleTests", "restated"]
 

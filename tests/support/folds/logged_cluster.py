@@ -4,11 +4,11 @@ from collections.abc import Sequence
 
 from tests.support.events.decoded import WindowEvent, window_event
 from tests.support.folds.windows import mark
+from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.eventlog.marks import PublisherMark
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import WindowDraft
 from vizd.folds import Folds, Settings
-from vizd.insight.thresholds import Thresholds
 
 __all__ = ["EPOCH", "START_MS", "LoggedCluster"]
 

@@ -7,6 +7,8 @@ from itertools import groupby
 from typing import Any
 
 from tests.support.paths import REAL
+from vizd.diagnosis.findings.finding import Finding
+from vizd.diagnosis.verdicts.status import NodeStatus
 from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.eventlog.window import Window, WindowDraft
 from vizd.events.decode import Decoder
@@ -14,8 +16,6 @@ from vizd.events.facet import Facets
 from vizd.events.from_json import event_from_json
 from vizd.folds import Folds, Settings
 from vizd.incident_file.reader import IncidentReader
-from vizd.insight.finding import Finding
-from vizd.verdicts.status import NodeStatus
 
 HOUR_MS = 3_600_000
 _FLUSH_WITHOUT_END_TS = 1_797_542_585_411

@@ -6,9 +6,9 @@ from typing import Any
 import msgspec
 
 from tests.support.folds.state_model import view_contents
+from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.eventlog.window import START, Position, Window
 from vizd.folds import PART_RETENTION_MS, Folds, Settings
-from vizd.insight.thresholds import Thresholds
 from vizd.state.packed_history import ALL_TIME
 from vizd.state.timeline.answer import timeline_json
 

@@ -10,11 +10,11 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import WindowEvent, window_event
 from tests.support.folds.windows import Windows, mark
+from vizd.diagnosis.findings.thresholds import Thresholds
+from vizd.diagnosis.incidents.incident import Incident
 from vizd.eventlog.marks import CLOSED, FORGOTTEN, SILENT, PublisherMark
 from vizd.eventlog.window import Window
 from vizd.folds import Folds, Settings
-from vizd.incidents.incident import Incident
-from vizd.insight.thresholds import Thresholds
 
 START_MS = 1_765_000_000_000
 HOUR_MS = 3_600_000

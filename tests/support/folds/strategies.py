@@ -10,14 +10,14 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from tests.support.events.decoded import WindowEvent, window_event
+from vizd.diagnosis.findings.rules import RULES
+from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.eventlog.block import Block, FacetTable
 from vizd.eventlog.marks import PublisherId, PublisherMark
 from vizd.eventlog.pages import SealedWindow, UnpackedCache
 from vizd.eventlog.window import START, Window, WindowDraft
 from vizd.events.catalogue import KINDS, OWNER_SHARD, TYPES, Kind
 from vizd.events.facet import Facet
-from vizd.insight.rules import RULES
-from vizd.insight.thresholds import Thresholds
 
 FORGED = 2**32 - 1
 NODES = (1, 2, FORGED)

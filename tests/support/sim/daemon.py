@@ -13,6 +13,7 @@ from typing import Self
 from twisted.internet.task import Clock
 
 from tests.support.sim.node_process import MANY_EVENTS, Process
+from vizd.diagnosis.findings.finding import Finding
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Position, Window
 from vizd.eventlog.window_builder import WindowBuilder
@@ -21,7 +22,6 @@ from vizd.ingest.ack_pacer import AckPacer
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.publish import PublishCalls
 from vizd.ingest.registry import Registry
-from vizd.insight.finding import Finding
 from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.model.encoded import EncodedEvent
 from vizd.wire.vizd_pb2 import Hello

@@ -3,8 +3,8 @@
 from functools import cache
 
 from tests.support.sim.daemon import SEED, START_MS, Simulation
+from vizd.diagnosis.incidents.incident import Incident, Summary
 from vizd.eventlog.window import Window
-from vizd.incidents.incident import Incident, Summary
 
 __all__ = ["START_MS", "Run", "run"]
 

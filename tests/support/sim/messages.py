@@ -2,11 +2,11 @@
 
 from dataclasses import dataclass
 
+from vizd.diagnosis.notify.inputs import Settings
+from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.schedule import Schedule
+from vizd.diagnosis.notify.sources import cluster_situation
 from vizd.folds import Folds
-from vizd.notify.inputs import Settings
-from vizd.notify.message import Message
-from vizd.notify.schedule import Schedule
-from vizd.notify.sources import cluster_situation
 
 
 @dataclass

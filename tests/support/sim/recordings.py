@@ -19,7 +19,7 @@ from tests.support.sim.daemon import SimulatedDaemon
 from tests.support.sim.messages import Messages
 from tests.support.sim.node_process import Stream
 from tests.support.sim.score import SAMPLE_MS, Sample, Score
-from vizd.incidents.tracking.impact import impact_sentences
+from vizd.diagnosis.incidents.tracking.impact import impact_sentences
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest
 
 NAMES = sorted(

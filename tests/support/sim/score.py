@@ -10,8 +10,8 @@ from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
+from vizd.diagnosis.incidents.incident import Incident
 from vizd.folds import Folds
-from vizd.incidents.incident import Incident
 
 SAMPLE_MS = 500
 Span = Sequence[int]

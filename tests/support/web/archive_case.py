@@ -12,10 +12,10 @@ from tests.support.events.decoded import fsyncs, window_event
 from tests.support.folds.logged_cluster import START_MS, LoggedCluster
 from tests.support.folds.windows import mark
 from tests.support.web.served_log import Served, serve_file, serve_log
-from vizd.archive import disk
-from vizd.archive.service import Archive
 from vizd.config.options import Config
 from vizd.daemon.archive import create_archive, create_opened_files
+from vizd.diagnosis.archive import disk
+from vizd.diagnosis.archive.service import Archive
 from vizd.eventlog.window import WindowDraft
 from vizd.web.routes import create_root
 

@@ -4,9 +4,9 @@ from dataclasses import fields
 from typing import Any
 
 from tests.support.events.decoded import draft, memory_log, updates_of
+from vizd.diagnosis.incidents.present import Present
 from vizd.eventlog.memory import MemoryLog
 from vizd.folds import Folds, Settings
-from vizd.incidents.present import Present
 from vizd.state.newest.projection import Projection
 from vizd.web.admission import Admission
 from vizd.web.parts import DaemonParts

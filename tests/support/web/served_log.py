@@ -14,10 +14,10 @@ from tests.support.web.parts import some_parts
 from vizd.access.rate_limits import RateLimits
 from vizd.daemon.opened_file import open_file
 from vizd.daemon.updates import ClusterUpdates
+from vizd.diagnosis.incidents.present import Present
 from vizd.eventlog.interfaces import ILog
 from vizd.folds import Folds
 from vizd.incident_file.chunks import Chunk, read_chunks, write_chunk, write_file_header
-from vizd.incidents.present import Present
 from vizd.web.admission import Admission
 from vizd.web.parts import DaemonParts
 from vizd.web.routes import create_root

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.web.endpoints.shards`` and ``vizd.verdicts.shard_table``."""
+"""Tests of ``vizd.web.endpoints.shards`` and ``vizd.diagnosis.verdicts.shard_table``."""
 
 from typing import Any
 

@@ -26,8 +26,8 @@ def notify_test(options: CommonOptions, file: str) -> None:
     It is sent from this machine, and needs no daemon. A pager rings.
     """
     # Imported here because Apprise is slow to load.
-    from vizd.notify.message import MAX_MESSAGE_CHARACTERS, Message
-    from vizd.notify.receivers_file import read_receivers
+    from vizd.diagnosis.notify.message import MAX_MESSAGE_CHARACTERS, Message
+    from vizd.diagnosis.notify.receivers_file import read_receivers
 
     try:
         receivers = read_receivers(Path(file))

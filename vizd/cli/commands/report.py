@@ -64,7 +64,7 @@ def _reports_in_file(output: Output, name: str, incident_id: str | None) -> list
     :param incident_id: only this incident; ``None``: all.
     """
     # Imported here because it loads the code of the daemon, which is slow.
-    from vizd.incidents.text.report import report as report_text
+    from vizd.diagnosis.incidents.text.report import report as report_text
 
     incidents = _load_file(output, name).folds.incidents
     oldest_first = sorted(incidents.between(from_ms=None, to_ms=None), key=lambda incident: incident.from_ms)

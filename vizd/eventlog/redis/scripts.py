@@ -9,7 +9,7 @@ with a list whose first item is ``ok``, or says what is wrong; ``epoch`` means t
     {norikv-vizd}:keyframes        epoch seq events end -> the state at this position
     {norikv-vizd}:folds            the same -> the other parts of the newest keyframes
     {norikv-vizd}:daemon:<origin>  the number of the last window that this daemon has appended; it expires
-    {norikv-vizd}:notifications    the daemon that sends them, and what was sent, see ``vizd/notify/stores.py``
+    {norikv-vizd}:notifications    the daemon that sends them, and what was sent: ``vizd/diagnosis/notify/stores.py``
     {norikv-vizd}:addresses        host name of --watch -> its last IP addresses, separated by spaces
 
 The braces keep the keys on one node of a Redis Cluster. An origin is one run of a daemon. Most scripts are f-strings,

@@ -1,5 +1,5 @@
 /**
- * Generated from the rules in `vizd/insight/rules/`; do not edit. To update it, run `python tools/generate.py`.
+ * Generated from `vizd/diagnosis/findings/rules/`; do not edit. To update it, run `python tools/generate.py`.
  *
  * The symbol of each rule, for the incidents that it causes. The symbols are in `index.html`.
  */

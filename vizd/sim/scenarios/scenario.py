@@ -112,9 +112,9 @@ class Scenario:
 
     :ivar description: what happens, and when; for the help text.
     :ivar start: called once, after the cluster has reported its initial state. It schedules all that happens later.
-    :ivar findings: the rules of ``vizd/insight/`` that detect the fault: first the rule that the scenario is for, then
-        all others. ``tests/insight/test_scenarios.py`` tests each rule with its scenario. Empty: the scenario is not
-        for a rule.
+    :ivar findings: the rules of ``vizd/diagnosis/findings/`` that detect the fault: first the rule that the scenario is
+        for, then all others. ``tests/diagnosis/findings/test_scenarios.py`` tests each rule with its scenario. Empty:
+        the scenario is not for a rule.
     :ivar min_nodes: the smallest cluster in which it works.
     :ivar needs_planned_nodes: whether it needs features that real nodes do not have yet.
     """

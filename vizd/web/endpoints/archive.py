@@ -11,7 +11,7 @@ from typing import NamedTuple
 from twisted.internet.defer import ensureDeferred
 from twisted.web.server import NOT_DONE_YET, Request
 
-from vizd.archive.catalog import PARTS, Entry
+from vizd.diagnosis.archive.catalog import PARTS, Entry
 from vizd.web.admission import Admission, Refused
 from vizd.web.base_endpoint import Endpoint, internal_error
 from vizd.web.opened_files import OpenedFiles

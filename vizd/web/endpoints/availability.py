@@ -7,8 +7,8 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from twisted.web.server import Request
 
-from vizd.availability.days import Totals, split_into_days, zone_with_midnight
-from vizd.incidents.text.report import iso_time
+from vizd.diagnosis.availability.days import Totals, split_into_days, zone_with_midnight
+from vizd.diagnosis.incidents.text.report import iso_time
 from vizd.messages.availability import Times
 from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter

@@ -11,9 +11,9 @@ from typing import Any
 
 from twisted.web.server import NOT_DONE_YET, Request
 
-from vizd.archive.catalog import BEGIN, END, OUTAGES, PARTS, Entry
-from vizd.archive.service import Archive
-from vizd.incidents.incident import Incident
+from vizd.diagnosis.archive.catalog import BEGIN, END, OUTAGES, PARTS, Entry
+from vizd.diagnosis.archive.service import Archive
+from vizd.diagnosis.incidents.incident import Incident
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import STRING, string_enum
 from vizd.stream.history import end_of_range

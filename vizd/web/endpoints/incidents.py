@@ -12,11 +12,11 @@ from urllib.parse import unquote_to_bytes
 
 from twisted.web.server import Request
 
-from vizd.archive.catalog import PARTS, Catalog, Entry
+from vizd.diagnosis.archive.catalog import PARTS, Catalog, Entry
+from vizd.diagnosis.findings.finding import SEVERITIES
+from vizd.diagnosis.incidents.incident import Incident, Summary
+from vizd.diagnosis.incidents.text.report import iso_time, report
 from vizd.eventlog.interfaces import ILog
-from vizd.incidents.incident import Incident, Summary
-from vizd.incidents.text.report import iso_time, report
-from vizd.insight.finding import SEVERITIES
 from vizd.messages import incidents as declared
 from vizd.messages.fields import Format
 from vizd.schema.messages import schema_of, summary_of

@@ -12,13 +12,13 @@ from functools import partial
 
 from twisted.web.server import NOT_DONE_YET, Request
 
+from vizd.diagnosis.verdicts.shard_table import ShardStorage, ShardTable
+from vizd.diagnosis.verdicts.status import ShardStatus
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import PageLimits, WindowContents
 from vizd.schema.messages import schema_of
 from vizd.schema.openapi import Operation
 from vizd.schema.schema import COUNT, NUMBER, U32, Schema, array, nullable, object_with, timestamp, with_description
-from vizd.verdicts.shard_table import ShardStorage, ShardTable
-from vizd.verdicts.status import ShardStatus
 from vizd.web.admission import Refused
 from vizd.web.api_endpoint import PacedEndpoint
 from vizd.web.parts import INCOMPLETE, STALE, DaemonParts, incomplete_fields

@@ -11,6 +11,8 @@ from typing import Any
 
 from twisted.web.server import NOT_DONE_YET, Request
 
+from vizd.diagnosis.verdicts.status import NodeStatus, ShardStatus, SubjectStatus, status_fields
+from vizd.diagnosis.verdicts.status_history import Omission
 from vizd.eventlog.interfaces import Trimmed
 from vizd.eventlog.window import Position
 from vizd.events.selection import IdSelection
@@ -20,8 +22,6 @@ from vizd.schema.schema import BOOLEAN, COUNT, POSITION, U32, array, object_with
 from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
-from vizd.verdicts.status import NodeStatus, ShardStatus, SubjectStatus, status_fields
-from vizd.verdicts.status_history import Omission
 from vizd.web.admission import Refused
 from vizd.web.api_endpoint import PacedEndpoint
 from vizd.web.parts import INCOMPLETE, STALE, DaemonParts, incomplete_fields

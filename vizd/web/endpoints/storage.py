@@ -1,6 +1,6 @@
 """``GET /api/storage``, ``/api/storage/fsyncs`` and ``/api/storage/heat``: what the storage engines did over time.
 
-``vizd.storage`` computes the answers, and ``vizd.schema.storage`` has their schemas.
+``vizd.diagnosis.engines`` computes the answers, and ``vizd.schema.storage`` has their schemas.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -10,16 +10,16 @@ from typing import Any
 import msgspec
 from twisted.web.server import NOT_DONE_YET, Request
 
+from vizd.diagnosis.engines.fsyncs import FsyncHistograms
+from vizd.diagnosis.engines.heat import FSYNCS, OPERATIONS, HeatMap
+from vizd.diagnosis.engines.lanes import KINDS, Lanes
+from vizd.diagnosis.engines.outages import OutageReader
 from vizd.eventlog.window import PageLimits
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import array, object_with, string_enum
 from vizd.schema.storage import FSYNCS_FIELDS, HEAT_FIELDS, LANES_FIELDS
 from vizd.state.packed_history import TimeRange
 from vizd.state.timeline.steps import Steps
-from vizd.storage.fsyncs import FsyncHistograms
-from vizd.storage.heat import FSYNCS, OPERATIONS, HeatMap
-from vizd.storage.lanes import KINDS, Lanes
-from vizd.storage.outages import OutageReader
 from vizd.stream.filter import Filter
 from vizd.web.api_endpoint import PacedEndpoint
 from vizd.web.parts import INCOMPLETE, STALE, DaemonParts, incomplete_fields

@@ -1,0 +1,197 @@
+"""What Apprise sends to the services that the manual names. No request leaves the process."""
+
+import json
+import time
+from pathlib import Path
+from typing import Any
+from urllib.parse import parse_qs
+
+import apprise
+import requests
+from requests.adapters import HTTPAdapter
+from twisted.trial.unittest import SynchronousTestCase
+
+from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.plugins import ADAPTERS, Pager
+from vizd.diagnosis.notify.receivers import Receiver
+from vizd.diagnosis.notify.receivers_file import read_receivers
+
+UUID = "ab12cd34-ab12-4c5d-8e9f-0123456789ab"
+LINK = "https://viz.example.com/?incident=node-dead.node-2.113"
+OPENING = Message("CRITICAL: db-2 died.", f"Start db-2.\n\n{LINK}", "failure", "key-1")
+CLOSING = Message("ENDED: db-2 died.", "1 other incident is still open.", "info", "key-1", closes_alert=True)
+BY_KEY = {
+    "pagerduty://key@api": ("dedup_key", "event_action", "resolve"),
+    "splunk://route@abc123": ("entity_id", "message_type", "RECOVERY"),
+    "ilert://il1api0123456789abcdef": ("alertKey", "eventType", "RESOLVE"),
+    "incidentio://01ABCDEFGHJKMNPQRSTVWXYZ00/token0123456789": ("deduplication_key", "status", "resolved"),
+    f"squadcast://{'a' * 40}": ("event_id", "status", "resolve"),
+    f"firehydrant://{'a' * 32}": ("idempotency_key", "status", "CLOSED"),
+    f"goalert://h.invalid/{UUID}": ("dedup", "action", "close"),
+    "opsimate://key@h.invalid": ("id", "status", "resolved"),
+    "signl4://secret12": ("X-S4-ExternalID", "X-S4-Status", "resolved"),
+    "pagertree://int_abcdefgh": ("id", "event_type", "resolve"),
+}
+"""By URL: the field with the key, and the field and the value that close an alert."""
+BY_ALIAS = (f"opsgenie://{UUID}", f"jira://{UUID}")
+
+
+class ServiceCase(SynchronousTestCase):
+    def setUp(self) -> None:
+        self.requests: list[Any] = []
+        answer = {"requestId": "r", "room_id": "!r:h", "user_id": "@u:h", "access_token": "t", "home_server": "h"}
+
+        def send(_: HTTPAdapter, request: Any, **__: Any) -> requests.Response:
+            self.requests.append(request)
+            response = requests.Response()
+            response.status_code = 200
+            response._content = b"ok" if "slack" in request.url else json.dumps(answer).encode()
+            return response
+
+        self.patch(HTTPAdapter, "send", send)
+
+    def receiver(self, url: str) -> Receiver:
+        path = Path(self.mktemp())
+        path.write_text(url)
+        [receiver] = read_receivers(path, "prod-eu")
+        return receiver
+
+    def post(self, url: str, message: Message) -> Any:
+        """Send with a new receiver, as after a restart. Return the JSON of its only request."""
+        self.requests.clear()
+        self.assertIsNone(self.receiver(url).send(message))
+        [request] = self.requests
+        return json.loads(request.body)
+
+
+class PagerTests(ServiceCase):
+    def test_each_pager_is_tested(self) -> None:
+        self.assertEqual(sum(isinstance(each, Pager) for each in ADAPTERS.values()), len(BY_KEY) + len(BY_ALIAS))
+
+    def test_an_alert_is_closed_with_the_key_that_has_opened_it(self) -> None:
+        for url, (key, action, closes) in BY_KEY.items():
+            opening = self.post(url, OPENING)
+            closing = self.post(url, CLOSING)
+            self.assertEqual((opening[key], closing[key], closing[action]), ("key-1", "key-1", closes), url)
+            self.assertNotEqual(opening.get(action), closes, url)
+
+    def test_opsgenie_and_jira_get_notes_and_the_end_by_the_alias(self) -> None:
+        for url in BY_ALIAS:
+            opening = self.post(f"{url}/@one/@two", OPENING)
+            self.assertEqual((opening["alias"], len(opening["responders"])), ("key-1", 2))
+            for message, path in ((OPENING._replace(is_update=True), "notes"), (CLOSING, "close")):
+                self.post(url, message)
+                self.assertTrue(self.requests[0].url.endswith(f"/v2/alerts/key-1/{path}?identifierType=alias"))
+                self.assertEqual(self.requests[0].headers["Authorization"], f"GenieKey {UUID}")
+
+    def test_opsgenie_and_jira_get_the_priority_of_the_severity_unless_the_url_has_one(self) -> None:
+        for url in BY_ALIAS:
+            posts = [self.post(url, OPENING._replace(kind=kind)) for kind in ("failure", "warning", "info")]
+            self.assertEqual([post["priority"] for post in posts], ["P1", "P3", "P5"])
+            self.assertEqual(self.post(f"{url}?priority=2", OPENING)["priority"], "P2")
+
+    def test_a_critical_incident_raises_the_priority_of_a_shared_alert_in_opsgenie_only(self) -> None:
+        self.assertEqual(self.post(f"jira://{UUID}?alias=mine", OPENING)["alias"], "mine")
+        self.assertEqual([request.method for request in self.requests], ["POST"])
+        self.requests.clear()
+        self.assertIsNone(self.receiver(f"opsgenie://{UUID}?alias=mine").send(OPENING))
+        opening, raising = self.requests
+        self.assertEqual(json.loads(opening.body)["alias"], "mine")
+        self.assertEqual((raising.method, json.loads(raising.body)), ("PUT", {"priority": "P1"}))
+        self.assertTrue(raising.url.endswith("/v2/alerts/mine/priority?identifierType=alias"))
+        self.assertEqual(self.post(f"opsgenie://{UUID}?alias=mine&priority=2", OPENING)["priority"], "P2")
+
+    def test_an_incident_of_the_lowest_severity_opens_an_alert_in_each_pager(self) -> None:
+        for url, (_, action, closes) in BY_KEY.items():
+            self.assertNotEqual(self.post(url, OPENING._replace(kind="info")).get(action), closes, url)
+
+    def test_a_key_in_the_url_counts(self) -> None:
+        for url in ("pagerduty://a@b?dedup=mine", "splunk://route@abc123/mine", f"{BY_ALIAS[0]}?alias=mine"):
+            self.assertEqual(self.receiver(url).fixed_alert, "mine")
+            self.assertIn("mine", self.post(url, OPENING._replace(kind="warning")).values())
+        self.assertEqual({self.receiver(url).fixed_alert for url in (*BY_KEY, *BY_ALIAS)}, {None})
+
+    def test_an_action_in_the_url_counts(self) -> None:
+        url = "pagerduty://a@b?action=trigger"
+        self.assertFalse(self.receiver(url).is_pager)
+        post = self.post(url, CLOSING._replace(kind="success"))
+        self.assertEqual((post["event_action"], post["dedup_key"]), ("trigger", "key-1"))
+
+    def test_the_keys_of_the_first_format_are_those_that_apprise_makes(self) -> None:
+        pagerduty, *others = BY_KEY
+        self.assertEqual(self.receiver(pagerduty).alert_key_v1(OPENING.title), "norikv-vizd prod-eu")
+        for url in others:
+            if url.startswith(("goalert", "signl4", "pagertree")):
+                self.assertIsNone(self.receiver(url).alert_key_v1(OPENING.title))
+                continue
+            self.requests.clear()
+            plugin = apprise.Apprise.instantiate(url, apprise.AppriseAsset(app_id="norikv-vizd"))
+            assert plugin is not None
+            plugin.notify(body=OPENING.body, title=OPENING.title, notify_type="failure", body_format="text")
+            key = json.loads(self.requests[0].body)[BY_KEY[url][0]]
+            self.assertEqual(self.receiver(url).alert_key_v1(OPENING.title), key, url)
+
+
+class ChatTests(ServiceCase):
+    def test_slack_gets_text_that_it_does_not_format(self) -> None:
+        post = self.post("slack://T1JJ3T3L2/A1BRTD4JD/TIiajkdnlazkcOXrIdevi7FQ", Message("Title", "Body", "failure"))
+        self.assertEqual((post["mrkdwn"], post["attachments"][0]["text"]), (False, "Body"))
+
+    def test_what_follows_a_url_in_its_line_is_not_sent_to_it(self) -> None:
+        for rest in (",", ";", ",slak://A/B/C", ",slack:/A/B/C", ",pager-duty://A@B,", ",https://b.example/A"):
+            receiver = self.receiver(f"json://h.invalid/hook{rest}")
+            self.assertRegex(receiver.warning, "^line 1 .* is ignored")
+            self.assertIsNone(receiver.send(OPENING))
+            self.assertEqual(self.requests[-1].url, "http://h.invalid/hook")
+
+    def test_a_message_is_shortened_to_the_limit_of_its_service(self) -> None:
+        url = f"twilio://AC{'a' * 32}:{'b' * 32}@15550100001/15550100002"
+        for query, link, end in ("", LINK, f"…\n\n{LINK}"), ("", LINK * 2, "…"), ("?overflow=upstream", LINK, LINK):
+            self.receiver(url + query).send(OPENING._replace(body=f"{'word ' * 150}\n\n{link}"))
+            [text] = parse_qs(self.requests[-1].body)["Body"]
+            self.assertTrue(text.startswith(OPENING.title) and text.endswith(end), text)
+            self.assertEqual(len(text) <= 160, not query)
+
+    def test_teams_gets_a_link_without_backslashes(self) -> None:
+        post = self.post("workflows://h.invalid/workflow/signature", OPENING)
+        self.assertEqual(post["attachments"][0]["content"]["body"][-1]["text"], OPENING.body)
+
+    def test_ntfy_gets_a_priority_unless_the_url_has_one(self) -> None:
+        for query, kind, priority in (
+            ("", "failure", "max"),
+            ("", "warning", "high"),
+            ("", "success", None),
+            ("?priority=low", "failure", "low"),
+        ):
+            self.post(f"ntfys://h.invalid/topic{query}", OPENING._replace(kind=kind))
+            self.assertEqual(self.requests[0].headers.get("X-Priority"), priority)
+
+    def test_matrix_gets_a_new_transaction_id_for_each_message_and_one_login(self) -> None:
+        for credentials, logins in (("syt_token", 0), ("user:password", 1)):
+            self.requests.clear()
+            receiver = self.receiver(f"matrix://{credentials}@h.invalid/!r:h")
+            self.assertEqual([receiver.send(OPENING) for _ in range(3)], [None] * 3)
+            urls = [each.url for each in self.requests]
+            self.assertEqual(len({each for each in urls if "/send/" in each}), 3)
+            self.assertEqual(sum(each.endswith("/login") for each in urls), logins)
+            del receiver  # Its plugin logs out now, while requests still stay in the process.
+
+    def test_a_slow_receiver_gets_more_time_and_so_no_third_copy(self) -> None:
+        timeouts_s = []
+
+        def send(_: HTTPAdapter, request: Any, timeout: tuple[float, float], **__: Any) -> None:
+            timeouts_s.append(timeout[1])
+            raise requests.ReadTimeout from TimeoutError()
+
+        self.patch(HTTPAdapter, "send", send)
+        receiver = self.receiver("json://h.invalid/")
+        self.assertEqual([receiver.send(OPENING) for _ in range(2)], ["it did not answer in time"] * 2)
+        self.assertEqual(timeouts_s, [4, 25])
+
+    def test_the_throttle_of_apprise_does_not_delay_the_next_message(self) -> None:
+        """It subtracts local times, and so waits for an hour after the end of summer time."""
+        waits_s: list[float] = []
+        self.patch(time, "sleep", waits_s.append)
+        receiver = self.receiver(f"goalert://h.invalid/{UUID}")
+        self.assertEqual([receiver.send(OPENING), receiver.send(CLOSING)], [None, None])
+        self.assertEqual(waits_s, [])

@@ -1,0 +1,159 @@
+"""The heartbeat, in simulated time and with a real server."""
+
+from pathlib import Path
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.log_lines import logged
+from tests.support.notifications import ThreadsClock, expiry_in, without_new_threads
+from tests.support.web.webhook import SECRET, Webhook
+from vizd.config.options import Config
+from vizd.diagnosis.notify.heartbeat import Heartbeat
+from vizd.service import Vizd
+
+START_MS = 1_765_000_000_000
+HOUR_MS = 3_600_000
+WITHHELD = "the heartbeat is withheld: "
+
+
+class HeartbeatTests(SynchronousTestCase):
+    def setUp(self) -> None:
+        self.monitor = Webhook()
+        self.addCleanup(self.monitor.close)
+        self.clock = ThreadsClock()
+        self.problem: str | None = None
+        self.lines = self.enterContext(logged())
+        url = f"http://127.0.0.1:{self.monitor.port}/{SECRET}?status=up"
+        self.heartbeat = Heartbeat(url, lambda: self.problem, self.clock, self.clock.seconds)
+        self.addCleanup(self.heartbeat.stopService)
+
+    def texts(self) -> list[str]:
+        return [text for _, text in self.lines]
+
+    def test_the_url_is_requested_at_the_start_and_then_each_minute(self) -> None:
+        self.heartbeat.startService()
+        counts = []
+        for seconds in (0, 59, 1, 60):
+            self.clock.run(seconds)
+            counts.append(len(self.monitor.gets))
+        self.assertEqual(counts, [1, 1, 2, 3])
+        self.assertEqual(self.monitor.gets[0], f"/{SECRET}?status=up")
+
+    def test_it_is_withheld_while_there_is_a_problem_and_sent_when_that_is_over(self) -> None:
+        self.problem = "the disk is full"
+        self.heartbeat.startService()
+        self.clock.run(150)
+        self.assertEqual((self.monitor.gets, self.heartbeat.counts["withheld"]), ([], 3))
+        self.assertEqual(self.texts(), ["the heartbeat is withheld: the disk is full"])
+        self.problem = None
+        self.clock.run(1)
+        self.assertEqual(self.heartbeat.counts["sent"], 1)
+
+    def test_it_continues_after_a_thread_could_not_be_started(self) -> None:
+        with without_new_threads():
+            self.heartbeat.startService()
+        self.clock.run(60)
+        self.assertEqual(self.heartbeat.counts, {"sent": 1, "failed": 1, "withheld": 0})
+
+    def test_a_refusal_with_status_200_is_a_failure(self) -> None:
+        self.monitor.page = b"OK (not found)"
+        self.heartbeat.startService()
+        self.clock.run(1)
+        self.assertEqual(self.heartbeat.counts, {"sent": 0, "failed": 1, "withheld": 0})
+        self.assertIn("the monitor does not know this check", self.texts()[0])
+
+    def test_a_failure_is_counted_and_logged_without_the_url(self) -> None:
+        self.monitor.status = 302
+        self.heartbeat.startService()
+        self.clock.run(60)
+        self.monitor.close()
+        self.clock.run(60)
+        self.assertEqual(self.heartbeat.counts, {"sent": 0, "failed": 3, "withheld": 0})
+        self.assertEqual(
+            self.texts(),
+            [
+                "could not send the heartbeat: it answered with HTTP status 302",
+                "could not send the heartbeat: it refused the connection",
+            ],
+        )
+
+
+class DaemonProblemTests(SynchronousTestCase):
+    """The problems for which a daemon withholds its heartbeat. Only the services that a test names are started."""
+
+    def setUp(self) -> None:
+        self.monitor = Webhook()
+        self.addCleanup(self.monitor.close)
+        self.clock = ThreadsClock()
+        self.clock_error_ms = 0
+        self.lines = self.enterContext(logged())
+
+    def wall_ms(self) -> int:
+        return START_MS + round(self.clock.seconds() * 1_000) + self.clock_error_ms
+
+    def start(self, *services: str, notify_file: Path | None = None) -> Vizd:
+        options = {"heartbeat-url": f"http://127.0.0.1:{self.monitor.port}/{SECRET}", "coalesce-ms": "500"}
+        if notify_file is not None:
+            options["notify-file"] = str(notify_file)
+        daemon = Vizd(Config.read(options, {}), self.clock, monotonic=self.clock.seconds, wall_ms=self.wall_ms)
+        for name in (*services, "heartbeat"):
+            daemon.getServiceNamed(name).startService()
+        return daemon
+
+    def start_working(self) -> Vizd:
+        """Return a daemon that has sent its first heartbeat, half a minute before the second one."""
+        daemon = self.start("coalescer", "staleness")
+        self.clock.run(30)
+        self.assert_heartbeats(sent=1, withheld_because=[])
+        return daemon
+
+    def assert_heartbeats(self, *, sent: int, withheld_because: list[str]) -> None:
+        self.assertEqual((len(self.monitor.gets), self.reasons()), (sent, withheld_because))
+
+    def reasons(self) -> list[str]:
+        return [text.removeprefix(WITHHELD) for _, text in self.lines if text.startswith(WITHHELD)]
+
+    def test_a_daemon_that_has_never_stored_a_window(self) -> None:
+        self.start()
+        self.clock.run(11)
+        self.assert_heartbeats(sent=0, withheld_because=["nothing has been stored since the start"])
+
+    def test_a_daemon_that_has_become_stale(self) -> None:
+        daemon = self.start_working()
+        daemon.getServiceNamed("coalescer").stopService()
+        self.clock.run(40)
+        self.assert_heartbeats(sent=1, withheld_because=["the tick, which stores events, does not run"])
+
+    def test_a_clock_that_has_gone_back_is_only_a_warning(self) -> None:
+        daemon = self.start_working()
+        self.clock_error_ms = -HOUR_MS
+        self.clock.run(40)
+        [warning] = daemon.status.health()[1]["warnings"]
+        self.assertIn("ahead of the clock, which has gone back", warning)
+        self.assert_heartbeats(sent=2, withheld_because=[])
+
+    def test_a_certificate_counts_only_when_it_has_expired(self) -> None:
+        daemon = self.start_working()
+        daemon.status.expiries = lambda: [expiry_in(days=13)]
+        self.clock.run(40)
+        self.assert_heartbeats(sent=2, withheld_because=[])
+        daemon.status.expiries = lambda: [expiry_in(days=0)]
+        self.clock.run(60)
+        reason = "the certificate of --tls-cert expired at 2026-01-01T00:00:00Z: renew it"
+        self.assert_heartbeats(sent=2, withheld_because=[reason])
+
+    def test_an_error_in_a_fold_counts_for_a_minute(self) -> None:
+        daemon = self.start_working()
+        daemon.getServiceNamed("log").folds.failed_ms = self.wall_ms()
+        reason = "an error has kept the daemon from judging some events"
+        self.clock.run(58)
+        self.assert_heartbeats(sent=1, withheld_because=[reason])
+        self.clock.run(5)
+        self.assert_heartbeats(sent=2, withheld_because=[reason])
+
+    def test_a_notifier_that_does_not_run(self) -> None:
+        notify_file = Path(self.mktemp()).absolute()
+        notify_file.write_text(self.monitor.url)
+        self.start("coalescer", "staleness", notify_file=notify_file)
+        self.clock.run(11)
+        self.assert_heartbeats(sent=0, withheld_because=["notifications are not being sent"])

@@ -1,0 +1,207 @@
+"""Files of URLs, why a message fails, and ``vizctl notify-test``."""
+
+import logging
+import os
+import socketserver
+import ssl
+import threading
+import time
+from email.utils import formatdate
+from logging.handlers import BufferingHandler
+from pathlib import Path
+from unittest import mock
+
+import requests
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.certificates import Authority
+from tests.support.processes import preloaded
+from tests.support.processes.daemon import TIMEOUT_S, environment
+from tests.support.web.webhook import SECRET, Webhook
+from vizd.diagnosis.notify.attempt import Attempt, observe_attempt, watch_libraries
+from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.receivers_file import read_receivers
+
+REDIRECTED = "it redirected the message to another page, such as a login; use the final address"
+
+
+class MailSession(socketserver.StreamRequestHandler):
+    """Refuses each password, and the address ``gone``."""
+
+    def handle(self) -> None:
+        answers = {b"EHLO": b"250-hello\r\n250 AUTH PLAIN", b"AUTH": b"535 wrong", b"QUIT": b"221 bye"}
+        self.wfile.write(b"220 hello\r\n")
+        for line in self.rfile:
+            command = line[:4].upper()
+            if command == b"DATA":
+                self.wfile.write(b"354 go on\r\n")
+                while self.rfile.readline() not in (b".\r\n", b""):
+                    pass
+            answer = b"550 unknown" if b"<gone@" in line else answers.get(command, b"250 ok")
+            self.wfile.write(answer + b"\r\n")
+
+
+class MailServer(socketserver.ThreadingTCPServer):
+    daemon_threads = True
+
+    def __init__(self, tls: ssl.SSLContext | None) -> None:
+        super().__init__(("127.0.0.1", 0), MailSession)
+        if tls is not None:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
+        self.address = f"127.0.0.1:{self.server_address[1]}"
+        threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
+
+
+class ReceiverTests(SynchronousTestCase):
+    def file(self, *lines: str) -> Path:
+        path = Path(self.mktemp()).absolute()
+        path.write_text("\r\n".join(lines), "utf-8-sig")
+        return path
+
+    def webhook(self, status: int = 200) -> Webhook:
+        webhook = Webhook(status)
+        self.addCleanup(webhook.close)
+        return webhook
+
+    def test_an_error_names_the_line_and_no_part_of_a_url(self) -> None:
+        good = f"json://127.0.0.1/{SECRET}"
+        for lines, error in (
+            (["# none", ""], "it has no URL"),
+            ([good, "", f"nothing://{SECRET}"], "line 3 is not a URL"),
+            ([f"https://127.0.0.1/{SECRET}"], "jsons://HOST/PATH"),
+            ([f"slack://{SECRET}"], "line 1 is not a URL"),
+            ([f"{good} {good}"], "line 1 is not a URL"),
+            (["tgram://${KEY}"], "line 1 seems to have a variable"),
+            ([good, good], "line 2 repeats line 1"),
+            ([f"{good}{each}" for each in range(21)], "more than 20"),
+        ):
+            text = str(self.assertRaises(ValueError, read_receivers, self.file(*lines)))
+            self.assertIn(error, text)
+            self.assertNotIn(SECRET, text)
+
+    def test_no_log_line_of_a_library_gets_out_at_any_level(self) -> None:
+        root = logging.getLogger()
+        handler = BufferingHandler(1_000)
+        self.addCleanup(root.setLevel, root.level)
+        self.addCleanup(root.removeHandler, handler)
+        root.setLevel(1)
+        root.addHandler(handler)
+        closed = self.webhook()
+        closed.close()
+        receivers = read_receivers(self.file(self.webhook(500).url, closed.url))
+        self.assertEqual(
+            [each.send(Message("Title", "Body", "failure")) for each in receivers],
+            ["it answered with HTTP status 500", "it refused the connection"],
+        )
+        self.assertEqual(handler.buffer, [])
+
+    def test_ntfy_and_html(self) -> None:
+        webhook = self.webhook()
+        for receiver in read_receivers(self.file(f"ntfy://127.0.0.1:{webhook.port}/db", f"{webhook.url}&format=html")):
+            self.assertIsNone(receiver.send(Message("Title", "<b>", "failure")))
+        self.assertEqual([each["message"] for each in webhook.posts], ["<b>", "&lt;b&gt;"])
+
+    def attempt(self, url: str) -> Attempt:
+        [receiver] = read_receivers(self.file(url))
+        return receiver.attempt(Message("Title", "Body", "failure"))
+
+    def test_any_line_end_and_a_comma_separate_urls(self) -> None:
+        path = self.file("# On call\rjson://a/1\rjson://a/2,json://a/3\njson://a/4?+x=y,https://b.example")
+        self.assertEqual([each.line for each in read_receivers(path)], [2, 3, 3, 4])
+
+    def test_a_probable_mistake_is_a_warning(self) -> None:
+        for url, warning in (
+            (f"mailtos://user:{SECRET}@example.com", "its mail goes to the sender's address"),
+            (f"mailtos://user:{SECRET}@example.com?to=oncall", "has no valid recipient"),
+            (f"mailtos://user:{SECRET}@example.com/oncall?to=a@example.com", "that is no mail address"),
+            (f"ntfy://{SECRET}", "the public server ntfy.sh"),
+            (f"tgram://123456789:{SECRET}", "has no valid chat"),
+            ("json://h.invalid/${KEY}", "seems to have a variable"),
+            ("json://h.invalid/$KEY", "seems to have a variable"),
+            (f"json://h.invalid/?+x=y,https://b.example/{SECRET}", "has a link after a comma"),
+        ):
+            [receiver] = read_receivers(self.file(url))
+            self.assertIn(warning, str(receiver.warning))
+            self.assertNotIn(SECRET, str(receiver.warning))
+        meant = self.file("mailtos://u:p@example.com?to=u@example.com", "ntfy://topic?mode=cloud", "ntfy://host/topic")
+        self.assertEqual([each.warning for each in read_receivers(meant)], [None] * 3)
+
+    def test_a_redirect_is_a_failure_unless_the_message_arrives(self) -> None:
+        proxy = self.webhook()
+        target = self.webhook()
+        proxy.headers["Location"] = f"http://127.0.0.1:{target.port}/other"
+        for proxy.status, content_type, query, is_sent in (
+            (302, "text/plain", "", False),
+            (307, "text/html", "", False),
+            (307, "text/plain", "", True),
+            (302, "text/plain", "&redirect=yes", True),
+        ):
+            target.headers["Content-Type"] = content_type
+            error = self.attempt(proxy.url + query).error
+            expected_error = None if is_sent else REDIRECTED
+            self.assertEqual(error, expected_error)
+
+    def test_a_step_of_a_redirect_is_not_named_as_the_reason_of_a_failure(self) -> None:
+        first, second, target = self.webhook(307), self.webhook(307), self.webhook()
+        first.headers["Location"] = f"http://127.0.0.1:{second.port}/"
+        second.headers["Location"] = f"http://127.0.0.1:{target.port}/"
+
+        def reject_the_answer(_note_accepted: object) -> bool:
+            requests.post(f"http://127.0.0.1:{first.port}/", json={}, timeout=TIMEOUT_S)
+            return False
+
+        watch_libraries()
+        attempt = observe_attempt(reject_the_answer, trusts_redirects=True)
+        self.assertEqual((len(target.posts), attempt.error), (1, "it did not accept the message"))
+
+    def test_retry_after_is_read_as_seconds_or_as_a_date(self) -> None:
+        webhook = self.webhook(429)
+        for text, least_s, most_s in (("120", 120, 120), (formatdate(time.time() + 600), 300, 600), ("soon", 0, 0)):
+            webhook.headers["Retry-After"] = text
+            self.assertTrue(least_s <= self.attempt(webhook.url).retry_after_s <= most_s, text)
+
+    def test_a_private_ca_is_named_as_the_reason_until_it_is_trusted(self) -> None:
+        authority = Authority(Path(self.mktemp()).absolute())
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(*authority.signed("127.0.0.1"))
+        webhook = Webhook(tls=context)
+        self.addCleanup(webhook.close)
+        mail = self.mail_server(context)
+        urls = (f"jsons://127.0.0.1:{webhook.port}/", f"mailtos://{mail.address}?from=a@b.example&mode=ssl")
+        for url in urls:
+            self.assertIn("its TLS certificate is not trusted (self", str(self.attempt(url).error))
+        with mock.patch.dict(os.environ, SSL_CERT_FILE=str(authority.path), REQUESTS_CA_BUNDLE=str(authority.path)):
+            self.assertEqual([self.attempt(url).error for url in urls], [None, None])
+
+    def mail_server(self, tls: ssl.SSLContext | None = None) -> MailServer:
+        server = MailServer(tls)
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        return server
+
+    def test_a_wrong_password_is_named(self) -> None:
+        attempt = self.attempt(f"mailto://user:{SECRET}@{self.mail_server().address}?from=a@b.example")
+        self.assertEqual(attempt.error, "the mail server refused the user or the password with code 535")
+
+    def test_a_mail_that_one_recipient_has_got_is_partly_sent(self) -> None:
+        url = f"mailto://{self.mail_server().address}?from=a@b.example"
+        for recipients, is_partly_sent in (
+            ("to=gone@b.example", False),
+            ("to=gone@b.example,oncall@b.example", True),
+            ("to=oncall@b.example&bcc=gone@b.example", True),
+        ):
+            attempt = self.attempt(f"{url}&{recipients}")
+            self.assertEqual(attempt.error, "the mail server refused an address with code 550")
+            self.assertEqual(attempt.is_partly_sent, is_partly_sent, recipients)
+
+    def test_notify_test_reports_each_receiver(self) -> None:
+        good = self.webhook()
+        bad = self.webhook(403)
+        path = self.file("# On call", bad.url, good.url)
+        done = preloaded.run("vizctl", "notify-test", str(path), environment=environment(), timeout=TIMEOUT_S)
+        self.assertEqual(
+            (done.returncode, done.stdout, done.stderr),
+            (1, "line 2 (JSON): failed: it answered with HTTP status 403\nline 3 (JSON): sent\n", ""),
+        )
+        self.assertEqual(good.titles(1), ["TEST: norikv-vizd can reach you."])
+        self.assertEqual(len(good.posts[0]["title"] + good.posts[0]["message"]), 950)

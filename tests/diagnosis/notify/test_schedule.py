@@ -1,0 +1,456 @@
+"""Which messages are due, in simulated time."""
+
+import json
+from dataclasses import replace
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.folds.scripted_cluster import ScriptedCluster
+from tests.support.notifications import FakeReceiver, ended, opened, recovered
+from vizd.diagnosis.incidents.incident import Advice, Headline, Impact, Incident
+from vizd.diagnosis.notify.inputs import Settings, Situation
+from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.notice import Notice
+from vizd.diagnosis.notify.pace import MAX_RETRY_AFTER_S, MAX_RETRY_S
+from vizd.diagnosis.notify.schedule import GIVE_UP_S, Schedule
+
+TICK_S = 0.5
+HOUR_S = 3_600
+SETTINGS = Settings(repeat_s=4 * HOUR_S, cluster_name="prod-eu", public_url="https://viz.example")
+RECEIVERS = (FakeReceiver("chat"), FakeReceiver("other"), FakeReceiver("pager", is_pager=True))
+
+
+class ScheduleCase(SynchronousTestCase):
+    """:ivar receiver: the one whose messages the methods return."""
+
+    receiver = "chat"
+
+    def setUp(self) -> None:
+        self.now_s = 1_000.0
+        self.situation = Situation()
+        self.start()
+
+    def start(self, *incidents: Incident, stored: bytes = b"", settings: Settings = SETTINGS) -> None:
+        self.schedule = Schedule(settings, RECEIVERS, stored, incidents, self.now_s)
+
+    def restart(self, *incidents: Incident) -> None:
+        self.start(*incidents, stored=self.schedule.encode())
+
+    def tick(self, *versions: Incident, is_sent: bool = True, retry_after_s: float = 0) -> Message | None:
+        """Return the message that is due half a second later."""
+        self.now_s += TICK_S
+        for each in versions:
+            self.schedule.observe(each)
+        self.schedule.advance(self.now_s, self.situation)
+        message = self.schedule.take(self.receiver)
+        if message is not None:
+            self.schedule.finish(self.receiver, is_sent=is_sent, retry_after_s=retry_after_s)
+        return message
+
+    def during(self, seconds: float, *versions: Incident, is_sent: bool = True) -> list[Message]:
+        """Return the messages of some time that begins with these versions."""
+        messages = [self.tick(*versions, is_sent=is_sent)]
+        messages += [self.tick(is_sent=is_sent) for _ in range(round(seconds / TICK_S) - 1)]
+        return [each for each in messages if each is not None]
+
+    def kinds(self, seconds: float, *versions: Incident) -> list[str]:
+        return [each.kind for each in self.during(seconds, *versions)]
+
+    def message(self, *versions: Incident) -> Message:
+        [message] = self.during(TICK_S, *versions)
+        return message
+
+    def title(self, *versions: Incident) -> str | None:
+        message = self.tick(*versions)
+        return message and message.title.removeprefix("prod-eu: ")
+
+
+class ContentTests(ScheduleCase):
+    def follow(self, name: str = "db-2") -> ScriptedCluster:
+        cluster = ScriptedCluster(names={1: "db-1", 2: name, 3: "db-3"})
+        cluster.incidents.listen(lambda incident, _: self.schedule.observe(incident))
+        return cluster
+
+    def test_the_messages_of_an_outage(self) -> None:
+        cluster = self.follow()
+        cluster.kill(2, 3)
+        cluster.wait(8)
+        link = f"https://viz.example/?incident={cluster.one().id}"
+        first = self.message()
+        self.assertEqual((first.title, first.kind), ("prod-eu: CRITICAL: db-2 and db-3 died.", "failure"))
+        self.assertEqual(
+            first.body.splitlines(),
+            [
+                "Impact: 12 shards have 1 of 3 replicas and take no writes.",
+                "It began at 05:46:40 UTC on 2025-12-06.",
+                "What to do: Start db-2 or db-3. One of them is enough for all 12 shards to take writes again.",
+                "",
+                link,
+            ],
+        )
+        cluster.start(2, 3)
+        cluster.report("Alive", [2, 3], [1])
+        cluster.send(*(cluster.election(1, shard, 5) for shard in cluster.shards))
+        cluster.wait(40)
+        last = self.message()
+        self.assertEqual((last.title, last.kind), ("prod-eu: ENDED: db-2 and db-3 died.", "success"))
+        self.assertEqual(
+            last.body.splitlines(),
+            [
+                "Impact: 12 shards took no writes for up to 10 s.",
+                "It began at 05:46:40 UTC on 2025-12-06. It lasted 10 s.",
+                "What to do: Look at the logs of db-2 and db-3 around 05:46:40 UTC.",
+                "",
+                link,
+            ],
+        )
+
+    def test_a_second_death_that_stops_writes_is_sent(self) -> None:
+        cluster = self.follow()
+        cluster.kill(2)
+        cluster.replace_leader(2, 1)
+        cluster.wait(10)
+        self.assertEqual(self.kinds(10), ["failure"])
+        cluster.kill(3)
+        cluster.wait(2)
+        worse = self.message()
+        self.assertEqual(worse.kind, "failure")
+        self.assertIn("This incident has become worse.\nImpact: 12 shards have 1 of 3 replicas and take no", worse.body)
+
+    def test_a_message_does_not_deny_the_stop_that_its_title_names(self) -> None:
+        stall = replace(ended("x"), title="Shard 5 on node 2 took no writes.")
+        self.assertNotIn("Impact", self.message(stall).body)
+
+    def test_a_name_has_no_mention_and_no_markup(self) -> None:
+        for name, shown in (
+            ("<!channel> @everyone", "channel_everyone"),
+            ("[a](http://b)*c*`d`<e>", "a_http:-b_c_d_e"),
+            ("a-_italic_-b:fire:c", "a--italic--b:\u200bfire:c"),
+        ):
+            self.setUp()
+            cluster = self.follow(name)
+            cluster.kill(2)
+            cluster.wait(2)
+            self.assertEqual(self.title(), f"CRITICAL: {shown} died.")
+
+    def test_an_ampersand_stays_unless_it_begins_an_entity(self) -> None:
+        self.start(settings=Settings(cluster_name="R&D &lt;x&#62;"))
+        self.assertEqual(self.title(opened("x")), "R&D -lt;x-#62;: CRITICAL: x.")
+
+    def test_a_long_message_keeps_its_link_and_fits_each_service(self) -> None:
+        message = self.message(*(replace(opened(f"{each}"), title="x" * 300, rest="y" * 900) for each in range(9)))
+        self.assertLess(len(message.title + message.body), 1_000)
+        self.assertTrue(message.body.endswith("…\n\nhttps://viz.example/?incident=0"))
+
+
+class StakeTests(ScheduleCase):
+    def test_a_message_is_due_at_the_severity_and_at_the_end(self) -> None:
+        versions = opened("x", "warning"), opened("x"), opened("x", "warning"), opened("x"), ended("x"), ended("x")
+        self.assertEqual(list(map(self.title, versions)), [None, "CRITICAL: x.", None, None, "ENDED: x.", None])
+        self.assertIsNone(self.title(opened("y", "warning"), replace(ended("y"), severity="warning")))
+
+    def test_a_warning_that_becomes_critical_is_sent_again(self) -> None:
+        self.start(settings=replace(SETTINGS, severity="warning"))
+        self.assertEqual([self.title(opened("x", "warning")), self.title(opened("x"))], ["WARNING: x.", "CRITICAL: x."])
+
+    def test_a_stop_of_writes_shards_at_risk_and_lost_data_are_sent_at_once(self) -> None:
+        for impact in (Impact(stopped_now=1), Impact(at_risk_now=1), Impact(may_have_lost_data=True)):
+            self.setUp()
+            self.tick(opened("x"))
+            self.assertEqual(self.message(replace(opened("x"), impact=impact)).kind, "failure")
+
+    def test_an_outage_is_sent_again_when_it_has_doubled(self) -> None:
+        kinds = [self.kinds(10, opened("x", stopped=shards)) for shards in (4, 7, 8, 12)]
+        self.assertEqual(kinds, [["failure"], [], ["failure"], []])
+
+    def test_verdicts_that_follow_each_other_closely_are_two_messages(self) -> None:
+        messages = [each for shards in (1, 2, 4, 8, 16) for each in self.during(1, opened("x", stopped=shards))]
+        messages += self.during(10)
+        self.assertEqual([each.body.count("16 shards") for each in messages], [0, 1])
+
+    def test_writes_that_are_back_are_sent_after_a_wait_and_a_new_stop_at_once(self) -> None:
+        self.tick(opened("x", stopped=12))
+        self.assertEqual(self.during(9, opened("x")), [])
+        [better] = self.during(2)
+        self.assertEqual((better.title, better.kind), ("prod-eu: BETTER: x.", "info"))
+        self.assertIn("Writes are back.", better.body)
+        self.assertEqual(self.message(opened("x", stopped=12)).kind, "failure")
+
+    def test_an_outage_that_has_halved_is_better(self) -> None:
+        self.tick(opened("x", stopped=12))
+        [better] = self.during(20, opened("x", stopped=3))
+        self.assertIn("Fewer shards are affected.\n3 shards take no writes.", better.body)
+
+    def test_a_text_that_waits_for_a_lower_stake_has_the_newest_advice(self) -> None:
+        notice = Notice("x")
+        notice.update(replace(opened("x", stopped=12), advice=(Advice("End node 3.", "kill 3"),)), now_s=0)
+        notice.update(replace(opened("x", stopped=3), advice=(Advice("Start node 2."),)), now_s=1)
+        self.assertIn("12 shards", notice.lines[0])
+        self.assertEqual(notice.advice, ["What to do: Start node 2."])
+        self.assertNotIn("node 3", " ".join(notice.lines))
+
+    def test_a_dip_of_the_verdicts_is_no_news_and_a_stop_after_a_short_recovery_only_if_it_is_long(self) -> None:
+        self.tick(opened("x", stopped=12))
+        self.assertEqual(self.kinds(2, opened("x")) + self.kinds(20, opened("x", stopped=12)), [])
+        self.assertEqual(self.kinds(4, opened("x")) + self.kinds(15, opened("x", stopped=12)), [])
+        self.assertEqual(self.kinds(3), ["failure"])
+
+    def test_shards_that_are_only_unseen_are_not_back(self) -> None:
+        self.tick(opened("x", stopped=12))
+        self.situation = Situation(count_unseen=len)
+        self.assertEqual(self.during(120, opened("x")), [])
+
+    def test_a_recovery_of_everything_is_only_the_end(self) -> None:
+        self.tick(opened("x", stopped=12))
+        self.assertEqual(self.kinds(30, recovered("x")) + self.kinds(1, ended("x")), ["success"])
+
+    def test_a_restart_loop_does_not_flood_and_does_not_hide_a_long_outage(self) -> None:
+        messages = []
+        for _ in range(100):
+            messages += self.during(5, opened("x", stopped=12)) + self.during(12, opened("x"))
+        # After the first return, writes have to work for 20 s.
+        self.assertEqual([each.kind for each in messages], ["failure", "info", "failure"])
+        self.assertEqual(self.kinds(18, opened("x", stopped=12)), ["failure"])
+
+    def test_a_critical_incident_is_repeated_also_across_a_restart(self) -> None:
+        self.tick(opened("x"))
+        self.now_s += 4 * HOUR_S - 10
+        self.restart(opened("x"))
+        self.assertEqual(self.during(9), [])
+        [reminder] = self.during(60)
+        self.assertEqual(reminder.kind, "failure")
+        self.assertIn("Reminder", reminder.body)
+
+    def test_there_is_no_reminder_of_a_warning_or_with_a_time_of_zero(self) -> None:
+        for settings, severity in ((Settings(repeat_s=0), "critical"), (Settings("warning", HOUR_S), "warning")):
+            self.start(settings=settings)
+            self.tick(opened("x", severity))
+            self.now_s += 100 * HOUR_S
+            self.assertIsNone(self.tick())
+
+    def test_only_the_last_end_is_a_success(self) -> None:
+        messages = [self.message(opened("x"), opened("y")), self.message(ended("x")), self.message(ended("y"))]
+        self.assertEqual([each.kind for each in messages], ["failure", "info", "success"])
+
+    def test_a_lost_incident_is_no_success(self) -> None:
+        self.tick(opened("x"))
+        self.schedule.end_lost(())
+        message = self.message()
+        self.assertEqual((message.title, message.kind), ("prod-eu: UNKNOWN: x.", "info"))
+        self.assertIn("The daemon has lost this incident.", message.body)
+
+    def test_an_incident_that_has_timed_out_is_no_success(self) -> None:
+        self.tick(opened("x"))
+        timed_out = replace(ended("x"), headline=Headline(ended_ms=5_000, has_timed_out=True))
+        self.assertEqual(self.message(timed_out).kind, "info")
+
+    def test_a_lost_incident_that_appears_again_is_sent_again(self) -> None:
+        self.tick(opened("x"))
+        self.schedule.end_lost(())
+        self.tick()
+        self.assertEqual(self.title(opened("x")), "CRITICAL: x.")
+
+    def test_a_merged_incident_continues_without_a_message(self) -> None:
+        self.tick(opened("whole", "warning"), opened("part", stopped=4))
+        self.assertEqual(self.during(60, ended("part", "whole"), opened("whole", stopped=4)), [])
+        self.assertEqual(self.title(ended("whole")), "ENDED: whole.")
+
+    def test_a_merge_does_not_hide_a_stop_that_was_not_sent(self) -> None:
+        self.tick(opened("whole"))
+        message = self.message(opened("part", stopped=4), ended("part", "whole"), opened("whole", stopped=4))
+        self.assertEqual(message.kind, "failure")
+
+    def test_old_knowledge_is_marked_and_is_no_good_news(self) -> None:
+        self.situation = Situation(caveat="This is old.")
+        self.assertTrue(self.message(opened("x", stopped=1)).body.startswith("This is old.\n"))
+        self.assertEqual(self.kinds(60, opened("x")) + self.kinds(1, ended("x")), ["info"])
+
+
+class PaceTests(ScheduleCase):
+    def test_a_storm_becomes_few_messages_that_count_all_incidents(self) -> None:
+        messages = [self.tick(opened(f"x{each}")) for each in range(121)]
+        sent = [each for each in messages if each]
+        self.assertEqual(len(sent), 6)
+        self.assertIn("115 more:\nCRITICAL: x6.", sent[-1].body)
+        self.assertIn("5 other incidents are still open.", sent[-1].body)
+
+    def test_ends_do_not_delay_a_critical_incident_and_neither_delays_a_stop_of_writes(self) -> None:
+        self.assertEqual(sum(bool(self.tick(ended(f"x{each}"))) for each in range(20)), 4)
+        self.assertEqual(self.title(opened("new")), "CRITICAL: new.")
+        self.assertIsNone(self.title(opened("later")))
+        self.assertEqual(self.title(opened("outage", stopped=1)), "CRITICAL: outage.")
+
+    def test_an_open_incident_is_tried_for_as_long_as_it_lasts(self) -> None:
+        self.tick(opened("x", stopped=12), is_sent=False)
+        start_s = self.now_s
+        delays_s = [self.now_s - start_s for _ in range(400) if self.tick(is_sent=False)]
+        self.assertEqual(delays_s, [1, 3, 7, 15, 31, 63, 113, 163])
+        self.now_s += 2 * GIVE_UP_S
+        self.tick(is_sent=False)
+        self.assertEqual(self.kinds(MAX_RETRY_S), ["failure"])
+
+    def test_a_receiver_that_was_down_gets_only_the_present_state(self) -> None:
+        self.tick(opened("x"))
+        for version in (opened("x", stopped=12), opened("x")):
+            self.during(60, version, is_sent=False)
+        self.assertEqual(self.kinds(60), ["info"])
+
+    def test_an_end_is_given_up_after_a_day(self) -> None:
+        self.tick(ended("x"), is_sent=False)
+        self.now_s += GIVE_UP_S
+        self.assertIsNone(self.tick())
+        self.assertEqual(self.schedule.dropped["chat"], 1)
+
+    def test_bad_news_does_not_wait_for_the_next_attempt(self) -> None:
+        self.during(40, opened("x"), is_sent=False)
+        self.assertIn("1 more:\nCRITICAL: y.", self.message(opened("y")).body)
+
+    def test_retry_after_holds_back_even_bad_news_but_not_for_ever(self) -> None:
+        for asked_s, waited_s in ((20, 20), (10**9, MAX_RETRY_AFTER_S)):
+            self.setUp()
+            self.tick(opened("x"), is_sent=False, retry_after_s=asked_s)
+            self.assertEqual(self.during(waited_s - 1, opened("y", stopped=1)), [])
+            self.assertEqual(self.kinds(1), ["failure"])
+
+
+class PagerTests(ScheduleCase):
+    receiver = "pager"
+
+    def closed(self, *versions: Incident) -> list[str]:
+        messages = self.during(10, *versions)
+        self.assertTrue(all(each.closes_alert for each in messages))
+        return [each.alert for each in messages]
+
+    def test_each_incident_and_each_worsening_has_an_alert_and_the_end_closes_exactly_these(self) -> None:
+        alerts = [self.message(each).alert for each in (opened("x"), opened("y"), opened("x", stopped=1))]
+        self.assertEqual(len(set(alerts)), 3)
+        self.restart(opened("x", stopped=1), opened("y"))
+        self.assertEqual(self.closed(ended("x")), [alerts[0], alerts[2]])
+        self.assertEqual(self.closed(ended("y")), [alerts[1]])
+
+    def test_good_news_and_reminders_open_no_alert(self) -> None:
+        alert = self.message(opened("x", stopped=1)).alert
+        messages = self.during(20, opened("x"))
+        self.now_s += 4 * HOUR_S
+        messages += self.during(1)
+        self.assertEqual([(each.alert, each.is_update) for each in messages], [(alert, True), (alert, False)])
+
+    def test_an_alert_about_several_incidents_is_closed_by_the_last(self) -> None:
+        alert = self.message(opened("x"), opened("y")).alert
+        self.assertEqual([self.closed(ended("x")), self.closed(ended("y"))], [[], [alert]])
+
+    def test_an_alert_without_an_answer_is_closed_too(self) -> None:
+        [attempt] = self.during(TICK_S, opened("x"), is_sent=False)
+        self.assertEqual(self.closed(ended("x")), [attempt.alert])
+
+    def test_the_key_of_the_url_is_closed_when_nothing_is_open(self) -> None:
+        self.schedule = Schedule(SETTINGS, [FakeReceiver("pager", True, "mine")], b"", [], self.now_s)
+        self.assertEqual([self.message(opened(name)).alert for name in "xy"], ["mine", "mine"])
+        self.assertEqual([self.closed(ended("x")), self.closed(ended("y"))], [[], ["mine"]])
+
+    def test_the_key_of_the_url_stays_open_while_the_other_schedule_has_an_incident(self) -> None:
+        self.schedule = Schedule(SETTINGS, [FakeReceiver("pager", True, "mine")], b"", [], self.now_s)
+        self.tick(opened("x"))
+        self.situation = Situation(open_elsewhere=1)
+        self.assertEqual(self.closed(ended("x")), [])
+        self.situation = Situation()
+        self.assertEqual(self.closed(), ["mine"])
+
+    def test_a_long_incident_keeps_ten_alerts_open(self) -> None:
+        messages = []
+        for _ in range(15):
+            messages += self.during(5, opened("x", stopped=1)) + self.during(15, opened("x"))
+            self.now_s += HOUR_S
+            self.tick()
+        closed = {each.alert for each in messages if each.closes_alert}
+        self.assertEqual((len(closed), len({each.alert for each in messages})), (5, 15))
+
+    def test_a_lost_incident_is_not_resolved(self) -> None:
+        alert = self.message(opened("x")).alert
+        self.schedule.end_lost(())
+        [message] = self.during(60)
+        self.assertEqual((message.alert, message.closes_alert), (alert, False))
+
+
+class SilenceTests(ScheduleCase):
+    def test_what_still_lasts_is_sent_when_a_silence_ends(self) -> None:
+        self.situation = Situation(is_silenced=True)
+        self.assertEqual(self.during(60, opened("x", stopped=12), opened("y"), ended("y")), [])
+        self.situation = Situation()
+        [message] = self.during(60)
+        self.assertEqual(message.title, "prod-eu: CRITICAL: x.")
+        self.assertNotIn("more:", message.body)
+
+    def test_a_problem_that_was_over_in_time_wakes_nobody(self) -> None:
+        self.situation = Situation(is_silenced=True)
+        self.during(10, opened("x"), recovered("x"))
+        self.situation = Situation()
+        self.assertEqual(self.during(20) + self.during(10, ended("x")), [])
+
+    def test_an_incident_that_was_sent_gets_its_end(self) -> None:
+        for self.receiver in ("chat", "pager"):
+            self.setUp()
+            self.tick(opened("x"))
+            self.situation = Situation(is_silenced=True)
+            self.assertTrue(self.message(ended("x")).closes_alert)
+
+    def test_a_silence_for_nodes_covers_only_incidents_of_these_alone(self) -> None:
+        self.situation = Situation(silenced_nodes=frozenset({2}))
+        titles = [self.title(replace(opened(f"{nodes}"), nodes=nodes)) for nodes in ((2,), (2, 3), ())]
+        self.assertEqual(titles, [None, "CRITICAL: (2, 3).", "CRITICAL: ()."])
+
+    def test_a_silence_for_nodes_hides_no_harm_to_users(self) -> None:
+        for impact in (Impact(stopped_now=1), Impact(at_risk_now=1), Impact(may_have_lost_data=True)):
+            self.setUp()
+            self.situation = Situation(silenced_nodes=frozenset({2}))
+            self.assertIsNone(self.tick(opened("x")))
+            self.assertEqual(self.message(replace(opened("x"), impact=impact)).kind, "failure")
+
+    def test_a_silence_for_nodes_lets_through_that_writes_are_back(self) -> None:
+        self.situation = Situation(silenced_nodes=frozenset({2}))
+        self.tick(opened("x", stopped=1))
+        self.assertEqual(self.kinds(20, opened("x")), ["info"])
+
+
+class RestartTests(ScheduleCase):
+    def test_nothing_is_repeated_and_nothing_is_lost(self) -> None:
+        self.tick(opened("x", stopped=2), ended("y"))
+        self.restart(opened("x", stopped=2), ended("y"))
+        self.assertEqual(self.during(60), [])
+        self.assertIsNotNone(self.schedule.take("other"))
+        for incident, title in ((ended("x"), "ENDED: x."), (opened("z"), "CRITICAL: z."), (ended("w"), "ENDED: w.")):
+            self.restart(ended("y"), incident)
+            self.assertEqual(self.title(), title)
+
+    def test_the_first_start_sends_only_what_is_open(self) -> None:
+        self.start(ended("x"), opened("y"))
+        self.assertNotIn("x.", str(self.message()))
+        self.restart(ended("x"), opened("y"))
+        self.assertIsNone(self.tick())
+
+    def test_the_time_does_not_go_back_with_the_clock(self) -> None:
+        self.tick(opened("x"))
+        earlier = Schedule(SETTINGS, RECEIVERS, self.schedule.encode(), [], now_s=0)
+        self.assertEqual(earlier.now_s, self.now_s)
+
+
+class FirstFormatTests(ScheduleCase):
+    def migrate(self, *incidents: Incident, line: str = "Its 4 shards have new leaders.") -> None:
+        notice = {"id": "x", "level": 3, "title": "R&D.", "lines": [line], "sent": {"chat": 3, "pager": 3}}
+        self.start(*incidents, stored=json.dumps({"notices": {"x": notice}, "ended": {"y": None}}).encode())
+
+    def test_nothing_is_repeated_and_what_was_due_is_sent(self) -> None:
+        self.migrate(opened("x", stopped=12), ended("y"), line="12 shards take no writes.")
+        self.assertEqual(self.during(60), [])
+        self.assertIsNotNone(self.schedule.take("other"))
+
+    def test_a_stop_of_writes_that_was_never_sent_is_sent(self) -> None:
+        self.migrate(opened("x", stopped=12))
+        self.assertEqual(self.kinds(60), ["failure"])
+
+    def test_an_open_alert_is_closed_with_its_old_key(self) -> None:
+        self.receiver = "pager"
+        self.migrate(opened("x"))
+        self.restart(ended("x"))
+        message = self.message()
+        self.assertEqual((message.alert, message.closes_alert), ("key of prod-eu: CRITICAL: R-D.", True))

@@ -1,0 +1,104 @@
+"""A rule about shards that move to a replica without a complete copy.
+
+A move has four steps, each with its event: ``Plan``, ``SnapshotStart``, ``SnapshotDone`` and ``Cutover``. The snapshot
+copies the shard to its new replicas, and the cutover hands the shard over to them.
+
+``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
+"""
+
+import msgspec
+
+from vizd.diagnosis.findings.rule import Guidance, Rule, Subjects, Wording, after_s
+from vizd.diagnosis.findings.traits import Traits
+from vizd.diagnosis.verdicts.event import Event
+from vizd.diagnosis.verdicts.phrases import duration_text
+from vizd.eventlog.window import Position
+
+__all__ = ["CutoverWithoutSnapshot"]
+
+_LAPSES_AFTER_MS = 600_000
+"""No event shows that the data was repaired. So the finding closes after this time, in which an operator can see it."""
+_MAX_REPORTERS = 16
+"""The most reporters that are kept for a move, to limit its memory. Only the leaders of a shard report its move."""
+_PROBLEM = "{shard} moved before [its snapshot was|their snapshots were] done"
+
+
+class _Move(msgspec.Struct, array_like=True):
+    """A move of a shard that has not been cut over yet.
+
+    :ivar since_ms: when the move was first reported.
+    :ivar position: the position in the log after the window with that report.
+    :ivar is_copied: the snapshot is done.
+    :ivar reporters: the nodes that have reported the move.
+    """
+
+    since_ms: int
+    position: Position
+    is_copied: bool = False
+    reporters: set[int] = set()
+
+
+class CutoverWithoutSnapshot(Rule):
+    """A shard is cut over to its new replicas before they have its snapshot.
+
+    A move is checked if any of its steps before the cutover was reported, even without its plan.
+    """
+
+    name = "cutover-without-snapshot"
+    severity = "critical"
+    symbol = "noleader"
+    traits = Traits(precedence=3, may_lose_data=True)
+    wording = Wording(title=_PROBLEM, ended=_PROBLEM)
+    advice = Guidance(
+        action="Keep the data of the former replicas of {shard} until you know that the new ones are complete.",
+        check="Check whether the [snapshot|snapshots] of {shard} finished around {since}.",
+        event_types="shard",
+    )
+    opens_when = (
+        "A shard was cut over, and the end of its snapshot was reported neither before the cutover nor within `after_s`"
+        " after it."
+    )
+    closes_when = (
+        f"The end of the snapshot is reported, the shard moves again, or {duration_text(_LAPSES_AFTER_MS)} have passed."
+    )
+    limitations = "A move is not checked if only its cutover was reported."
+    kinds = ("Shard.Plan", "Shard.SnapshotStart", "Shard.SnapshotDone", "Shard.Cutover")
+    inputs = ("Shard",)
+    thresholds = (after_s(2),)
+
+    def prepare_subjects(self) -> None:
+        self._moves: Subjects[int | None, _Move] = self.create_subjects("moves", tuple[int | None, _Move])
+
+    def process_event(self, event: Event) -> None:
+        if event.kind == "Cutover":
+            self._check_cutover(event)
+        else:
+            # Any other step ends a finding about the shard: its snapshot is done after all, or it moves again.
+            self.cases.end_condition({"shard": event.shard})
+            self._record_step(event)
+
+    def _record_step(self, event: Event) -> None:
+        """Record a step before the cutover. A plan starts a new move."""
+        move = self._moves.get(event.shard)
+        if event.kind == "Plan" or move is None:
+            move = _Move(since_ms=self.cluster.time.now_ms, position=self.cluster.time.position)
+        # If another snapshot starts, an earlier one that was done no longer counts.
+        move.is_copied = event.kind == "SnapshotDone"
+        if len(move.reporters) < _MAX_REPORTERS:
+            move.reporters.add(event.node)
+        self._moves.set_newest(event.shard, move)
+
+    def _check_cutover(self, event: Event) -> None:
+        """End the move of a shard, and report a problem if its snapshot is not done."""
+        # The move is removed, so that a second report of the same cutover is ignored.
+        move = self._moves.pop(event.shard, None)
+        # A restated cutover has happened at some earlier time, and the log may lack the steps before it.
+        if move is None or move.is_copied or event.restated:
+            return
+        self.cases.report_condition(
+            {"shard": event.shard},
+            f"Shard {event.shard} was cut over before its snapshot was done.",
+            conclusive=self.cluster.has_all_events((*move.reporters, event.node), move.since_ms),
+            lapses_after_ms=_LAPSES_AFTER_MS,
+            evidence=(move.position,),
+        )

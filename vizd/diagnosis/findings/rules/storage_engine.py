@@ -1,0 +1,210 @@
+"""Rules about storage engines whose writes stall. An engine is the storage of one shard on one node.
+
+An engine *flushes* its writes from memory to files in level 0, and *compactions* merge these into higher levels. If
+either falls behind, the engine blocks further writes: it *stalls*.
+
+``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
+"""
+
+from collections.abc import Container
+
+from vizd.diagnosis.findings.rule import Guidance, NodeRule, Subjects, Wording, after_s
+from vizd.diagnosis.findings.traits import Traits
+from vizd.diagnosis.verdicts.event import Event
+from vizd.diagnosis.verdicts.phrases import duration_text
+from vizd.diagnosis.verdicts.storage.span import COMPACTION, DONE, FLUSH, Engine, Span, is_l0_stall
+from vizd.diagnosis.verdicts.storage.spans import STALL_LASTS_MS, OpenSpan, SpanChange
+
+__all__ = ["StallWithoutCompaction", "WritePressure"]
+
+_FLUSH_LASTS_MS = 10_000
+"""An engine counts as flushing for this time after the start or the end of a flush."""
+_COMPACTION_LASTS_MS = 600_000
+"""A compaction counts as running for this time after its last event. It is long, because progress may be rare."""
+_PRESSURE_LASTS_MS = 60_000
+"""A finding about write pressure needs both a stall and a high pressure within this time."""
+_NO_FLUSH = "no flush runs"
+"""The reason of a stall that only a flush can end. Such a case is recognized by this text, also after a restart."""
+
+
+class StallWithoutCompaction(NodeRule):
+    """The writes of an engine stall, and nothing runs that would end the stall.
+
+    If level 0 has too many files, a compaction ends the stall. Otherwise a flush ends it.
+    """
+
+    name = "stall-without-compaction"
+    severity = "critical"
+    symbol = "limit"
+    traits = Traits(precedence=24, explains_shards=True, delays_engine=True)
+    wording = Wording(
+        title="{engine} [has|have] stopped taking writes",
+        ended="{engine} took no writes",
+        rest="<{reason}|>",
+        began="{engine} stopped taking writes",
+        over="a flush or compaction began for {engine}",
+        lapsed="the last stall of {engine} was reported",
+    )
+    advice = Guidance(
+        action="Check the free space and the errors of the [disk|disks] under {engine}.",
+        check="Look for failed flushes and compactions of {engine} around {since}.",
+        event_types="lsm,compaction",
+    )
+    opens_when = (
+        "Writes of an engine stall for `after_s`, and no compaction runs although level 0 has 1.1 times its threshold"
+        f" of files. With fewer, it opens when no flush was reported for {duration_text(_FLUSH_LASTS_MS)}."
+        " A start after one that has not finished does not count, nor does a compaction that another has overtaken."
+    )
+    closes_when = (
+        "The missing compaction starts; or the missing flush has started at the next stall; or no stall is reported for"
+        f" {duration_text(STALL_LASTS_MS)}; or the node disconnects, restarts, leaves or dies."
+    )
+    limitations = (
+        "A running compaction is not known if it began before the log and reports no progress. A compaction counts as"
+        f" not running if nothing was reported about it for {duration_text(_COMPACTION_LASTS_MS)}. The cause of a stall"
+        " is not known if level 0 has few files."
+    )
+    kinds = ("Lsm.L0Stall",)
+    inputs = ("Lsm.L0Stall", "Lsm.FlushTriggered", "Lsm.FlushStart", "Lsm.FlushComplete", "Lsm.WritePressureUpdate")
+    thresholds = (after_s(5),)
+    adds_up = True
+    named_after_ms = 4_000
+    stops_engine = True
+
+    def prepare_subjects(self) -> None:
+        self._flushed_ms: Subjects[Engine, int] = self.create_subjects("flushed_ms", tuple[Engine, int])
+        """When each engine last reported a flush."""
+
+    def process_span(self, change: SpanChange) -> None:
+        span = change.span
+        # A start after one that has not finished is only a further attempt.
+        if change.event is None or (change.follows_unfinished and span.end != DONE):
+            return
+        if span.kind == FLUSH:
+            self._flushed_ms.set_newest(span.engine, self.cluster.time.now_ms)
+        elif span.end != DONE and not self._waits_for_flush(span):
+            self.cases.end_condition(span.engine_subject)
+
+    def _waits_for_flush(self, span: Span) -> bool:
+        """Return whether the engine of a span has a stall that no compaction can end."""
+        case = self.cases.get(span.engine_subject)
+        return case is not None and case.values.get("reason") == _NO_FLUSH
+
+    def process_event(self, event: Event) -> None:
+        """Report the condition for a stalled engine, or end it if the flush or compaction that it needs is running."""
+        engine = event.engine
+        compactions = self.cluster.spans.of_engine(engine, COMPACTION)
+        files = event.data["file_count"]
+        allowed = event.data["threshold"]
+        needs_flush = not is_l0_stall(files, allowed)
+        is_worked_on = self._is_flushing(engine) if needs_flush else any(map(self._is_working, compactions))
+        if is_worked_on:
+            self.cases.end_condition(event.engine_subject)
+            return
+        where = self.cluster.engine_text(event)
+        if needs_flush:
+            reason = _NO_FLUSH
+            level_0 = f"Level 0 is not the cause: it has {files} files, and {allowed} are allowed."
+            detail = f"Writes to {where} stall, and {reason}. {level_0}"
+        else:
+            is_failing = any(compaction.follows_unfinished for compaction in compactions)
+            reason = "its compactions fail" if is_failing else "no compaction runs"
+            detail = f"Writes to {where} stall: {files} files in level 0, {allowed} are allowed, and {reason}."
+        self.cases.report_condition(
+            event.engine_subject,
+            detail,
+            values={"reason": reason},
+            witnesses=(event.node,),
+            lapses_after_ms=STALL_LASTS_MS,
+        )
+
+    def _is_working(self, compaction: OpenSpan) -> bool:
+        is_recent = self.cluster.time.now_ms - compaction.reported_ms < _COMPACTION_LASTS_MS
+        return is_recent and not (compaction.follows_unfinished or compaction.is_overtaken)
+
+    def _is_flushing(self, engine: Engine) -> bool:
+        flushed_ms = self._flushed_ms.get(engine)
+        return flushed_ms is not None and self.cluster.time.now_ms - flushed_ms < _FLUSH_LASTS_MS
+
+    def process_node_end(self, node: int, reason: str) -> None:
+        super().process_node_end(node, reason)
+        # After a disconnect the process may still run, so what is known about its flushes stays.
+        if reason != "disconnected":
+            for engine_node, shard in list(self._flushed_ms):
+                if engine_node == node:
+                    del self._flushed_ms[node, shard]
+
+
+class WritePressure(NodeRule):
+    """An engine gets more writes than it can store: its write pressure stays high, and its writes stall.
+
+    High pressure alone is not a problem. The pressure that NoriKV reports is only the share of writes among all
+    operations, and it calls a share of 50 % high.
+    """
+
+    name = "write-pressure"
+    severity = "warning"
+    symbol = "limit"
+    traits = Traits(precedence=25, delays_engine=True)
+    wording = Wording(
+        title="{engine} [gets|get] more writes than [it|they] can store",
+        ended="{engine} got more writes than [it|they] could store",
+        rest="<write pressure is {pressure}|>",
+        began="{engine} got more writes than [it|they] could store",
+        over="the write pressure of {engine} fell, or [its|their] stalls ended",
+    )
+    advice = Guidance(
+        action="Reduce the writes to {engine}, or give [it|them] more disk bandwidth.",
+        check="Look at whether the compactions of {engine} kept up around {since}.",
+        event_types="lsm,compaction",
+    )
+    opens_when = "An engine reports high write pressure for `after_s`, and its writes stall during this time."
+    closes_when = (
+        "The reported pressure is not high; or no stall, or no write pressure, is reported for"
+        f" {duration_text(_PRESSURE_LASTS_MS)}; or the node disconnects, restarts, leaves or dies."
+    )
+    limitations = "Changes between two readings are not known."
+    kinds = ("Lsm.WritePressureUpdate", "Lsm.L0Stall")
+    inputs = ("Lsm.WritePressureUpdate",)
+    thresholds = (after_s(30),)
+
+    def prepare_subjects(self) -> None:
+        self._stalled_ms: Subjects[Engine, int] = self.create_subjects("stalled_ms", tuple[Engine, int])
+        """When each engine last reported a stall, the most recent last."""
+
+    def is_idle(self, kinds: Container[str]) -> bool:
+        # A tenth of the events of a cluster report a write pressure, but these matter only after a stall.
+        last_stall_ms = next(reversed(self._stalled_ms.values()), None)
+        has_any_stalled = last_stall_ms is not None and self.cluster.time.now_ms - last_stall_ms < _PRESSURE_LASTS_MS
+        return not (has_any_stalled or self.cases or "Lsm.L0Stall" in kinds)
+
+    def process_event(self, event: Event) -> None:
+        engine = event.engine
+        now_ms = self.cluster.time.now_ms
+        if event.kind == "L0Stall":
+            self._stalled_ms.set_newest(engine, now_ms)
+            return
+        last_stall_ms = self._stalled_ms.get(engine)
+        has_stalled = last_stall_ms is not None and now_ms - last_stall_ms < _PRESSURE_LASTS_MS
+        if event.data["high"] and has_stalled:
+            self._report_pressure(event)
+        else:
+            self.cases.end_condition(event.engine_subject)
+
+    def _report_pressure(self, event: Event) -> None:
+        problem = f"Writes to {self.cluster.engine_text(event)} have stalled, and its write pressure stays high"
+        ratio = event.data["ratio"]
+        # A node can send NaN, which is null in JSON.
+        if ratio is None:
+            detail = f"{problem}."
+            values = {}
+        else:
+            detail = f"{problem}, at {ratio:.0%}."
+            values = {"pressure": f"{ratio * 100:.0f} %"}
+        self.cases.report_condition(
+            event.engine_subject,
+            detail,
+            values=values,
+            witnesses=(event.node,),
+            lapses_after_ms=_PRESSURE_LASTS_MS,
+        )

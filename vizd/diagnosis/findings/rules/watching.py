@@ -1,0 +1,83 @@
+"""A rule about addresses that a watcher can't watch.
+
+A watcher asks unmodified nodes, and publishes their answers. Without a correct answer, it publishes ``Watch.Trouble``.
+
+``Rule`` describes the attributes of a rule, and ``Wording`` the placeholders in its sentences.
+"""
+
+import re
+from zlib import crc32
+
+from vizd.diagnosis.findings.rule import Guidance, Rule, Wording, after_s
+from vizd.diagnosis.verdicts.event import Event
+from vizd.diagnosis.verdicts.phrases import duration_text
+from vizd.diagnosis.verdicts.status import NEVER_OPENED, TALKING
+
+__all__ = ["WatchFailing"]
+
+_UNUSUAL_CHARACTER = re.compile(r"[^\w ,.:/()\[\]'-]", re.ASCII)
+"""Matches a character that the watcher's own sentences do not need. Any publisher can send these events, and their
+texts become part of sentences for operators, so such characters are replaced."""
+TROUBLE_LAPSES_MS = 45_000
+"""A finding closes if its trouble is not reported again for this time. That is longer than the watcher's interval for
+repeating it, plus a request to the node that runs into all timeouts."""
+
+
+def trouble_text(event: Event, field: str) -> str:
+    """Return a field of a watcher's event in a form that can be part of a sentence."""
+    return _UNUSUAL_CHARACTER.sub("_", event.data[field])
+
+
+class WatchFailing(Rule):
+    """An address of ``--watch`` does not answer as a NoriKV node does."""
+
+    name = "watch-failing"
+    severity = "warning"
+    symbol = "nodata"
+    wording = Wording(
+        title="<the address {address}|several addresses> can't be watched",
+        ended="<the address {address}|several addresses> could not be watched",
+        rest="<it {trouble}|>",
+        began="the watcher got no correct answer from <{address}|several addresses>",
+        over="the watcher gets answers from <{address}|several addresses>",
+    )
+    advice = Guidance(
+        action="Check <what listens at {address}|what listens at the watched addresses>, or correct --watch.",
+        check="Look at what the watcher reported around {since}.",
+        event_types="watch",
+    )
+    opens_when = "An address of `--watch` has not answered as a NoriKV node does, for `after_s`."
+    closes_when = f"It answers; or its watcher has not reported it for {duration_text(TROUBLE_LAPSES_MS)}."
+    limitations = (
+        "Until a node has answered once, the watcher can't tell a node that is down from a wrong address. Afterwards,"
+        " or if another node lists the address, the verdict about the node says that it does not answer."
+    )
+    kinds = ("Watch.Trouble", "Watch.TroubleOver")
+    inputs = ("Hello", "Watch")
+    thresholds = (after_s(2),)
+
+    def process_event(self, event: Event) -> None:
+        address = trouble_text(event, "address")
+        # The subject has only a hash of the address, because it becomes part of ids in URLs and file names.
+        subject = {"address": crc32(address.encode())}
+        if event.kind == "TroubleOver":
+            self.cases.end_condition(subject)
+        elif self._is_known_as_absent(event):
+            self.cases.close_case(subject)
+        else:
+            reason = trouble_text(event, "reason")
+            self.cases.report_condition(
+                subject,
+                f"The address {address} {reason}.",
+                values={"address": address, "trouble": reason},
+                lapses_after_ms=TROUBLE_LAPSES_MS,
+            )
+
+    def _is_known_as_absent(self, event: Event) -> bool:
+        """Return whether the verdict about the node of an address already says that it does not answer."""
+        # ``cause`` is set only if the address gives no answer at all. No verdict reports a wrong answer.
+        if not event.data.get("cause"):
+            return False
+        members = self.cluster.members
+        node = members.at_address(event.data["address"])
+        return node is not None and members[node].stream not in (TALKING, NEVER_OPENED)

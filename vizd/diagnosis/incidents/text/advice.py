@@ -1,0 +1,269 @@
+"""What to do about an incident: first the actions that end it, then the checks that find its cause.
+
+The advice about nodes that are not up comes from ``node_advice``. Most other advice is the ``Guidance`` of the rules.
+"""
+
+import shlex
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from vizd.diagnosis.findings.rule import Guidance, Rule
+from vizd.diagnosis.incidents.incident import Advice
+from vizd.diagnosis.incidents.text.node_advice import (
+    LostMajorities,
+    is_safe_to_end,
+    logs_text,
+    node_actions,
+    node_checks,
+)
+from vizd.diagnosis.incidents.text.report import iso_time
+from vizd.diagnosis.incidents.text.sentences import past_kind, problem_clause, with_times
+from vizd.diagnosis.incidents.tracking.absence import Absence
+from vizd.diagnosis.incidents.tracking.problem import (
+    RULES_BY_NAME,
+    Problem,
+    courses_of,
+    group_by_rule,
+    nodes_of,
+    shards_of,
+    start_of,
+)
+from vizd.diagnosis.verdicts.cluster import Cluster
+from vizd.diagnosis.verdicts.labels import Labels
+from vizd.diagnosis.verdicts.nodes.partitions import Sides
+from vizd.diagnosis.verdicts.phrases import MAX_LISTED
+from vizd.diagnosis.verdicts.status import LEFT, PARTITIONED, ShardStatus
+from vizd.diagnosis.verdicts.storage.disk_probes import HANGING
+
+__all__ = ["past_advice", "present_advice"]
+
+_MAX_ADVICE = 3
+"""An incident has at most this many items of advice. The runbook has more for each cause."""
+_AROUND_MS = 30_000
+"""A command shows the events of this time before and after the start of a problem."""
+_SEE_TROUBLESHOOTING = 'See "Writes stop although a majority is up" in docs/howto/troubleshooting.md.'
+_TERMS_GUIDANCE = Guidance(
+    action="", check="Look at the terms of {shard} around {since}. They rise while elections fail.", event_types="watch"
+)
+"""Replaces the advice to look at Raft events if all nodes are only watched. A watcher sees terms, but no votes."""
+
+
+def present_advice(
+    cluster: Cluster,
+    lasting: Sequence[Problem],
+    absences: Sequence[Absence],
+    sides: Sides,
+    lost: LostMajorities,
+    at_risk: Collection[int] = (),
+) -> tuple[Advice, ...]:
+    """Return the advice while problems last, the most urgent first.
+
+    :param sides: those of a partition; empty if there is none.
+    :param at_risk: the shards that its impact counts, even if they have no problem of their own yet.
+    """
+    # Nobody has to start a node that is in a restart loop: its supervisor does.
+    looping_nodes = {problem.node for problem in lasting if problem.traits.explains_absence}
+    not_looping = [absence for absence in absences if absence.node not in looping_nodes]
+    # A node that has left in order is needed only if shards have no majority without it.
+    missed = [absence for absence in not_looping if absence.kind != LEFT or lost.shard_count]
+    outages = _outage_statuses(cluster, lasting, at_risk)
+    actions = [
+        *_ending_actions(cluster, outages),
+        *node_actions(cluster, missed, sides, lost),
+        *_shard_actions(cluster, outages),
+        *_progress_checks(cluster, outages),
+    ]
+
+    has_cause = bool(actions or looping_nodes) or any(problem.harms_writes_of_node for problem in lasting)
+    uncovered = _uncovered_problems(cluster, lasting, has_cause=has_cause)
+    of_rules = _advice_of_rules(cluster, uncovered)
+
+    in_order = [
+        *of_rules.against_data_loss,
+        *actions,
+        *of_rules.actions,
+        *node_checks(cluster, missed),
+        *of_rules.checks,
+    ]
+    without_repeats = dict.fromkeys(in_order)
+    return tuple(without_repeats)[:_MAX_ADVICE]
+
+
+def past_advice(cluster: Cluster, cause: str, problems: Sequence[Problem], absences: Sequence[Absence]) -> Advice:
+    """Return where to look for the cause after all problems have ended.
+
+    :param cause: the name of a rule.
+    :param absences: those that the title describes.
+    """
+    if absences:
+        is_network = all(past_kind(absence) == PARTITIONED for absence in absences)
+        return Advice(logs_text(cluster.members.labels, absences, is_network=is_network))
+    causes = [each for each in problems if each.rule == cause or each.traits.course in courses_of([cause])]
+    return _rule_check(cluster, RULES_BY_NAME[cause], causes)
+
+
+# The advice of rules.
+
+
+class _RuleAdvice(NamedTuple):
+    """The advice of some rules, by its urgency."""
+
+    against_data_loss: list[Advice]
+    actions: list[Advice]
+    checks: list[Advice]
+
+
+def _advice_of_rules(cluster: Cluster, problems: Iterable[Problem]) -> _RuleAdvice:
+    """Return a check for each of the first rules of some problems, and its action if its condition still holds."""
+    labels = cluster.members.labels
+    advice = _RuleAdvice(against_data_loss=[], actions=[], checks=[])
+    for rule, of_rule in group_by_rule(problems)[:_MAX_ADVICE]:
+        current = [problem for problem in of_rule if _is_current(cluster, problem)]
+        if current:
+            actions = advice.against_data_loss if rule.traits.may_lose_data else advice.actions
+            actions.append(Advice(_fill_in(rule.advice.action, current, labels)))
+        advice.checks.append(_rule_check(cluster, rule, of_rule))
+    return advice
+
+
+def _uncovered_problems(cluster: Cluster, lasting: Sequence[Problem], *, has_cause: bool) -> Iterator[Problem]:
+    """Yield the problems that need the advice of their own rule, because they do not follow from others.
+
+    :param has_cause: a failure of nodes, or a known fault of NoriKV, explains the outages.
+    """
+    has_stopped_shards = any(problem.traits.writes_reason for problem in lasting)
+    for problem in lasting:
+        # Requests fail because of the shards that have stopped.
+        follows_from_shards = has_stopped_shards and problem.traits.shows_outage
+        follows_from_nodes = has_cause and _ends_with_its_cause(cluster, problem)
+        if not follows_from_shards and not follows_from_nodes:
+            yield problem
+
+
+def _ends_with_its_cause(cluster: Cluster, problem: Problem) -> bool:
+    """Return whether a problem is over when the failed nodes work again."""
+    # A shard that has enough replicas and still no leader needs more than the return of a node.
+    is_stuck = problem.traits.writes_reason == "no-leader" and _is_current(cluster, problem)
+    return problem.traits.is_absence or (problem.traits.is_outage and not is_stuck)
+
+
+def _is_current(cluster: Cluster, problem: Problem) -> bool:
+    """Return whether the condition of a problem holds now. A problem can last for longer, until its end is certain."""
+    status = None if problem.shard is None else cluster.statuses.shards.get(problem.shard)
+    if status is not None and problem.traits.writes_reason:
+        return status.writes_reason == problem.traits.writes_reason
+    if status is not None and problem.traits.is_outage:
+        return status.at_risk
+    return not problem.has_ceased
+
+
+def _usable_guidance(cluster: Cluster, rule: type[Rule]) -> Guidance:
+    """Return the guidance of a rule, or a substitute if it refers to events that no node of this cluster sends."""
+    # The substitute is about failed elections. It must not replace the check for a loss of data.
+    if rule.advice.event_types != "raft" or rule.traits.may_lose_data:
+        return rule.advice
+    are_all_watched = all(cluster.members[node].is_seen_from_outside for node in cluster.statuses.nodes)
+    return _TERMS_GUIDANCE if are_all_watched else rule.advice
+
+
+def _fill_in(template: str, problems: Sequence[Problem], labels: Labels) -> str:
+    """Fill in a template of ``Guidance`` for some problems of one rule."""
+    ends_ms = [problem.to_ms for problem in problems if problem.to_ms is not None]
+    # The end is rounded up, so that the time includes all of the problem.
+    until = with_times("{since}", [max(ends_ms) + 999]) if len(ends_ms) == len(problems) else "now"
+    return problem_clause(with_times(template.replace("{until}", until), [start_of(problems)]), problems, labels)
+
+
+def _rule_check(cluster: Cluster, rule: type[Rule], problems: Sequence[Problem]) -> Advice:
+    """Return where to look for the cause of some problems of one rule."""
+    labels = cluster.members.labels
+    guidance = _usable_guidance(cluster, rule)
+    text = _fill_in(guidance.check, problems, labels)
+    if not guidance.event_types:
+        return Advice(text)
+    return Advice(text, _history_command(guidance.event_types, problems, labels))
+
+
+def _history_command(event_types: str, problems: Sequence[Problem], labels: Labels) -> str:
+    """Return the command that lists the events around the start of some problems."""
+    words = ["vizctl", "history", "--types", event_types]
+    nodes = sorted(nodes_of(problems))
+    if 0 < len(nodes) <= MAX_LISTED:
+        words += ["--nodes", ",".join(_node_argument(node, labels) for node in nodes)]
+    shards = sorted(shards_of(problems))
+    if 0 < len(shards) <= MAX_LISTED:
+        words += ["--shards", ",".join(map(str, shards))]
+    since_ms = start_of(problems)
+    words += ["--from", iso_time(max(0, since_ms - _AROUND_MS))]
+    words += ["--to", iso_time(since_ms + _AROUND_MS)]
+    return shlex.join(words)
+
+
+def _node_argument(node: int, labels: Labels) -> str:
+    """Return the label of a node, or only its number if the label says no more."""
+    label = labels[node]
+    return str(node) if label == f"node {node}" else label
+
+
+# The advice about known faults of NoriKV.
+
+
+def _outage_statuses(cluster: Cluster, lasting: Sequence[Problem], at_risk: Collection[int]) -> list[ShardStatus]:
+    """Return the statuses of the shards that have a problem with their writes."""
+    shards = shards_of(problem for problem in lasting if problem.traits.is_outage).union(at_risk)
+    return [cluster.statuses.shards[shard] for shard in shards if shard in cluster.statuses.shards]
+
+
+def _ending_actions(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Iterator[Advice]:
+    """Yield which one process keeps shards from committing, if it is safe to end it. No other advice ends a process."""
+    members = cluster.members
+    disks = cluster.shards.disks
+    reasons: dict[int, str] = {}
+    for status in statuses:
+        leader = status.last_leader
+        if status.writes_reason == "stalled" and cluster.shards.evidence[status.shard].progress.is_blocked:
+            for node in filter(disks.hanging_since_ms, status.replicas):
+                # A node that Swim suspects while it talks may be healthy.
+                if disks.probes.state(node) == HANGING or not members.is_talking(node):
+                    reasons[node] = "NoriKV waits for a replica that hangs"
+        elif status.is_stopped and status.reason == "left" and leader is not None and members.is_talking(leader):
+            reasons[leader] = "a leader that leaves delays the election"
+    for node in sorted(reasons):
+        if is_safe_to_end(cluster, node):
+            yield Advice(f"End the process of {members.labels[node]}: {reasons[node]}. {_SEE_TROUBLESHOOTING}")
+            return
+
+
+def _progress_checks(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Iterator[Advice]:
+    """Yield what to check if the writes of shards do not get through, although these have a majority."""
+    now_ms = cluster.time.now_ms
+    probes = cluster.shards.disks.probes
+    shards = [cluster.shards.evidence[status.shard] for status in statuses]
+    electing = [shard for shard in shards if shard.progress.is_in_storm(now_ms) or shard.progress.is_churning(now_ms)]
+    blocked = [shard for shard in shards if shard.progress.is_blocked]
+    slow = {node for shard in electing + blocked for node in shard.nodes if probes.slow_since_ms(node)}
+    # A disk that hangs has the advice of its own rule.
+    if slow and HANGING not in map(probes.state, slow):
+        template = "Check the [disk|disks] of {node}[|, and what they share]: NoriKV waits for a slow replica."
+        yield Advice(cluster.members.labels.clause(template, slow))
+    elif electing and not slow:
+        yield Advice(f"Check the CPU load of the replicas, and whether one has restarted. {_SEE_TROUBLESHOOTING}")
+
+
+def _shard_actions(cluster: Cluster, statuses: Sequence[ShardStatus]) -> Iterator[Advice]:
+    """Yield what to do about shards whose nodes are up, if their verdicts show the cause."""
+    evidence = cluster.shards.evidence
+    is_leaderless = any(status.writes_reason == "no-leader" and len(status.replicas) > 1 for status in statuses)
+    if is_leaderless and all(shard.leadership.election is None for shard in evidence.values()):
+        yield Advice(
+            "Check the version of NoriKV. In commit 390efce, several nodes never elect a leader: Raft registers a peer"
+            " as node0, and addresses it as node0-shard0. Run a single node, or a version that corrects this."
+        )
+
+    unopened_nodes: set[int] = set()
+    for status in statuses:
+        if status.at_risk and status.writes_reason == "majority-unseen":
+            unopened_nodes.update(cluster.shards.quorums.of(evidence[status.shard]).unopened)
+    if unopened_nodes:
+        template = "Send {node} a request for a key of each shard. After a restart, only a client opens a shard."
+        yield Advice(cluster.members.labels.clause(template, unopened_nodes))

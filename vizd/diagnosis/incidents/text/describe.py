@@ -1,0 +1,262 @@
+"""Makes the description of an incident that clients receive, from its record and the current verdicts.
+
+While its problems last, an incident is described in the present tense. From their end on, it is described in the past
+tense, although it stays open for some time.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from vizd.diagnosis.findings.case import OVER
+from vizd.diagnosis.incidents.incident import Advice, Effect, Headline, Impact, Incident
+from vizd.diagnosis.incidents.text.advice import past_advice, present_advice
+from vizd.diagnosis.incidents.text.affected import AffectedShards
+from vizd.diagnosis.incidents.text.cause import Cause, main_absences, past_cause, present_cause
+from vizd.diagnosis.incidents.text.changes import current_changes, describe_change
+from vizd.diagnosis.incidents.text.effects import MAX_NUMBERS, effects_of, total_sentences, unopened_clauses
+from vizd.diagnosis.incidents.text.node_advice import lost_majorities
+from vizd.diagnosis.incidents.text.steps import steps_of
+from vizd.diagnosis.incidents.text.titles import Text, past_text, present_text, recovery_text, recurrence_clause
+from vizd.diagnosis.incidents.tracking.absence import EXPIRED, Absence
+from vizd.diagnosis.incidents.tracking.impact import impact_clauses, impact_of
+from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, cause_of, nodes_of, shards_of, worst
+from vizd.diagnosis.incidents.tracking.record import Measured, Record
+from vizd.diagnosis.incidents.tracking.related import NOTICED_LATE_MS
+from vizd.diagnosis.verdicts.cluster import Cluster
+from vizd.diagnosis.verdicts.labels import Labels
+from vizd.diagnosis.verdicts.phrases import MAX_LISTED
+from vizd.diagnosis.verdicts.shards.shard_recovery import MAX_RECOVERY_MS
+from vizd.diagnosis.verdicts.status import LEFT, UNOPENED_REASONS
+
+__all__ = ["MAX_FINDINGS", "describe"]
+
+# These two limits keep a version small, however many shards fail. ``Incident.omitted`` counts what they leave out.
+_MAX_EFFECTS = 10
+MAX_FINDINGS = 100
+
+_HOLD_MS = 10_000
+"""The summary keeps the sentences about a minor topic for this time: enough to read them and to look at a plot."""
+
+
+class _Parts(NamedTuple):
+    """The parts of an incident that depend on whether its problems last."""
+
+    cause: str
+    text: Text
+    headline: Headline
+    impact: Impact
+    advice: tuple[Advice, ...]
+    measured: Sequence[Measured]
+    effects: Sequence[Effect] = ()
+
+
+def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool = True) -> Incident:
+    """Return an incident as it is now.
+
+    :param change: the number of its version.
+    :param is_open: false for its last version.
+    """
+    labels = cluster.members.labels
+    # Not the current time, so that the description does not change only because time passes.
+    at_ms = record.quiet_ms or record.changed_ms or 0
+    absences = main_absences(record.absences, at_ms)
+    cause = present_cause(record, absences, at_ms)
+    if cause is None:
+        parts = _past_parts(cluster, record, past_cause(record, absences, at_ms))
+    else:
+        parts = _present_parts(cluster, record, cause, absences)
+
+    steps, omitted_steps = steps_of(record, absences, labels)
+    findings = [problem.finding for problem in record.problems if problem.finding]
+    nodes = _involved_nodes(record, absences)
+    shards = _involved_shards(record, absences)
+    omitted = {
+        "findings": record.dropped_findings + len(findings[MAX_FINDINGS:]),
+        "steps": record.dropped_steps + omitted_steps,
+        "effects": len(parts.effects) - _MAX_EFFECTS,
+        "nodes": len(nodes) - MAX_NUMBERS,
+        "shards": len(shards) - MAX_NUMBERS,
+    }
+    node_labels = labels.in_order(nodes[:MAX_NUMBERS]) if len(nodes) > MAX_LISTED else []
+    headline = replace(parts.headline, sentences=_further_sentences(parts, labels))
+    # A shard that takes no writes makes the incident critical before its rule has a finding.
+    severity = CRITICAL if headline.severity == CRITICAL else worst(record.rules)
+    from_ms = record.from_ms
+    if steps:
+        from_ms = min(from_ms, steps[0].at_ms)
+    to_ms = None if is_open else headline.ended_ms
+    return Incident(
+        id=record.id,
+        severity=severity,
+        title=labels.sentence(parts.text.title + parts.text.suffix),
+        rest=" ".join(headline.sentences),
+        cause=parts.cause,
+        open=is_open,
+        from_ms=from_ms,
+        to_ms=to_ms,
+        steps=tuple(steps),
+        effects=tuple(parts.effects[:_MAX_EFFECTS]),
+        changes=tuple(describe_change(measured, labels) for measured in parts.measured),
+        findings=tuple(findings[:MAX_FINDINGS]),
+        nodes=tuple(nodes[:MAX_NUMBERS]),
+        shards=tuple(shards[:MAX_NUMBERS]),
+        sides=parts.text.sides,
+        omitted={name: count for name, count in omitted.items() if count > 0},
+        change=change,
+        impact=parts.impact,
+        headline=headline,
+        advice=parts.advice,
+        node_labels=tuple(node_labels),
+    )
+
+
+def _further_sentences(parts: _Parts, labels: Labels) -> tuple[str, ...]:
+    """Return the sentences after the title."""
+    clauses = [clause for clause in parts.text.rest if clause]
+    if parts.impact.may_have_lost_data:
+        clauses.append("writes may be lost")
+    return tuple(map(labels.sentence, clauses))
+
+
+def _involved_nodes(record: Record, absences: Sequence[Absence]) -> list[int]:
+    """Return the nodes that an incident is about, without those that gossip has suspected for a moment."""
+    away = {absence.node for absence in absences}
+    only_suspected = {absence.node for absence in record.absences} - away
+    with_problems = nodes_of(record.problems) - only_suspected
+    return sorted(away | with_problems)
+
+
+def _involved_shards(record: Record, absences: Sequence[Absence]) -> list[int]:
+    shards = shards_of(record.problems) | record.stopped_shards | record.risk_shards
+    for absence in absences:
+        shards.update(absence.new_leaders)
+    return sorted(shards)
+
+
+# While a problem lasts.
+
+
+def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Sequence[Absence]) -> _Parts:
+    lasting = record.lasting
+    affected = AffectedShards.of_problems(cluster, lasting, cause.absences)
+    rule, text = _present_rule_and_text(cluster, record, cause, absences, affected)
+    impact = impact_of(record, cluster.statuses)
+    text = text._replace(rest=[*text.rest, recurrence_clause(cause, affected, impact)])
+
+    severity = CRITICAL if affected.stopped else worst(record.lasting_rules)
+    # A sentence about a node that is away is never held, because it is false as soon as the node is back.
+    is_any_away = any(absence.kind != LEFT for absence in cause.absences)
+    hold_ms = 0 if severity == CRITICAL or affected.is_any_in_doubt or is_any_away else _HOLD_MS
+    long_at_risk = affected.long_at_risk(with_failing=impact.may_have_failed_writes)
+    at_risk_now = max(impact.at_risk_now, len(long_at_risk))
+    headline = Headline(
+        clause=text.title,
+        since_ms=text.since_ms,
+        severity=severity,
+        stake=affected.stake,
+        hold_ms=hold_ms,
+        totals=total_sentences(cluster, affected),
+        about_writes=cluster.members.labels.sentence(text.about_writes) if affected.stake else "",
+        is_recurring=bool(affected.recurring),
+        stop_ms=affected.longest_stop_ms(),
+    )
+    return _Parts(
+        cause=rule,
+        text=text,
+        headline=headline,
+        impact=replace(impact, at_risk_now=at_risk_now),
+        advice=present_advice(
+            cluster, lasting, cause.absences, text.sides, lost_majorities(cluster, affected), long_at_risk
+        ),
+        measured=current_changes(record.measured, cluster),
+        effects=effects_of(cluster, affected, lasting, text.sides),
+    )
+
+
+def _present_rule_and_text(
+    cluster: Cluster, record: Record, cause: Cause, absences: Sequence[Absence], affected: AffectedShards
+) -> tuple[str, Text]:
+    """Return the rule after which the incident is named now, and its sentences."""
+    if not RULES_BY_NAME[cause.rule].traits.is_outage:
+        return cause.rule, present_text(cluster, cause, affected)
+
+    rule = _current_outage_rule(cluster, cause, affected)
+    text = present_text(cluster, cause._replace(rule=rule), affected)
+    # The shards recover some seconds after their nodes. The incident must not get another name for that time.
+    # The same holds between two returns of a fault.
+    may_be_recovering = not affected.stopped and affected.is_any_in_doubt
+    if not text.absences and (may_be_recovering or affected.recurring):
+        now_ms = cluster.time.now_ms
+        original = past_cause(record, absences, now_ms)
+        if _explains_outage(cluster, original, cause):
+            original_text = past_text(cluster, record, original, impact=(), ended_ms=now_ms)
+            return original.rule, recovery_text(cluster, original_text, affected)
+    return rule, text
+
+
+def _current_outage_rule(cluster: Cluster, cause: Cause, affected: AffectedShards) -> str:
+    """Return the name of the rule about outages that fits the verdicts now.
+
+    It can differ from the cause, because the problem of a shard lasts until the shard is known to take writes.
+    """
+    outages = [problem for problem in cause.problems if problem.traits.is_outage]
+    if affected.stopped:
+        reasons = {cluster.statuses.shards[shard].writes_reason for shard in affected.stopped}
+        fitting = [problem for problem in outages if problem.traits.writes_reason in reasons]
+    else:
+        # The rule about shards at risk has no reason of its own.
+        fitting = [problem for problem in outages if problem.traits.writes_reason is None]
+    return cause_of(fitting) if fitting else cause.rule
+
+
+def _explains_outage(cluster: Cluster, original: Cause, outage: Cause) -> bool:
+    """Return whether a cause that has ended still explains an outage: its shards are recovering, and not hit anew."""
+    ends_ms = [absence.end.at_ms for absence in original.absences if absence.end]
+    failures = [problem for problem in original.problems if not problem.traits.is_outage]
+    ends_ms += [problem.to_ms for problem in failures if problem.to_ms is not None]
+    if not ends_ms or cluster.time.now_ms - max(ends_ms) > MAX_RECOVERY_MS:
+        return False
+    evidence = cluster.shards.evidence
+    troubles_ms = [evidence[shard].trouble_ms for shard in shards_of(outage.problems) if shard in evidence]
+    # Between two returns of a fault, no shard is in trouble.
+    starts_ms = list(filter(None, troubles_ms)) or [problem.current_from_ms for problem in outage.problems]
+    return min(starts_ms) <= max(ends_ms) + NOTICED_LATE_MS
+
+
+# After the problems have ended.
+
+
+def _lacks_recovery(cluster: Cluster, record: Record) -> bool:
+    """Return whether a problem has ended only because there is no further evidence of it."""
+    if any(absence.has_ended_as(EXPIRED) for absence in record.absences):
+        return True
+    statuses = cluster.statuses.shards
+    shards = (record.stopped_shards | record.risk_shards) & statuses.keys()
+    if any(statuses[shard].writes_reason in UNOPENED_REASONS for shard in shards):
+        return True
+    # Writes that have failed because shards had stopped end with that outage.
+    critical = [problem for problem in record.problems if problem.rule_class.severity == CRITICAL]
+    last_ends = {each.key: each.end for each in critical if each.harms_writes_of_node or each.traits.course}
+    return not record.stopped_shards and any(end != OVER for end in last_ends.values())
+
+
+def _past_parts(cluster: Cluster, record: Record, cause: Cause) -> _Parts:
+    # A lesser problem that has ended later does not make the incident longer.
+    worst_problems = [problem for problem in record.problems if problem.rule_class.severity == record.severity]
+    ended_ms = max(problem.to_ms or 0 for problem in (*cause.problems, *worst_problems))
+    impact = impact_of(record, cluster.statuses)
+    text = past_text(cluster, record, cause, impact=list(impact_clauses(impact)), ended_ms=ended_ms)
+    returned = {absence.node for absence in record.absences}
+    unopened = " ".join(map(cluster.members.labels.sentence, unopened_clauses(cluster, returned)))
+    headline = Headline(
+        clause=text.title,
+        since_ms=text.since_ms,
+        ended_ms=ended_ms,
+        lasted_ms=text.lasted_ms,
+        is_notable=text.is_notable,
+        has_timed_out=bool(unopened) or _lacks_recovery(cluster, record),
+    )
+    check = past_advice(cluster, cause.rule, cause.problems, text.absences)
+    advice = (Advice(unopened), check) if unopened else (check,)
+    return _Parts(cause=cause.rule, text=text, headline=headline, impact=impact, advice=advice, measured=record.peaks)

@@ -1,0 +1,230 @@
+"""What to do about nodes that are not up: which to start, where the network is broken, and which logs to read.
+
+This follows from their verdicts, and from the shards that miss them. In a template, ``[it|them]`` has the forms for one
+subject and for several.
+"""
+
+import shlex
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from vizd.diagnosis.incidents.incident import Advice
+from vizd.diagnosis.incidents.text.affected import AffectedShards
+from vizd.diagnosis.incidents.text.sentences import with_times
+from vizd.diagnosis.incidents.tracking.absence import Absence
+from vizd.diagnosis.incidents.tracking.problem import CAUSES, RULES_BY_NAME
+from vizd.diagnosis.verdicts.cluster import Cluster
+from vizd.diagnosis.verdicts.labels import Labels
+from vizd.diagnosis.verdicts.nodes.members import GONE
+from vizd.diagnosis.verdicts.nodes.partitions import Sides
+from vizd.diagnosis.verdicts.phrases import MAX_LISTED, all_of, inflected, joined, shard_count
+from vizd.diagnosis.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
+from vizd.eventlog.marks import CLOSED, SILENT
+
+__all__ = ["LostMajorities", "is_safe_to_end", "logs_text", "lost_majorities", "node_actions", "node_checks"]
+
+_LONG_ABSENCE_MS = 240_000
+"""Before this, a node is more likely to come back than to be gone for good. A host needs minutes to restart."""
+_STEADY_MS = 10_000
+"""A node or a disk that has recovered counts as reliable after this time. A fault that flaps returns sooner."""
+_RULES_BY_KIND = {kind: RULES_BY_NAME[name] for name in CAUSES for kind in RULES_BY_NAME[name].traits.absence_kinds}
+"""The rule whose advice fits a node that may be running, by the kind of its absence; the worst first."""
+
+
+# The shards that wait for nodes.
+
+
+class LostMajorities(NamedTuple):
+    """The shards of an incident that have lost their majority.
+
+    :ivar shard_count: their number; 0 if there are none.
+    :ivar sufficient: each node whose process has ended, and whose start alone would give all of them a majority.
+    :ivar were_led: each is known to have had a leader. Otherwise a majority may not be all that it lacks.
+    """
+
+    shard_count: int
+    sufficient: set[int]
+    were_led: bool = True
+
+
+def lost_majorities(cluster: Cluster, affected: AffectedShards) -> LostMajorities:
+    """Return what the advice needs to know about the shards without a majority."""
+    stopped = affected.with_reason("no-majority")
+    alike = [shards for (reason, _), shards in affected.alike.items() if reason == "no-majority"]
+    choices = [_sufficient_nodes(cluster, shards) for shards in alike]
+    sufficient = set.intersection(*choices) if choices else set()
+    were_led = all(cluster.statuses.shards[shard].term is not None for shard in stopped)
+    return LostMajorities(len(stopped), sufficient, were_led)
+
+
+def _sufficient_nodes(cluster: Cluster, shards: Sequence[int]) -> set[int]:
+    """Return each node whose process has ended, and whose start alone would give these shards a majority.
+
+    The shards must have the same replicas. A replica counts for the majority only if it is up and stores writes.
+    """
+    evidence = cluster.shards.evidence
+    quorum = cluster.shards.quorums.of(evidence[shards[0]])
+    # Fsyncs also end when the majority is lost. A node counts as stalled only with direct evidence.
+    stalled = {node for node in quorum.stalled if cluster.shards.disks.has_stopped(node)}
+    for shard in shards:
+        stalled.update(evidence[shard].stalled)
+    working = {node for node in quorum.voters if cluster.members.is_up(node)} - stalled
+    return {node for node in quorum.gone if quorum.is_majority(working | {node})}
+
+
+def is_safe_to_end(cluster: Cluster, node: int) -> bool:
+    """Return whether all other replicas of a node's shards work steadily, and are a majority without it."""
+    peers: set[int] = set()
+    for number in cluster.shards.of_node(node):
+        shard = cluster.shards.evidence[number]
+        quorum = cluster.shards.quorums.of(shard)
+        others = set(quorum.voters) - {node}
+        if not quorum.is_majority(others.difference(quorum.unopened, shard.stalled)):
+            return False
+        peers |= others
+    return all(_works_steadily(cluster, peer) for peer in peers)
+
+
+def _works_steadily(cluster: Cluster, node: int) -> bool:
+    disks = cluster.shards.disks
+    probe = disks.probes.evidence.get(node)
+    if (
+        not cluster.members.is_up(node)
+        or disks.has_stopped(node)
+        or disks.has_errors(node)
+        or (probe and probe.slow_ms)
+    ):
+        return False
+    changed_ms = max(cluster.statuses.nodes[node].changed_ms, probe.since_ms if probe else 0)
+    return cluster.time.now_ms - changed_ms > _STEADY_MS
+
+
+# Actions.
+
+
+def node_actions(cluster: Cluster, absences: Sequence[Absence], sides: Sides, lost: LostMajorities) -> Iterator[Advice]:
+    """Yield what brings the nodes back. Only a node whose process is known to have ended has to be started."""
+    members = cluster.members
+    labels = members.labels
+    ended = {absence.node for absence in absences if members.liveness(absence.node) == GONE}
+    needed = ended if lost.shard_count else {node for node in ended if _may_have_replicas(cluster, node)}
+    unneeded = ended - needed
+    unwatched = members.unwatched & {absence.node for absence in absences if absence.kind == SILENT}
+
+    if needed:
+        yield Advice(_start_text(cluster, needed, lost))
+    # The other nodes may be running. Several kinds of absence share a rule, which gives its advice once.
+    for rule in dict.fromkeys(_RULES_BY_KIND.values()):
+        nodes = {absence.node for absence in absences if absence.kind in rule.traits.absence_kinds} - ended - unwatched
+        if not nodes:
+            continue
+        if PARTITIONED in rule.traits.absence_kinds and sides:
+            yield Advice(_network_text(sides, labels))
+        elif members.are_all_down and not ended and all(map(members.is_watched, nodes)):
+            # A watcher that starts without DNS can ask no node.
+            yield Advice(f"{labels.clause(rule.advice.action, nodes)} If --watch has host names, also check DNS.")
+        else:
+            yield Advice(labels.clause(rule.advice.action, nodes))
+    if unwatched:
+        yield Advice(labels.clause("Add {node} to --watch, if [it is|they are] missing there.", unwatched))
+    if unneeded:
+        template = "No shard has a replica on {node}. Start [it|them] only if you still need [it|them]."
+        yield Advice(labels.clause(template, unneeded))
+
+
+def _may_have_replicas(cluster: Cluster, node: int) -> bool:
+    shards = cluster.shards
+    are_all_replicas_known = bool(shards.evidence) and not shards.incomplete
+    return bool(shards.of_node(node)) or not are_all_replicas_known
+
+
+def _network_text(sides: Sides, labels: Labels) -> str:
+    smallest, *others = [labels.text(side) for side in sorted(sides, key=len)]
+    return (
+        f"Check the network from {smallest} to {joined(others)}, in both directions."
+        " The nodes on each side still send data to the daemon."
+    )
+
+
+def _start_text(cluster: Cluster, nodes: set[int], lost: LostMajorities) -> str:
+    """Return which of the ended nodes to start, and what this achieves."""
+    labels = cluster.members.labels
+    if not lost.shard_count:
+        return f"Start {labels.text(nodes)}."
+    sufficient = lost.sufficient & nodes
+    if not sufficient:
+        template = "{shards} [takes|take] no writes until a majority of [its|their] replicas is back"
+        return f"Start {labels.text(nodes)}. {shard_count(template, lost.shard_count)}."
+
+    goal = _goal_text(cluster, lost)
+    if len(sufficient) > 1:
+        # Shorter labels are first, so that node 9 is before node 10.
+        choices = sorted((labels[node] for node in sufficient), key=lambda label: (len(label), label))
+        return f"Start {' or '.join(choices[:MAX_LISTED])}. One of them is enough for {goal}."
+    if len(nodes) > 1:
+        return f"Start {labels.text(sufficient)} first. This is enough for {goal}."
+    return f"Start {labels.text(sufficient)}. This is enough for {goal}."
+
+
+def _goal_text(cluster: Cluster, lost: LostMajorities) -> str:
+    """Return a phrase such as "the 4 shards to take writes again"."""
+    if lost.shard_count > 1 and lost.shard_count == len(cluster.statuses.shards):
+        shards = all_of(lost.shard_count, "shards")
+    else:
+        shards = shard_count("the {shards}", lost.shard_count)
+    result = "take writes" if lost.were_led else "have a majority"
+    return f"{shards} to {result} again"
+
+
+# Checks.
+
+
+def node_checks(cluster: Cluster, absences: Sequence[Absence]) -> Iterator[Advice]:
+    """Yield where to look for the reason why nodes have failed, and what to do if one does not come back."""
+    failed = [absence for absence in absences if absence.kind != LEFT]
+    if failed:
+        yield _failure_check(cluster, failed)
+    forget_advice = _forget_advice(cluster, absences)
+    if forget_advice is not None:
+        yield forget_advice
+
+
+def _failure_check(cluster: Cluster, absences: Sequence[Absence]) -> Advice:
+    is_network = all(absence.kind == PARTITIONED for absence in absences)
+    text = logs_text(cluster.members.labels, absences, is_network=is_network)
+    # A watcher that has started later knows only that a port is closed, not when it was closed.
+    were_seen = all(cluster.members.incarnation(absence.node) is not None for absence in absences)
+    if were_seen and all(absence.kind == DEAD and absence.has_been(CLOSED) for absence in absences):
+        hosts = "[It closed its connection, so its host was|They closed their connections, so their hosts were]"
+        text += inflected(f" {hosts} still running then.", len(absences))
+    return Advice(text)
+
+
+def logs_text(labels: Labels, absences: Sequence[Absence], *, is_network: bool) -> str:
+    """Return which logs to read, and around which times."""
+    kind = PARTITIONED if is_network else UNREACHABLE
+    template = with_times(_RULES_BY_KIND[kind].advice.check, [absence.failed_ms for absence in absences])
+    return labels.clause(template, {absence.node for absence in absences})
+
+
+def _forget_advice(cluster: Cluster, absences: Sequence[Absence]) -> Advice | None:
+    """Return how to remove one node from the members, if one may be gone for good."""
+    labels = cluster.members.labels
+    long_gone = [
+        absence
+        for absence in absences
+        if absence.kind in (DEAD, UNREACHABLE) and cluster.time.now_ms - absence.since_ms >= _LONG_ABSENCE_MS
+    ]
+    silent_watched = [
+        absence.node for absence in absences if absence.kind == SILENT and cluster.members.is_watched(absence.node)
+    ]
+    if long_gone:
+        longest = min(long_gone, key=lambda absence: (absence.since_ms, labels[absence.node]))
+        label = labels[longest.node]
+        text = f"If {label} is gone for good, tell the daemon. This does not change the cluster."
+    elif silent_watched:
+        label = labels[min(silent_watched)]
+        text = f"Check that --watch still has an address or a name of {label}. If it is gone for good, tell the daemon."
+    else:
+        return None
+    return Advice(text, shlex.join(["vizctl", "forget", label]))

@@ -1,0 +1,272 @@
+"""Follows the verdicts and the reports of Swim, and records an ``Absence`` for each node that is not up.
+
+An absence is recorded from its first moment, before any rule has found it. An incident can therefore take it over with
+its whole history.
+"""
+
+from collections.abc import Iterable
+from itertools import product
+
+from vizd.diagnosis.incidents.tracking.absence import (
+    BACK,
+    ELECTED,
+    EXPIRED,
+    NEW_PROCESS,
+    REFUSING,
+    REMOVED,
+    SUSPECTED,
+    UNKNOWN_END,
+    Absence,
+    Milestone,
+)
+from vizd.diagnosis.incidents.tracking.handovers import Handover, Handovers
+from vizd.diagnosis.verdicts.cluster import Cluster
+from vizd.diagnosis.verdicts.nodes.members import GONE, Members
+from vizd.diagnosis.verdicts.nodes.partitions import Link
+from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Report
+from vizd.diagnosis.verdicts.status import (
+    ALIVE,
+    DEAD,
+    FORGOTTEN,
+    LEFT,
+    NOT_REPORTING,
+    PARTITIONED,
+    SUSPECT,
+    TALKING,
+    UNREACHABLE,
+    UP,
+    NodeStatus,
+    ShardStatus,
+)
+from vizd.eventlog.marks import CLOSED, INTERRUPTED, SILENT
+
+__all__ = ["Absences", "current_links"]
+
+_KEPT_MS = 30_000
+"""An absence that has ended can join an incident for this time."""
+_LATE_MS = 1_000
+"""A report that arrives this late was made while the stream of its node was away."""
+_MAX_LINKS = 200
+"""An absence stops collecting broken links at this number, because each keyframe stores them. One of 100 nodes has
+at most 198."""
+
+
+class Absences:
+    """The newest absence of each node, while it lasts and shortly after.
+
+    :ivar newest: by node.
+    :ivar handovers: adds the elections to them.
+    :ivar count: the number of absences so far.
+    """
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.newest: dict[int, Absence] = {}
+        self.handovers = Handovers()
+        self.count = 0
+        self._cluster = cluster
+
+    def of_nodes(self, nodes: Iterable[int]) -> list[Absence]:
+        """Return the newest absence of each of these nodes that has one."""
+        return [self.newest[node] for node in nodes if node in self.newest]
+
+    def restore(self, count: int, newest: Iterable[Absence], handovers: Iterable[Handover]) -> None:
+        """Restore the attributes from a keyframe. No window may have been folded yet."""
+        self.count = count
+        self.newest = {absence.node: absence for absence in newest}
+        self.handovers.waiting.extend(handovers)
+
+    def start_from_statuses(self) -> None:
+        """Start an absence for each node that is not up now. This is for a keyframe that has no absences."""
+        for status in self._cluster.statuses.nodes.values():
+            self._process_node(status)
+
+    def fold(self) -> None:
+        """Process the new statuses and reports of the current window."""
+        cluster = self._cluster
+        if cluster.time.is_new_second:
+            self._remove_old()
+
+        count_before = self.count
+        for status, before in cluster.statuses.of_window:
+            if isinstance(status, NodeStatus):
+                self._process_node(status)
+            elif before is not None:
+                self._process_shard(status, before)
+
+        # A new absence may explain elections that came before it was noticed.
+        if self.count != count_before:
+            self.handovers.assign_waiting(self.newest)
+
+        for report in cluster.members.reports.of_window:
+            self._add_link(report)
+
+    def _remove_old(self) -> None:
+        now_ms = self._cluster.time.now_ms
+        for absence in list(self.newest.values()):
+            if absence.end_ms(now_ms) < now_ms - _KEPT_MS:
+                del self.newest[absence.node]
+        self.handovers.drop_old(now_ms)
+
+    def _milestone(self, kind: str, at_ms: int | None = None) -> Milestone:
+        """Return a milestone that the current window shows. ``at_ms`` is ``None`` if it happens now."""
+        time = self._cluster.time
+        if at_ms is None:
+            at_ms = time.now_ms
+        return Milestone(kind, at_ms, time.position)
+
+    # Nodes.
+
+    def _process_node(self, status: NodeStatus) -> None:
+        """Start, change or end the absence of a node."""
+        kind = _kind_of(status)
+        if kind is not None:
+            self._process_away(status, kind)
+            return
+        absence = self._lasting_absence(status.node)
+        # That the daemon has ended the stream does not show that the node is back.
+        is_undecided = status.stream == INTERRUPTED and status.state != FORGOTTEN
+        if absence is not None and not is_undecided:
+            absence.end = self._milestone(self._end_of(absence, status))
+
+    def _process_away(self, status: NodeStatus, kind: str) -> None:
+        """Start or continue the absence of a node whose status shows this kind."""
+        member = self._cluster.members[status.node]
+        away_ms = member.away_ms
+        # A partitioned node still sends data, and an interrupted stream does not show when its node went away.
+        if away_ms is None or status.stream == INTERRUPTED:
+            away_ms = status.changed_ms
+
+        absence = self._absence_of_process(status.node, kind, away_ms)
+        absence.kind = kind
+        absence.since_ms = min(absence.since_ms, away_ms)
+        self._add_milestones(absence, status, kind, away_ms)
+
+    def _absence_of_process(self, node: int, kind: str, away_ms: int) -> Absence:
+        """Return the absence of the present process of a node. If none lasts, start one of this kind."""
+        absence = self._lasting_absence(node)
+        if absence is None:
+            absence = self._start(node, kind, away_ms)
+            absence.links.update(self._earlier_links(node))
+        elif self._has_restarted(absence):
+            # A new process has connected, and is not up either.
+            absence.end = self._milestone(NEW_PROCESS)
+            absence = self._start(node, kind, away_ms)
+        return absence
+
+    def _lasting_absence(self, node: int) -> Absence | None:
+        absence = self.newest.get(node)
+        if absence is None or absence.end is not None:
+            return None
+        return absence
+
+    def _start(self, node: int, kind: str, since_ms: int) -> Absence:
+        self.count += 1
+        absence = Absence(self.count, node, self._cluster.members.incarnation(node), since_ms, kind)
+        self.newest[node] = absence
+        return absence
+
+    def _add_milestones(self, absence: Absence, status: NodeStatus, kind: str, away_ms: int) -> None:
+        """Add the milestones for the end of the stream and for ``kind``, unless the absence has them."""
+        milestones = absence.milestone_by_kind
+        if status.stream in (CLOSED, SILENT) and kind != LEFT:
+            milestones.setdefault(status.stream, self._milestone(status.stream, away_ms))
+        # The milestone of a partition already says that Swim suspects the node.
+        if absence.has_been(kind) or (kind == SUSPECTED and absence.has_been(PARTITIONED)):
+            return
+
+        confirmed_ms = self._confirmed_ms(status.node) if kind in (DEAD, UNREACHABLE) else None
+        # The first milestone is at the start of the absence. A later one is when Swim or the daemon noticed the change.
+        if not milestones:
+            at_ms = away_ms
+        elif confirmed_ms is None:
+            at_ms = max(status.changed_ms, absence.since_ms)
+        else:
+            at_ms = max(confirmed_ms, absence.since_ms)
+        is_refusing = kind == DEAD and confirmed_ms is None and self._cluster.members[status.node].is_seen_from_outside
+        milestones[kind] = self._milestone(REFUSING if is_refusing else kind, at_ms)
+
+    def _confirmed_ms(self, node: int) -> int | None:
+        """Return when Swim first confirmed that a node has failed; ``None`` if no report says so."""
+        reports = self._cluster.members.reports.about(node).values()
+        return min((report.since_ms for report in reports if report.state == CONFIRMED), default=None)
+
+    def _end_of(self, absence: Absence, status: NodeStatus) -> str:
+        """Return the way in which an absence ends with this status."""
+        members = self._cluster.members
+        if status.state == FORGOTTEN:
+            former = members.former.get(status.node)
+            return REMOVED if former and former.by_operator else EXPIRED
+        if status.stream != TALKING:
+            return BACK if status.state == ALIVE else UNKNOWN_END
+        return NEW_PROCESS if self._has_restarted(absence) else BACK
+
+    def _has_restarted(self, absence: Absence) -> bool:
+        member = self._cluster.members[absence.node]
+        # The incarnation also changes when a node takes over from its watcher.
+        return absence.incarnation not in (None, member.incarnation) and member.is_restart
+
+    # Elections.
+
+    def _process_shard(self, status: ShardStatus, before: ShardStatus) -> None:
+        """Note a handover if a shard has got another leader."""
+        former = before.latest_leader
+        if former is not None and status.leader is not None and former != status.leader:
+            handover = Handover(status.shard, former, status.leader, self._milestone(ELECTED))
+            self.handovers.assign(handover, self.newest)
+
+    # Reports of Swim.
+
+    def _earlier_links(self, node: int) -> list[Link]:
+        """Return the links that were already reported as broken when a node went away, by others or by itself."""
+        members = self._cluster.members
+        reports = list(members.reports.about(node).values())
+        # That it still misses a node that has ended or left long ago shows no partition.
+        reports += [report for report in members.reports.by(node).values() if members.liveness(report.node) != GONE]
+        return [(report.reporter, report.node) for report in reports[:_MAX_LINKS]]
+
+    def _add_link(self, report: Report) -> None:
+        """Add a report to the absences of its two nodes, unless these had ended when it was made."""
+        is_late = self._cluster.time.now_ms - report.since_ms > _LATE_MS
+        for node in (report.node, report.reporter):
+            absence = self.newest.get(node)
+            if absence is None or len(absence.links) >= _MAX_LINKS:
+                continue
+            if absence.end and absence.end.at_ms <= report.since_ms:
+                continue
+            # A process that was frozen misses the others when it continues. That shows no partition. A late report
+            # does, because the node made it while it was silent.
+            may_have_been_frozen = node != report.node and absence.has_been(SILENT) and not is_late
+            if not may_have_been_frozen:
+                absence.links.add((report.reporter, report.node))
+
+
+def current_links(members: Members, absences: Iterable[Absence]) -> frozenset[Link]:
+    """Return the broken links between the nodes that are partitioned now and those that send data."""
+    partitioned = {absence.node for absence in absences if absence.kind == PARTITIONED and absence.end is None}
+    if not partitioned:
+        return frozenset()
+    # This runs for each window with a report, and 100 nodes have up to 9,900 links. So it has no loop over the links.
+    talking = set(filter(members.is_talking, members.evidence))
+    others = talking - partitioned
+    links: list[Link] = []
+    for node in partitioned:
+        links += product(talking.intersection(members.reports.about(node)), [node])
+        links += product([node], members.reports.by(node).keys() & others)
+    return frozenset(links)
+
+
+def _kind_of(status: NodeStatus) -> str | None:
+    """Return the kind of absence that a status shows; ``None`` if it shows none."""
+    if status.state == FORGOTTEN or status.verdict == UP:
+        return None
+    if status.verdict != NOT_REPORTING:
+        return status.verdict
+    if status.stream == CLOSED:
+        return CLOSED
+    if status.state == SUSPECT:
+        return SUSPECTED
+    # A node has a name if it has published, or if a watched node lists it. Of any other node, no data is expected.
+    is_data_expected = status.name is not None
+    if is_data_expected and status.stream != INTERRUPTED:
+        return SILENT
+    return None

@@ -1,0 +1,123 @@
+"""What users of the database have noticed of an incident: for how long shards took no writes, or probably none.
+
+A shard is *stopped* if it is known to take no writes, and *at risk* if it probably takes none. ``count_outages`` adds
+up both times in the record of the incident, ``impact_of`` reads them, and ``impact_clauses`` puts them into words. In a
+template, ``[a|b]`` has the forms for one shard and for several.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+
+from vizd.diagnosis.incidents.incident import Impact
+from vizd.diagnosis.incidents.spans import join_spans
+from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem
+from vizd.diagnosis.incidents.tracking.record import Record
+from vizd.diagnosis.verdicts.phrases import duration_text, inflected, shard_count
+from vizd.diagnosis.verdicts.status import ShardStatus, Statuses
+
+__all__ = ["count_outages", "impact_clauses", "impact_of", "impact_sentences"]
+
+
+def count_outages(record: Record, statuses: Statuses, now_ms: int) -> None:
+    """Update the times without writes of an incident, after a change of its problems or of the verdicts."""
+    record.has_failed_writes |= any(each.rule_class.shows_failed_writes(each.values) for each in record.problems)
+    has_had_outage = bool(record.stopped_shards or record.risk_shards)
+    if not has_had_outage:
+        return
+    lasting = _lasting_outages(record, statuses)
+    for problem, _ in lasting:
+        _add_earlier_spells(record, problem)
+        record.most_stops = max(record.most_stops, problem.spells)
+    current = [(problem, status) for problem, status in lasting if not problem.has_ceased]
+    stopped_since_ms = []
+    at_risk_since_ms = []
+    # A problem can outlast its verdict. Its time counts only while the two agree.
+    for problem, status in current:
+        is_about_stop = problem.traits.writes_reason is not None
+        if is_about_stop and status.writes == "no":
+            stopped_since_ms.append(problem.current_from_ms)
+        elif not is_about_stop and status.at_risk:
+            at_risk_since_ms.append(problem.current_from_ms)
+    record.time_stopped = record.time_stopped.follow(stopped_since_ms, now_ms)
+    record.time_at_risk = record.time_at_risk.follow(at_risk_since_ms, now_ms)
+    _update_spans(record, [problem for problem, _ in current], now_ms)
+
+
+def _add_earlier_spells(record: Record, problem: Problem) -> None:
+    """Count the short outages of a shard that have added up to its problem."""
+    if not problem.earlier:
+        return
+    record.outages = join_spans([*record.outages, *problem.earlier])
+    for from_ms, to_ms in problem.earlier:
+        if problem.traits.writes_reason is None:
+            record.time_at_risk = record.time_at_risk.adding(from_ms, to_ms)
+        else:
+            record.time_stopped = record.time_stopped.adding(from_ms, to_ms)
+    problem.earlier = ()
+
+
+def _lasting_outages(record: Record, statuses: Statuses) -> list[tuple[Problem, ShardStatus]]:
+    """Return the lasting problems of shards without writes or at risk, each with the status of its shard."""
+    outages = (problem for problem in record.lasting if problem.traits.is_outage)
+    return [(problem, statuses.shards[problem.shard]) for problem in outages if problem.shard in statuses.shards]
+
+
+def _update_spans(record: Record, lasting: Sequence[Problem], now_ms: int) -> None:
+    """Keep the last of ``record.outages`` open while a problem lasts, and end it when none does."""
+    if lasting:
+        from_ms = min(problem.current_from_ms for problem in lasting)
+        record.outages = join_spans([*record.outages, (from_ms, None)])
+    elif record.outages:
+        from_ms, to_ms = record.outages[-1]
+        if to_ms is None:
+            record.outages[-1] = (from_ms, now_ms)
+
+
+def impact_of(record: Record, statuses: Statuses) -> Impact:
+    """Return the impact of an incident. A shard counts only after a rule has found its problem."""
+    # A shard can have several problems, and counts once.
+    status_by_shard = {status.shard: status for _, status in _lasting_outages(record, statuses)}
+    rules = [RULES_BY_NAME[name] for name in record.rules]
+    return Impact(
+        shards=len(record.stopped_shards),
+        no_writes_ms=record.no_writes_ms,
+        may_have_lost_data=any(rule.traits.may_lose_data for rule in rules),
+        stopped_ms=record.stopped_ms,
+        unknown_shards=len(record.risk_shards - record.stopped_shards),
+        unknown_ms=record.unknown_ms,
+        at_risk_ms=record.at_risk_ms,
+        stopped_now=sum(status.is_stopped for status in status_by_shard.values()),
+        at_risk_now=sum(status.at_risk for status in status_by_shard.values()),
+        outages=tuple(record.outages),
+        has_failed_writes=record.has_failed_writes,
+        may_have_failed_writes=any(rule.traits.fails_writes or rule.traits.fails_some_writes for rule in rules),
+        is_forecast={rule.traits.is_forecast for rule in rules if rule.severity == CRITICAL} == {True},
+        stops=max(len(record.outages), record.most_stops),
+    )
+
+
+def impact_clauses(impact: Impact, format_duration: Callable[[int], str] = duration_text) -> Iterator[str]:
+    """Yield what has happened to writes, in the past tense; nothing if no shard has stopped or was at risk.
+
+    :param format_duration: receives milliseconds.
+    """
+    in_all = " in all" if impact.stops > 1 else ""
+    if impact.shards:
+        stopped_for = format_duration(impact.no_writes_ms) + in_all
+        yield shard_count(f"{{shards}} took no writes for [|up to ]{stopped_for}", impact.shards)
+
+    at_risk_for = format_duration(impact.unknown_ms) + in_all
+    if impact.unknown_shards and impact.may_have_failed_writes:
+        yield shard_count(f"writes to {{shards}} may have failed for [|up to ]{at_risk_for}", impact.unknown_shards)
+    elif impact.unknown_shards:
+        yield shard_count(f"{{shards}} probably took no writes for [|up to ]{at_risk_for}", impact.unknown_shards)
+    elif impact.unknown_ms:
+        # Each shard that was at risk has also stopped, so the first clause has counted it.
+        yield inflected(f"writes had probably also stopped for [|up to ]{at_risk_for}", impact.shards)
+
+    if impact.stops > 1:
+        yield f"this happened at least {impact.stops:,} times"
+
+
+def impact_sentences(impact: Impact, format_duration: Callable[[int], str] = duration_text) -> list[str]:
+    """Return ``impact_clauses`` as sentences."""
+    return [f"{clause[0].upper()}{clause[1:]}." for clause in impact_clauses(impact, format_duration)]

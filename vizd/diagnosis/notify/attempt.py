@@ -1,0 +1,181 @@
+"""Finds out what has happened to a message, which Apprise reduces to true or false.
+
+Apprise catches all errors and only logs them, and it does not show the answers of servers. So this module watches the
+log lines of the libraries and the requests of ``requests``, for each thread. Both contain the URL, which has a
+secret. So only our own words leave this module.
+"""
+
+import logging
+import re
+import smtplib
+import sys
+import threading
+import warnings
+from collections.abc import Callable
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import Any
+
+import requests
+from urllib3.exceptions import InvalidHeader
+from urllib3.util import Retry
+
+from vizd.diagnosis.notify.connection_errors import causes_of, describe_connection_error
+
+__all__ = ["Attempt", "observe_attempt", "watch_libraries"]
+
+_LIBRARIES = ("apprise", "urllib3", "requests", "requests_oauthlib", "oauthlib", "paho", "pika", "slixmpp")
+"""Apprise, and the libraries that it sends with. Their log lines and warnings can contain a URL."""
+
+# Log lines of Apprise.
+_NO_CONNECTION = re.compile(r"connection error|socket exception", re.IGNORECASE)
+_REFUSED_ADDRESS = re.compile(r"SMTP recipient \S+ was refused: (?P<code>\d{3})")
+
+_current = threading.local()
+"""Has the ``attempt`` that this thread is making, and the ``trusts_redirects`` of ``observe_attempt``."""
+_send_request = requests.Session.send
+"""The original method, which ``watch_libraries`` replaces."""
+
+
+@dataclass(slots=True)
+class Attempt:
+    """What has happened to one message.
+
+    :ivar error: why it has failed; ``None`` if it has not.
+    :ivar is_partly_sent: it has failed, but one of several recipients has accepted it.
+    :ivar retry_after_s: the pause that the server has asked for.
+    """
+
+    error: str | None = None
+    is_partly_sent: bool = False
+    retry_after_s: float = 0
+
+    @property
+    def has_arrived(self) -> bool:
+        """Whether at least one recipient has accepted the message."""
+        return self.error is None or self.is_partly_sent
+
+
+class _LostInRedirect(requests.RequestException):
+    """A server has redirected a request to a page that has not got the message."""
+
+
+def observe_attempt(send: Callable[[Callable[[], None]], bool], *, trusts_redirects: bool) -> Attempt:
+    """Call ``send`` in this thread, and return what has happened. Of several errors, the last one counts.
+
+    :param send: hands a message to Apprise, and returns whether all recipients have accepted it. It calls its argument
+        when one of them has.
+    :param trusts_redirects: the URL says that a redirect is no sign of a lost message.
+    """
+    attempt = Attempt()
+
+    def note_accepted() -> None:
+        attempt.is_partly_sent = True
+
+    _current.attempt = attempt
+    _current.trusts_redirects = trusts_redirects
+    try:
+        if send(note_accepted):
+            # Apprise has recovered from any error that was noted.
+            return Attempt()
+    except requests.RequestException as error:
+        attempt.error = _describe_error(error)
+    except Exception as error:
+        # A plugin can raise anything, and the text may contain the URL.
+        attempt.error = f"Apprise failed with {type(error).__name__}"
+    finally:
+        _current.attempt = None
+    attempt.error = attempt.error or "it did not accept the message"
+    return attempt
+
+
+def watch_libraries() -> None:
+    """Take over the logging and the requests of Apprise. Nothing else in this program uses ``requests``."""
+    any_library = "|".join(_LIBRARIES)
+    warnings.filterwarnings("ignore", module=rf"({any_library})\b")
+    for name in _LIBRARIES:
+        logger = logging.getLogger(name)
+        logger.handlers = [_ErrorHandler()]
+        logger.propagate = False
+    # Apprise logs the errors of a mail server at this level.
+    logging.getLogger("apprise").setLevel(logging.DEBUG)
+    # Apprise takes no session and no hook. Outside of an attempt, the replacement only calls the original.
+    requests.Session.send = _send_observed  # type: ignore[method-assign]
+
+
+class _ErrorHandler(logging.Handler):
+    """Notes the errors that Apprise logs in the current attempt, and drops all log lines.
+
+    Apprise logs an error in the ``except`` block that has caught it, so the exception is still known here.
+    """
+
+    def emit(self, record: logging.LogRecord) -> None:
+        attempt = getattr(_current, "attempt", None)
+        if attempt is None or not record.name.startswith("apprise"):
+            return
+        text = record.getMessage()
+        error = sys.exception()
+        refusal = _REFUSED_ADDRESS.match(text)
+        if refusal:
+            attempt.error = f"the mail server refused an address with code {refusal['code']}"
+            # Apprise logs single addresses only if the server has accepted another one.
+            attempt.is_partly_sent = True
+        elif isinstance(error, OSError) and _NO_CONNECTION.search(text):
+            attempt.error = _describe_error(error)
+
+
+def _describe_error(error: OSError) -> str:
+    """Return the reason of an error of SMTP or of a connection."""
+    for cause in causes_of(error):
+        if isinstance(cause, _LostInRedirect):
+            return "it redirected the message to another page, such as a login; use the final address"
+        if isinstance(cause, smtplib.SMTPAuthenticationError):
+            return f"the mail server refused the user or the password with code {cause.smtp_code}"
+        if isinstance(cause, smtplib.SMTPRecipientsRefused):
+            code, _ = next(iter(cause.recipients.values()))
+            return f"the mail server refused an address with code {code}"
+        if isinstance(cause, smtplib.SMTPSenderRefused):
+            return f"the mail server refused the sender with code {cause.smtp_code}; check from= and the login"
+        if isinstance(cause, smtplib.SMTPNotSupportedError):
+            return "the mail server offers no STARTTLS or no login; check mode=, the port and the user"
+        if isinstance(cause, smtplib.SMTPResponseException):
+            return f"the mail server answered with code {cause.smtp_code}"
+    return describe_connection_error(error)
+
+
+def _send_observed(self: requests.Session, request: requests.PreparedRequest, **options: Any) -> requests.Response:
+    """Send a request as ``requests`` does, and note its answer in the current attempt.
+
+    :raises _LostInRedirect: a redirect has lost the message. Apprise takes this for an error of the connection.
+    """
+    attempt = getattr(_current, "attempt", None)
+    if attempt is None:
+        return _send_request(self, request, **options)
+    earlier_error = attempt.error
+    response = _send_request(self, request, **options)
+    if response.status_code >= HTTPStatus.MULTIPLE_CHOICES:
+        attempt.error = f"it answered with HTTP status {response.status_code}"
+        attempt.retry_after_s = _retry_after_s(response)
+    elif response.history:
+        # ``requests`` has sent each further step of the redirect through this function. Their statuses are no errors.
+        attempt.error = earlier_error
+        if not _current.trusts_redirects and _is_lost_in_redirect(request, response):
+            raise _LostInRedirect
+    return response
+
+
+def _is_lost_in_redirect(request: requests.PreparedRequest, final_response: requests.Response) -> bool:
+    # 301, 302 and 303 turn a POST into a GET without a body. 307 and 308 keep it, but a login page takes any.
+    final_request = final_response.request
+    has_lost_body = final_request.method != request.method
+    has_new_path = final_request.path_url.rstrip("/") != request.path_url.rstrip("/")
+    is_page = final_response.headers.get("Content-Type", "").startswith("text/html")
+    return has_lost_body or (has_new_path and is_page)
+
+
+def _retry_after_s(response: requests.Response) -> float:
+    """Return the pause that an answer asks for; 0 if it asks for none, or in an invalid way."""
+    try:
+        return Retry().parse_retry_after(response.headers.get("Retry-After", "0"))
+    except (InvalidHeader, ValueError, OverflowError):
+        return 0

@@ -1,0 +1,315 @@
+"""Runs one schedule: loads it from a store, hands its messages to the receivers, and stores what they have got.
+
+The schedule has no clock and no I/O; the dispatcher adds both. At each tick it asks the store whether this daemon is
+the sender, advances the schedule, and starts a delivery to each receiver for which a message is due. Deliveries run
+independently, so a slow receiver delays no other.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Coroutine, Iterable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Any, Generic, NamedTuple, Protocol, TypeVar
+
+from twisted.internet.defer import Deferred, DeferredList, DeferredLock, ensureDeferred
+from twisted.internet.defer import TimeoutError as TimedOut
+from twisted.internet.interfaces import IReactorTime
+from twisted.logger import Logger
+
+from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.notify.attempt import Attempt
+from vizd.diagnosis.notify.inputs import Settings, Situation
+from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.schedule import Schedule
+from vizd.diagnosis.notify.state import Addressee
+from vizd.diagnosis.notify.stores import Store, StoreUnavailable
+
+__all__ = ["Clocks", "Dispatcher", "Source", "Transport"]
+
+_logger = Logger("vizd.notify")
+
+_SAVE_FIRST_S = 0.5
+"""A message is recorded before it is sent, so that its alert is closed even after a crash. A slow store delays it by at
+most this time."""
+_STOP_S = 0.5
+"""At the stop, answers are awaited for this time. A message without one is sent again after the restart."""
+_HAND_OVER_S = 2
+"""At the stop, the store gets this further time to save the state and to release the lease."""
+_CATCH_UP_S = 10
+"""A daemon that takes over has this time to read the incidents of the former sender from the log."""
+_MAX_FAILURES = 3
+"""After so many failures in a row at one receiver, another daemon may take over: the fault can be on this host."""
+
+R = TypeVar("R", bound=Addressee)
+R_contra = TypeVar("R_contra", bound=Addressee, contravariant=True)
+
+
+class Source(Protocol):
+    """The incidents that a dispatcher reports."""
+
+    def incidents(self) -> Iterable[Incident]:
+        """Return the newest version of each incident. Later ones come from ``poll``, or ``Dispatcher.observe``."""
+
+    def poll(self) -> Incident | None:
+        """Return a new version of an incident; or ``None``. It is called at each tick after the schedule is loaded."""
+
+    def situation(self) -> Situation:
+        """Return what else the schedule needs at each tick."""
+
+
+class Transport(Protocol[R_contra]):
+    """Takes the messages of a dispatcher to the receivers."""
+
+    async def send(self, receiver: R_contra, message: Message) -> Attempt:
+        """Send a message. A failure is reported in the result."""
+
+    def report_dropped(self, receiver: R_contra, count: int) -> None:
+        """Process the number of incidents that a receiver will never be told about."""
+
+
+class Clocks(NamedTuple):
+    """The clocks of the daemon.
+
+    :ivar reactor: runs the timeouts.
+    :ivar monotonic: returns seconds, and does not jump.
+    :ivar wall_ms: returns the time since the Unix epoch.
+    """
+
+    reactor: IReactorTime
+    monotonic: Callable[[], float]
+    wall_ms: Callable[[], int]
+
+
+@dataclass(slots=True)
+class _Term:
+    """A time in which this daemon is the sender without a break.
+
+    :ivar number: the store has given it.
+    :ivar offset_s: the schedule's time is the monotonic clock plus this. So it does not jump with the wall clock.
+    :ivar end_lost_at_s: when the incidents that the log does not have are ended as lost; ``None`` after that.
+    :ivar failures: the number of failures since the last success in this term, by the key of a receiver.
+    """
+
+    number: int
+    schedule: Schedule
+    offset_s: float
+    end_lost_at_s: float | None
+    failures: Counter[str] = field(default_factory=Counter)
+
+
+class Dispatcher(Generic[R]):
+    """Sends the messages about some incidents, if this daemon is the one that does.
+
+    :ivar is_failing: none of the receivers works, here or at the daemon that sends.
+    :ivar ticked_s: when ``tick`` has last succeeded, on the monotonic clock; ``None``: never.
+    """
+
+    def __init__(
+        self,
+        *,
+        settings: Settings,
+        source: Source,
+        store: Store,
+        receivers: Sequence[R],
+        transport: Transport[R],
+        clocks: Clocks,
+        on_start: Callable[[Schedule], object],
+    ) -> None:
+        """:param on_start: called with the loaded schedule when this daemon becomes the sender."""
+        self.is_failing = False
+        self.ticked_s: float | None = None
+        self._settings = settings
+        self._source = source
+        self._store = store
+        self._receivers = receivers
+        self._transport = transport
+        self._clocks = clocks
+        self._on_start = on_start
+        self._term: _Term | None = None
+        self._last_warning = ""
+        """The text that ``_warn_once`` has logged last. A successful save clears it."""
+        self._has_tick_failed = False
+        self._is_stopped = False
+        self._deliveries: dict[str, Deferred[None]] = {}
+        """The newest delivery to each receiver, by its key."""
+        self._save_lock = DeferredLock()
+
+    def observe(self, incident: Incident) -> None:
+        """Process a new version of an incident."""
+        if self._term is not None:
+            self._term.schedule.observe(incident)
+
+    async def tick(self) -> None:
+        """Start to send what is due. An error is logged, so that the next tick can try again."""
+        try:
+            self._poll()
+            await self._acquire()
+            self._send_due()
+            await self._offer_lease_if_failing()
+        except StoreUnavailable as error:
+            self._warn_once(f"no notifications about incidents are sent at the moment: {error}")
+        except Exception:
+            # One traceback for a series of failed ticks. The heartbeat stays away while it lasts.
+            if not self._has_tick_failed:
+                _logger.failure("notifications are not sent because of an unexpected error")
+            self._has_tick_failed = True
+            await _start(self._release())
+        else:
+            self._has_tick_failed = False
+            self.ticked_s = self._clocks.monotonic()
+
+    def _poll(self) -> None:
+        # The source waits for ``on_start``, because the loaded schedule may have an incident that it must continue.
+        if self._term is None:
+            return
+        version = self._source.poll()
+        if version is not None:
+            self._term.schedule.observe(version)
+
+    def _send_due(self) -> None:
+        term = self._term
+        if term is None or self._is_stopped:
+            return
+        situation = self._source.situation()
+        self._end_lost(term, situation)
+        term.schedule.advance(self._clocks.monotonic() + term.offset_s, situation)
+        for receiver in self._receivers:
+            self._serve(term, receiver)
+        self._start_saving()
+
+    def _serve(self, term: _Term, receiver: R) -> None:
+        """Report the incidents that were given up for a receiver, and start to send what is due for it."""
+        dropped_count = term.schedule.dropped.pop(receiver.key, 0)
+        if dropped_count:
+            self._transport.report_dropped(receiver, dropped_count)
+        message = term.schedule.take(receiver.key)
+        if message is not None:
+            self._deliveries[receiver.key] = _start(self._deliver(term, receiver, message))
+
+    async def _offer_lease_if_failing(self) -> None:
+        """Let another daemon take over until the next tick, if a receiver keeps failing here."""
+        term = self._term
+        if term is None or max(term.failures.values(), default=0) < _MAX_FAILURES:
+            return
+        # The other daemon would repeat a message whose result is not stored yet.
+        is_sending = any(not delivery.called for delivery in self._deliveries.values())
+        is_stored = not term.schedule.has_changed and not self._save_lock.locked
+        if is_stored and not is_sending:
+            await self._release()
+
+    async def _acquire(self) -> None:
+        """Become or remain the sender if possible. Load the schedule if another daemon may have changed it."""
+        is_failing = self._term is not None and self._term.schedule.is_failing
+        sender = await self._store.acquire(is_failing=is_failing)
+        self.is_failing = sender.is_failing
+        if self._term is not None and self._term.number != sender.term:
+            self._term = None
+        if self._term is None and sender.term is not None:
+            schedule = await self._load()
+            now_s = self._clocks.monotonic()
+            self._term = _Term(
+                number=sender.term,
+                schedule=schedule,
+                offset_s=schedule.now_s - now_s,
+                end_lost_at_s=now_s + _CATCH_UP_S,
+            )
+            self.is_failing = schedule.is_failing
+            self._on_start(schedule)
+
+    async def _load(self) -> Schedule:
+        def create(stored: bytes) -> Schedule:
+            now_s = self._clocks.wall_ms() / 1_000
+            return Schedule(self._settings, self._receivers, stored, self._source.incidents(), now_s)
+
+        try:
+            return create(await self._store.load())
+        except (OSError, ValueError) as error:
+            self._warn_once(f"the record of sent notifications can't be read, so some may be repeated: {error}")
+            return create(b"")
+
+    def _end_lost(self, term: _Term, situation: Situation) -> None:
+        """Once in each term, end the notices about incidents that the log does not have."""
+        if term.end_lost_at_s is None:
+            return
+        if situation.caveat:
+            # While the log stores nothing, this daemon may be unable to read it, too. So the wait starts again.
+            term.end_lost_at_s = self._clocks.monotonic() + _CATCH_UP_S
+        elif self._clocks.monotonic() >= term.end_lost_at_s:
+            term.schedule.end_lost({incident.id for incident in self._source.incidents()})
+            term.end_lost_at_s = None
+
+    async def _deliver(self, term: _Term, receiver: R, message: Message) -> None:
+        # More saves wait only if the store hangs. Then a further one would only delay this message, and take memory.
+        if len(self._save_lock.waiting) < len(self._receivers):
+            await self._wait_for(_start(self._save()), _SAVE_FIRST_S)
+        try:
+            attempt = await self._transport.send(receiver, message)
+        except Exception:
+            # The schedule needs a result. Until it has one, the receiver gets no further message.
+            _logger.failure("a notification has failed")
+            attempt = Attempt("an unexpected error")
+        # One recipient is enough. Another attempt would also go to those that have the message, and so flood them.
+        term.schedule.finish(receiver.key, is_sent=attempt.has_arrived, retry_after_s=attempt.retry_after_s)
+        if attempt.has_arrived:
+            del term.failures[receiver.key]
+        elif self._store.is_shared:
+            term.failures[receiver.key] += 1
+            # A daemon that takes over has to keep the pause before the next attempt.
+            term.schedule.has_changed = True
+        self._start_saving()
+
+    async def _wait_for(self, job: Deferred[Any], timeout_s: float) -> None:
+        """Wait until a job is done or a time has passed. The job is not cancelled then."""
+        waiting: Deferred[None] = Deferred()
+
+        def end_waiting(_: object) -> None:
+            if not waiting.called:
+                waiting.callback(None)
+
+        job.addCallback(end_waiting)
+        with suppress(TimedOut):
+            await waiting.addTimeout(timeout_s, self._clocks.reactor)
+
+    def _start_saving(self) -> None:
+        """Start a save, unless one is running. The caller does not wait for it."""
+        if not self._is_stopped and not self._save_lock.locked:
+            _start(self._save())
+
+    async def _save(self) -> None:
+        async with self._save_lock:
+            if self._term is None or not self._term.schedule.has_changed:
+                return
+            schedule = self._term.schedule
+            try:
+                await self._store.save(schedule.encode())
+                self._last_warning = ""
+            except (OSError, StoreUnavailable) as error:
+                # ``encode`` has cleared the flag. Set it again, so that the next save is not skipped.
+                schedule.has_changed = True
+                self._warn_once(f"the sent notifications can't be recorded, so some may be repeated: {error}")
+
+    def _warn_once(self, text: str) -> None:
+        """Log a warning, unless it repeats the last one."""
+        if text != self._last_warning:
+            self._last_warning = text
+            _logger.warn("{text}", text=text)
+
+    async def stop(self) -> None:
+        """Store what has been sent, and let another daemon send. Answers are awaited only for ``_STOP_S``."""
+        self._is_stopped = True
+        await self._wait_for(DeferredList(list(self._deliveries.values())), _STOP_S)
+        await self._wait_for(_start(self._hand_over()), _HAND_OVER_S)
+
+    async def _hand_over(self) -> None:
+        await self._save()
+        await self._release()
+
+    async def _release(self) -> None:
+        # If this fails, the lease expires by itself.
+        with suppress(StoreUnavailable):
+            await self._store.release()
+
+
+def _start(job: Coroutine[Any, Any, None]) -> Deferred[None]:
+    """Start a job. Its errors are logged, so the result never fails."""
+    return ensureDeferred(job).addErrback(lambda failure: _logger.failure("a notification has failed", failure))

@@ -1,0 +1,235 @@
+"""The notifier's own copy of an incident: its sentences, its stake, and what each receiver knows of it.
+
+Such a ``Notice`` is stored, so it outlasts the incident in the log.
+"""
+
+import hashlib
+from datetime import UTC, datetime
+
+import msgspec
+
+from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.incidents.tracking.impact import impact_sentences
+from vizd.diagnosis.notify.stake import CRITICAL, ENDED, NOTHING, Outage, Stake, level_of
+from vizd.diagnosis.verdicts.phrases import duration_text
+
+__all__ = ["Knowledge", "Notice"]
+
+_EARLIER_PROBLEM_MS = 30_000
+"""An incident that is so much older than the problem in its title began with another problem."""
+
+
+class Knowledge(msgspec.Struct):
+    """What one receiver knows about one incident.
+
+    :ivar confirmed: the stake in the last message that it has accepted, at ``confirmed_s``.
+    :ivar attempted: the stake in the last message that was sent to it. It may have arrived without an answer.
+    :ivar alerts: the keys of the alerts that may be open for the incident, the oldest first.
+    :ivar is_muted: a silence holds back its messages.
+    :ivar is_sending: the message with ``attempted`` is on its way.
+    """
+
+    confirmed: Stake = NOTHING
+    confirmed_s: float = 0
+    attempted: Stake = NOTHING
+    alerts: list[str] = []
+    is_muted: bool = False
+    is_sending: bool = False
+
+    def merge(self, other: "Knowledge") -> None:
+        """Add what the receiver knows about an incident that has become a part of this one."""
+        self.confirmed = self.confirmed.merged_with(other.confirmed)
+        self.confirmed_s = max(self.confirmed_s, other.confirmed_s)
+        self.attempted = self.attempted.merged_with(other.attempted)
+        self.alerts = list(dict.fromkeys([*other.alerts, *self.alerts]))
+        self.is_sending |= other.is_sending
+
+
+class Notice(msgspec.Struct):
+    """An incident that has reached the severity for notifications.
+
+    :ivar level: its highest severity so far, as a result of ``level_of``; or ``ENDED``.
+    :ivar lines: the part of a message that says what has happened.
+    :ivar advice: the lines after these, which say what to do.
+    :ivar outage: its shards without writes, with the number that receivers are told.
+    :ivar is_ending: its problems are over.
+    :ivar is_lost: it has ended because the log does not have it any more.
+    :ivar has_timed_out: it has ended without evidence of a recovery, as when a node was away for too long.
+    :ivar ended_s: when the notifier learnt of its end.
+    :ivar knowledge: that of each receiver, by its key.
+    :ivar held_s: since when bad news about it waits for the extent of the failure; ``None`` if none does.
+    :ivar is_only_possible: see ``Impact``.
+    :ivar is_forecast: see ``Stake``.
+    """
+
+    id: str
+    level: int = 0
+    title: str = ""
+    lines: list[str] = []
+    from_ms: int = 0
+    nodes: tuple[int, ...] = ()
+    outage: Outage = msgspec.field(default_factory=Outage)
+    may_have_lost_data: bool = False
+    is_ending: bool = False
+    is_lost: bool = False
+    has_timed_out: bool = False
+    ended_s: float = 0
+    knowledge: dict[str, Knowledge] = {}
+    held_s: float | None = None
+    is_only_possible: bool = False
+    is_forecast: bool = False
+    advice: list[str] = []
+
+    @property
+    def stake(self) -> Stake:
+        """What each receiver should know."""
+        shards = 0 if self.level == ENDED else self.outage.shards
+        return Stake(self.level, shards, self.outage.stops, self.may_have_lost_data, self.is_forecast)
+
+    @property
+    def has_recovered(self) -> bool:
+        """Whether it has ended because its problems are known to be over. Lost data does not come back."""
+        return self.level == ENDED and not (self.is_lost or self.has_timed_out or self.may_have_lost_data)
+
+    def known_by(self, receiver_key: str) -> Knowledge:
+        """Return what a receiver knows, as an object that the caller may change. The first call creates it."""
+        if receiver_key not in self.knowledge:
+            self.knowledge[receiver_key] = Knowledge()
+        return self.knowledge[receiver_key]
+
+    def alert_key(self, cluster_name: str | None) -> str:
+        """Return the key of an alert for the present stake. Each daemon makes the same one."""
+        # ``ENDED`` is no severity, and has no key of its own. It gets that of the highest severity.
+        level = min(self.level, CRITICAL)
+        identity = [cluster_name, self.id, self.from_ms, level, self.outage.stops, self.may_have_lost_data]
+        # All other keys stay those of earlier releases, whose alerts may be open.
+        if self.is_forecast:
+            identity.append("forecast")
+        digest = hashlib.sha256(msgspec.json.encode(identity)).hexdigest()
+        return f"norikv-vizd-{digest[:20]}"
+
+    def update(self, incident: Incident, now_s: float, log_ms: int = 0) -> None:
+        """Process a new version of the incident. ``log_ms`` is the time of the log at ``now_s``; 0: not known."""
+        impact = incident.impact
+        # An incident that has done harm never becomes a forecast again.
+        may_be_forecast = self.is_forecast or self.level < CRITICAL
+        self.is_forecast = impact.is_forecast and may_be_forecast
+        if incident.open:
+            self.level = max(self.level, level_of(incident.severity))
+        else:
+            self.level = ENDED
+            self.ended_s = now_s
+            self.has_timed_out = incident.headline.has_timed_out
+        self.from_ms = incident.from_ms
+        self.nodes = incident.nodes
+        self.may_have_lost_data = impact.may_have_lost_data
+        self.is_only_possible = impact.is_only_possible
+        self.is_ending = not incident.open or incident.headline.ended_ms is not None
+        # Shards that are at risk make an incident critical only after a wait, and a planned stop never does.
+        is_critical = incident.open and incident.severity == "critical"
+        shards = 0
+        if is_critical:
+            shards = impact.stopped_now + impact.at_risk_now
+        headline = incident.headline
+        lasted_s = max(0, log_ms - headline.stop_ms) / 1_000 if headline.stop_ms else 0
+        self.outage.observe(shards, now_s, lasted_s=lasted_s, is_recurring=headline.is_recurring)
+        # The text has to agree with the stake, which is lowered only after a wait.
+        waits_for_lower_stake = incident.open and self.outage.has_halved
+        if waits_for_lower_stake:
+            # Outdated advice can do harm.
+            self.advice = _advice_lines(incident)
+        else:
+            self.describe(incident)
+
+    def describe(self, incident: Incident) -> None:
+        """Take the sentences of a version of the incident."""
+        self.title = incident.title
+        self.lines = [*_impact_lines(incident), _time_line(incident)]
+        self.advice = _advice_lines(incident)
+
+    def end_as_lost(self, now_s: float) -> None:
+        """End it, because the log does not have the incident any more."""
+        self.level = ENDED
+        self.ended_s = now_s
+        self.is_ending = True
+        self.is_lost = True
+        self.lines = ["The daemon has lost this incident. The problem may still last."]
+        self.advice = []
+
+    def reopen(self) -> None:
+        """Undo ``end_as_lost``. For a receiver that was sent the end, the next ``update`` makes it a new incident."""
+        self.level = NOTHING.level
+        self.is_lost = False
+        for knowledge in self.knowledge.values():
+            if knowledge.attempted.level == ENDED:
+                knowledge.confirmed = NOTHING
+                knowledge.attempted = NOTHING
+
+    def include(self, part: "Notice") -> None:
+        """Add the stake of an incident that has become a part of this one, and what the receivers know about it."""
+        stake = self.stake.merged_with(part.stake)
+        # The times of the stops continue from the larger outage.
+        if part.outage.shards > self.outage.shards:
+            self.outage = part.outage
+        self.outage.shards = stake.shards
+        self.outage.stops = stake.stops
+        self.level = stake.level
+        self.may_have_lost_data = stake.may_have_lost_data
+        self.is_forecast = stake.is_forecast
+        for receiver_key, knowledge in part.knowledge.items():
+            self.known_by(receiver_key).merge(knowledge)
+
+
+def _impact_lines(incident: Incident) -> list[str]:
+    """Return a line with the sentences after the title, and one with the impact. No sentence is in both."""
+    impact = _impact_sentences(incident)
+    about_writes = incident.headline.about_writes
+    if about_writes == incident.title:
+        impact = []
+    # The impact says more than the sentence about the same shards.
+    repeated = [about_writes, *impact] if impact and _is_stopped(incident) else impact
+    # The alarms of the daemon itself, and incidents that an older daemon has stored, have ``rest`` only as a whole.
+    sentences = incident.headline.sentences or (incident.rest,)
+    rest = " ".join(sentence for sentence in sentences if sentence not in repeated)
+    lines = []
+    if rest:
+        lines.append(rest)
+    if impact:
+        lines.append(f"Impact: {' '.join(impact)}")
+    return lines
+
+
+def _advice_lines(incident: Incident) -> list[str]:
+    """Return the most urgent advice, and its command if it has one."""
+    if not incident.advice:
+        return []
+    advice = incident.advice[0]
+    text = f"What to do: {advice.text}"
+    return [text, advice.command] if advice.command else [text]
+
+
+def _time_text(at_ms: int) -> str:
+    return f"{datetime.fromtimestamp(at_ms // 1_000, UTC):%H:%M:%S UTC on %Y-%m-%d}"
+
+
+def _time_line(incident: Incident) -> str:
+    line = f"It began at {_time_text(incident.from_ms)}."
+    since_ms = incident.headline.since_ms
+    if incident.open and since_ms - incident.from_ms > _EARLIER_PROBLEM_MS:
+        line = f"It began at {_time_text(since_ms)}, {duration_text(since_ms - incident.from_ms)} into the incident."
+    if incident.to_ms is not None:
+        line += f" It lasted {duration_text(incident.to_ms - incident.from_ms)}."
+    return line
+
+
+def _is_stopped(incident: Incident) -> bool:
+    return incident.impact.stopped_now > 0 or incident.impact.at_risk_now > 0
+
+
+def _impact_sentences(incident: Incident) -> list[str]:
+    """Return the sentences about what users notice now, or else about what they have noticed."""
+    impact = incident.impact
+    had_outage = impact.shards > 0 or impact.unknown_shards > 0
+    if incident.effects and (_is_stopped(incident) or not had_outage):
+        return list(incident.headline.totals) or [incident.effects[0].text]
+    return impact_sentences(impact)

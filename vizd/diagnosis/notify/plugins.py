@@ -1,0 +1,252 @@
+"""Loads the plugins of Apprise, and corrects them. A plugin is the object that sends to one URL.
+
+This needs attributes that Apprise does not document. Each ``Adapter`` lists them, so that a new receiver is checked.
+"""
+
+import re
+import sys
+from collections.abc import Mapping
+from http import HTTPStatus
+from typing import Any
+from urllib.parse import quote
+
+import apprise
+import requests
+
+from vizd.diagnosis.notify.message import Message, shortened_body
+from vizd.util.private_names import require_names
+
+__all__ = ["ADAPTERS", "Pager", "adapter_of", "load_plugin"]
+
+_TITLE_MARKUP_CHARACTERS = 3
+"""Apprise adds so many when it makes the title the first line of plain text or Markdown."""
+
+_Parameters = Mapping[str, str]
+"""The query of the URL. What it sets is never corrected."""
+
+
+class Adapter:
+    """Sends with any plugin. A subclass has what is special about one service."""
+
+    attributes: tuple[str, ...] = (
+        "mark_delivered", "socket_read_timeout", "resolve_format", "overflow_mode", "overflow_buffer",
+        "overflow_amalgamate_title", "body_maxlen", "title_maxlen",
+    )  # fmt: skip
+    priorities: Mapping[str, object] = {}
+    """By the type of a message."""
+
+    def check(self, plugin: Any) -> None:
+        """Raise ``ValueError`` if the plugin has lost a name that is used here."""
+        require_names("apprise", plugin, self.attributes)
+
+    def probable_mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
+        """Return what is surprising about a URL that Apprise accepts; or ``None``."""
+        return None
+
+    def keep(self, plugin: Any) -> Any:
+        """Return a plugin that has sent a message, if it is to send the next one too; or ``None``."""
+        return None
+
+    def send(self, plugin: Any, message: Message, parameters: _Parameters) -> bool:
+        """Hand a message to Apprise, and return whether all recipients have accepted it."""
+        if message.kind in self.priorities and "priority" not in parameters:
+            plugin.priority = self.priorities[message.kind]
+        # The text has no markup, so it is valid Markdown. A conversion would put backslashes into its link.
+        body_format = "markdown" if plugin.resolve_format("text") == "markdown" else "text"
+        body = message.body
+        if "overflow" not in parameters:
+            body = shortened_body(body, _room_for_body(plugin, message.title))
+            # This shortens a long title, and a text that has grown by its conversion to HTML.
+            plugin.overflow_mode = apprise.OverflowMode.TRUNCATE
+        return bool(plugin.notify(body=body, title=message.title, notify_type=message.kind, body_format=body_format))
+
+
+class Pager(Adapter):
+    """A service that keeps an alert open until a request with the same key closes it."""
+
+    def __init__(self, key_attribute: str, *others: str) -> None:
+        """Take the names of the plugin's attributes: the one that has the key, and others that are used."""
+        self._key_attribute = key_attribute
+        self.attributes += (key_attribute, *others)
+
+    def closes_alerts(self, parameters: _Parameters) -> bool:
+        """Return false if the URL says what each message does. The end is then a message like the others."""
+        return parameters.get("action", "map").lower() == "map" and "status" not in parameters
+
+    def fixed_key(self, plugin: Any) -> str | None:
+        """Return the key that the URL of a new plugin sets for all alerts; or ``None``."""
+        return getattr(plugin, self._key_attribute) or None
+
+    def send(self, plugin: Any, message: Message, parameters: _Parameters) -> bool:
+        setattr(plugin, self._key_attribute, self.fixed_key(plugin) or message.alert)
+        if self.closes_alerts(parameters):
+            # The type of the message then decides whether it opens or closes the alert.
+            plugin.action = "map"
+            if message.closes_alert:
+                # A pager closes an alert at this type, also while other incidents are open.
+                message = message._replace(kind="success")
+        return super().send(plugin, message, parameters)
+
+
+class _Splunk(Pager):
+    def fixed_key(self, plugin: Any) -> str | None:
+        # The plugin makes up a key if the URL has none.
+        is_made_up = plugin.entity_id == f"{plugin.app_id}/{plugin.routing_key}"
+        return None if is_made_up else super().fixed_key(plugin)
+
+
+class _Opsgenie(Pager):
+    """Opsgenie's API. The plugin can change only the alerts that the same object has opened, so not after a restart."""
+
+    priorities = {"failure": 1, "warning": 3, "info": 5, "success": 5}  # noqa: RUF012
+
+    def __init__(self, urls_name: str, *, changes_priority: bool) -> None:
+        """
+        :param urls_name: of the dictionary in the plugin's module that has the URL of the alerts in each region.
+        :param changes_priority: the service has a call for the priority of an open alert.
+        """
+        self._changes_priority = changes_priority
+        sending = ("action", "mapping", "priority", "batch_size", "default_batch_size")
+        super().__init__("alias", "region_name", "apikey", "redirects", *sending)
+        self._urls_name = urls_name
+
+    def check(self, plugin: Any) -> None:
+        super().check(plugin)
+        require_names("apprise", sys.modules[plugin.__module__], [self._urls_name])
+
+    def send(self, plugin: Any, message: Message, parameters: _Parameters) -> bool:
+        fixed_alias = self.fixed_key(plugin)
+        if self.closes_alerts(parameters) and (message.closes_alert or message.is_update):
+            action = "close" if message.closes_alert else "notes"
+            note = {"source": plugin.app_desc, "note": f"{message.title}\n{message.body}"}
+            return self._change_alert(plugin, "POST", fixed_alias or message.alert, action, note)
+        # A second request with the same alias only counts up, so one request has to name all responders.
+        plugin.batch_size = plugin.default_batch_size
+        if ":info" not in parameters:
+            # By default this type adds a note to an alert, and sends nothing if the plugin has opened none.
+            plugin.mapping[apprise.NotifyType.INFO] = "new"
+        is_sent = super().send(plugin, message, parameters)
+        needs_highest = message.kind == "failure" and "priority" not in parameters
+        if is_sent and fixed_alias and needs_highest and self._changes_priority:
+            # The shared alert may have been open already, with the priority of a warning.
+            return self._change_alert(plugin, "PUT", fixed_alias, "priority", {"priority": "P1"})
+        return is_sent
+
+    def _change_alert(self, plugin: Any, method: str, alias: str, action: str, payload: dict[str, str]) -> bool:
+        urls_by_region = getattr(sys.modules[type(plugin).__module__], self._urls_name)
+        answer = requests.request(
+            method,
+            f"{urls_by_region[plugin.region_name]}/{quote(alias, safe='')}/{action}",
+            params={"identifierType": "alias"},
+            json=payload,
+            headers={"Authorization": f"GenieKey {plugin.apikey}", "User-Agent": plugin.app_id},
+            verify=plugin.verify_certificate,
+            timeout=plugin.request_timeout,
+            allow_redirects=plugin.redirects,
+        )
+        return answer.status_code in (HTTPStatus.OK, HTTPStatus.ACCEPTED)
+
+
+class _Matrix(Adapter):
+    attributes = (*Adapter.attributes, "request_rate_per_sec")
+
+    def keep(self, plugin: Any) -> Any:
+        # Matrix servers allow only few logins. With a password, the plugin uses new transaction ids.
+        if not (plugin.user and plugin.password):
+            return None
+        # Its throttle would compare the next message with the time of this one.
+        plugin.request_rate_per_sec = 0
+        return plugin
+
+
+class _Telegram(Adapter):
+    attributes = (*Adapter.attributes, "targets")
+
+    def probable_mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
+        if plugin.targets:
+            return None
+        return (
+            "has no valid chat, so its messages fail, or go to the first user who has written to the bot in the last"
+            " day; write tgram://TOKEN/CHAT_ID"
+        )
+
+
+class _Email(Adapter):
+    attributes = (*Adapter.attributes, "targets", "invalid_targets", "from_addr")
+
+    def probable_mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
+        if not plugin.targets:
+            return "has no valid recipient, so it gets no message; add to=ADDRESS"
+        if plugin.invalid_targets:
+            return "has a recipient that is no mail address; correct it or remove it"
+        # Apprise keeps each address with a name, which is False if there is none.
+        _, sender = plugin.from_addr
+        if "to" not in parameters and plugin.targets == [(False, sender)]:
+            return "has no recipient, so its mail goes to the sender's address; add to=ADDRESS"
+        return None
+
+
+class _Ntfy(Adapter):
+    attributes = (*Adapter.attributes, "topics", "mode", "priority")
+    # Only these two make a phone vibrate for long and show a pop-up.
+    priorities = {"failure": "max", "warning": "high"}  # noqa: RUF012
+
+    def probable_mistake(self, plugin: Any, url: str, parameters: _Parameters) -> str | None:
+        if not plugin.topics:
+            return "has no valid topic, so it gets no message; write ntfys://HOST/TOPIC"
+        is_public_by_default = plugin.mode == "cloud" and "mode" not in parameters and "ntfy.sh" not in url.lower()
+        if is_public_by_default:
+            return (
+                "posts to a topic of the public server ntfy.sh, which anybody can read who guesses it;"
+                " write ntfys://HOST/TOPIC for your own server, or add mode=cloud"
+            )
+        return None
+
+
+ADAPTERS: dict[str, Adapter] = {
+    "pagerduty": Pager("dedup", "action"),
+    "opsgenie": _Opsgenie("OPSGENIE_API_LOOKUP", changes_priority=True),
+    "jira": _Opsgenie("JIRA_API_LOOKUP", changes_priority=False),
+    "splunk": _Splunk("entity_id", "action", "routing_key"),
+    "ilert": Pager("dedup", "action"),
+    "incidentio": Pager("dedup", "action"),
+    "squadcast": Pager("dedup", "action"),
+    "firehydrant": Pager("dedup", "action"),
+    "opsimate": Pager("dedup", "action"),
+    "goalert": Pager("dedup", "action"),
+    "signl4": Pager("external_id", "action"),
+    "pagertree": Pager("thirdparty", "action"),
+    "matrix": _Matrix(),
+    "tgram": _Telegram(),
+    "mailto": _Email(),
+    "ntfy": _Ntfy(),
+}
+"""By one of the URL schemes of the plugin. Unlike the name of its class, these are public."""
+
+
+def adapter_of(plugin: Any) -> Adapter:
+    """Return the adapter for a plugin. Raise ``ValueError`` if the plugin has lost a name that it uses."""
+    schemes = apprise.URLBase.schemas(plugin)
+    adapter = next((ADAPTERS[scheme] for scheme in schemes if scheme in ADAPTERS), Adapter())
+    adapter.check(plugin)
+    return adapter
+
+
+def load_plugin(url: str) -> Any:
+    """Return a new plugin for a URL; ``None`` if it is not one that Apprise accepts."""
+    if not url.isprintable() or re.search(r"\s", url):
+        return None
+    asset = apprise.AppriseAsset(app_id="norikv-vizd", app_desc="norikv-vizd", image_url_mask="", image_url_logo="")
+    try:
+        return apprise.Apprise.instantiate(url, asset)
+    except Exception:
+        # A plugin can raise anything for a malformed URL, and the text may contain the secret.
+        return None
+
+
+def _room_for_body(plugin: Any, title: str) -> int:
+    """Return how many characters of a body the service accepts with this title; at least 1."""
+    room: int = plugin.body_maxlen
+    if plugin.title_maxlen <= 0 or plugin.overflow_amalgamate_title:
+        room -= len(title) + max(_TITLE_MARKUP_CHARACTERS, plugin.overflow_buffer)
+    return max(1, room)

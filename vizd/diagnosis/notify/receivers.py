@@ -1,0 +1,123 @@
+"""One URL of ``--notify-file``, and sending to it. A URL is a secret, so no text from here has a part of it."""
+
+import encodings.idna  # noqa: F401 -- imported at the first request otherwise, when the privileges are dropped
+import hashlib
+import netrc  # noqa: F401 -- the same
+import re
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any
+from urllib.parse import parse_qsl
+
+from vizd.diagnosis.notify.attempt import Attempt, observe_attempt
+from vizd.diagnosis.notify.connection_errors import NO_ANSWER
+from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.plugins import Pager, adapter_of, load_plugin
+from vizd.legacy.notifications_v1 import old_alert_key
+
+__all__ = ["Receiver"]
+
+_VARIABLE = re.compile(r"\$\{\w+|\$\(\w+\)|\{\{|(?<=[/:@=])\$[A-Z][A-Z0-9_]+(?![^/:@?&])")
+"""Matches what a shell or a template would have replaced."""
+_VARIABLE_MISTAKE = "seems to have a variable, which is not replaced; write its value"
+_KEY_DIGITS = 8
+"""A key has so many digits of the hash of the URL: enough to tell receivers apart, and too few to reveal a secret."""
+_SLOW_ANSWER_S = 25
+"""Apprise waits 4 s for an answer. A receiver that has once needed more gets this time from then on.
+
+Otherwise each attempt would count as failed, and bring it another copy.
+"""
+
+
+class Receiver:
+    """One URL. It is an ``Addressee`` of the schedule.
+
+    :ivar key: identifies it across restarts.
+    :ivar line: its line in the file.
+    :ivar place: the same for messages and metrics, such as ``2`` or ``2 of file 1``.
+    :ivar is_pager: it keeps an alert open until a request with the same key closes it.
+    :ivar fixed_alert: the key that its URL sets for all alerts; or ``None``.
+    :ivar service: such as ``Slack``.
+    :ivar warning: why the URL probably does not do what its author wants; or ``None``.
+    """
+
+    def __init__(
+        self, url: str, line: int, cluster_name: str, line_mistakes: Sequence[str] = (), file_number: int = 0
+    ) -> None:
+        """
+        :param cluster_name: is needed only for ``alert_key_v1``.
+        :param line_mistakes: clauses about the rest of its line, for the ``warning``.
+        :param file_number: which of several files has it, from 1; 0 if there is only one.
+        :raises ValueError: Apprise does not accept the URL.
+        """
+        plugin = load_plugin(url)
+        if plugin is None and _VARIABLE.search(url):
+            raise ValueError(f"line {line} {_VARIABLE_MISTAKE}")
+        if plugin is None:
+            raise ValueError(
+                f"line {line} is not a URL that Apprise accepts; use one without spaces, such as slack://A/B/C, or"
+                " jsons://HOST/PATH for a webhook"
+            )
+        self.key = hashlib.sha256(url.encode()).hexdigest()[:_KEY_DIGITS]
+        self.line = line
+        self.place = f"{line} of file {file_number}" if file_number else str(line)
+        self.service = str(plugin.service_name)
+        self._url = url
+        self._cluster_name = cluster_name
+        _, _, query = url.partition("?")
+        self._parameters = {name.lower(): value for name, value in parse_qsl(query)}
+        self._adapter = adapter_of(plugin)
+        self._logged_in_plugin: Any = None
+        """A plugin that is kept for the next message, because it has a session."""
+        self._is_slow = False
+        """Whether an answer has ever timed out."""
+        self.is_pager = isinstance(self._adapter, Pager) and self._adapter.closes_alerts(self._parameters)
+        self.fixed_alert = self._adapter.fixed_key(plugin) if isinstance(self._adapter, Pager) else None
+        mistake = self._adapter.probable_mistake(plugin, url, self._parameters)
+        if _VARIABLE.search(url):
+            mistake = _VARIABLE_MISTAKE
+        mistakes = ". It also ".join(filter(None, [*line_mistakes, mistake]))
+        self.warning = f"{self} {mistakes}" if mistakes else None
+
+    def __str__(self) -> str:
+        return f"line {self.place} ({self.service})"
+
+    def alert_key_v1(self, title: str) -> str | None:
+        """Return the key of the alert that the first release has opened with this title; ``None`` if it had none."""
+        if not isinstance(self._adapter, Pager):
+            return None
+        return self.fixed_alert or old_alert_key(load_plugin(self._url), title, self._cluster_name)
+
+    def send(self, message: Message) -> str | None:
+        """Send a message as ``attempt`` does, but return only why it has failed; ``None`` if it has not."""
+        return self.attempt(message).error
+
+    def attempt(self, message: Message) -> Attempt:
+        """Send a message, wait for the answer, and return what has happened. One thread may call this at a time."""
+        trusts_redirects = self._parameters.get("redirect", "").lower() in ("yes", "true")
+        attempt = observe_attempt(partial(self._notify, message), trusts_redirects=trusts_redirects)
+        if attempt.error == NO_ANSWER:
+            self._is_slow = True
+        return attempt
+
+    def _notify(self, message: Message, note_accepted: Callable[[], None]) -> bool:
+        """Hand a message to Apprise, and return whether all recipients have accepted it."""
+        # An old plugin has state that is wrong for the next message: Matrix repeats its transaction id, and the
+        # throttle waits for an hour after the end of summer time.
+        plugin = self._logged_in_plugin or load_plugin(self._url)
+        self._logged_in_plugin = None
+        # ``rto`` is the parameter with which a URL sets its own timeout.
+        if self._is_slow and "rto" not in self._parameters:
+            plugin.socket_read_timeout = _SLOW_ANSWER_S
+
+        def mark_delivered(recipient: object, per_message: bool = False) -> None:
+            # With ``per_message``, only an image has arrived.
+            if not per_message:
+                note_accepted()
+
+        # A plugin calls this method for each recipient that has got the message.
+        plugin.mark_delivered = mark_delivered
+        is_sent = self._adapter.send(plugin, message, self._parameters)
+        if is_sent:
+            self._logged_in_plugin = self._adapter.keep(plugin)
+        return is_sent

@@ -1,0 +1,94 @@
+"""Reads the URLs in the files of ``--notify-file``."""
+
+import re
+from collections.abc import Sequence
+from pathlib import Path
+
+from vizd.diagnosis.notify.attempt import watch_libraries
+from vizd.diagnosis.notify.plugins import load_plugin
+from vizd.diagnosis.notify.receivers import Receiver
+from vizd.util.text_file import to_utf8
+
+__all__ = ["read_all_receivers", "read_receivers"]
+
+MAX_RECEIVERS = 20
+"""Each one needs a thread while a message is sent."""
+_MAX_FILE_BYTES = 65_536
+"""Ample for ``MAX_RECEIVERS`` URLs. A longer file was probably named by mistake."""
+_LINE_END = re.compile(r"\r\n|\r|\n")
+_BEFORE_NEXT_URL = re.compile(r"([,;][,;\s]*)(?=[\w+.-]*(?::/|//))")
+"""Matches the separator before a URL, also if its scheme or its ``://`` is mistyped."""
+
+
+def read_all_receivers(paths: Sequence[Path], cluster_name: str = "") -> list[Receiver]:
+    """Do what ``read_receivers`` does for several files. A URL that is in more than one counts once."""
+    receivers: dict[str, Receiver] = {}
+    for number, path in enumerate(paths, 1):
+        for receiver in read_receivers(path, cluster_name, file_number=number if len(paths) > 1 else 0):
+            receivers.setdefault(receiver.key, receiver)
+    return list(receivers.values())
+
+
+def read_receivers(path: Path, cluster_name: str = "", file_number: int = 0) -> list[Receiver]:
+    """Return the receivers of a file, with their plugins loaded. Empty lines and lines that start with # are skipped.
+
+    This also takes over the logging of Apprise, which would show the URLs.
+
+    :raises ValueError: the file can't be used. The text has no part of a URL.
+    """
+    watch_libraries()
+    receivers: dict[str, Receiver] = {}
+    for number, line in enumerate(_read_lines(path), 1):
+        urls, mistakes = _parse_line(line.strip())
+        for url in urls:
+            receiver = Receiver(url, number, cluster_name, mistakes, file_number)
+            if receiver.key in receivers:
+                raise ValueError(f"line {number} repeats line {receivers[receiver.key].line}; remove one of them")
+            if len(receivers) == MAX_RECEIVERS:
+                raise ValueError(f"it has more than {MAX_RECEIVERS} URLs; remove some")
+            receivers[receiver.key] = receiver
+    if not receivers:
+        raise ValueError("it has no URL; write one in each line, such as ntfys://HOST/TOPIC")
+    return list(receivers.values())
+
+
+def _read_lines(path: Path) -> list[str]:
+    try:
+        with path.open("rb") as file:
+            content = file.read(_MAX_FILE_BYTES + 1)
+    except (OSError, ValueError) as error:
+        # A name with a zero byte raises ValueError, which has no ``strerror``.
+        reason = getattr(error, "strerror", None) or "invalid name"
+        raise ValueError(f"it can't be read ({reason}); use a file with one URL in each line") from None
+    if len(content) > _MAX_FILE_BYTES:
+        raise ValueError(f"it is over {_MAX_FILE_BYTES} bytes long; use a file with one URL in each line")
+    return _LINE_END.split(to_utf8(content).decode(errors="replace"))
+
+
+def _parse_line(line: str) -> tuple[list[str], list[str]]:
+    """Return the URLs of a line, and a clause for each mistake beside them. As in Apprise, commas separate URLs."""
+    if not line or line.startswith("#"):
+        return [], []
+    mistakes = []
+    content = line.rstrip(",;")
+    if content != line:
+        mistakes.append("ends with a comma or semicolon, which is ignored; remove it, or write it as %2C or %3B")
+    first, *rest = _BEFORE_NEXT_URL.split(content)
+    parts = [first]
+    for separator, part in zip(rest[::2], rest[1::2], strict=True):
+        # A parameter can be a list of links.
+        is_in_parameter = "?" in parts[-1] and part.lower().startswith(("http://", "https://"))
+        if is_in_parameter and load_plugin(part) is None:
+            parts[-1] += separator + part
+            mistakes.append("has a link after a comma, which is sent as part of a parameter; if it is one, write %2C")
+        else:
+            parts.append(part)
+    urls = [part for part in parts if load_plugin(part) is not None]
+    if urls == parts:
+        return urls, mistakes
+    if not urls or load_plugin(content) is None:
+        # ``Receiver`` accepts or refuses the line as a whole.
+        return [content], mistakes
+    # As a part of its neighbour, the invalid URL would take its secret to the wrong receiver.
+    mistakes.append("has a further URL that Apprise does not accept, which is ignored; check its scheme")
+    return urls, mistakes

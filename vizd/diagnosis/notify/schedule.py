@@ -1,0 +1,245 @@
+"""Follows the incidents, and keeps a notice about each until all receivers know its end.
+
+A ``Notice`` has the stake of an incident: its severity, the shards without writes, and whether data may be lost. The
+``Outbox`` of each receiver compares this with what the receiver has confirmed, and makes a message of the difference.
+
+There is no clock and no I/O here. Times are seconds since the Unix epoch, of a clock that does not jump.
+"""
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Sequence
+
+import msgspec
+
+from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.notify.inputs import Settings, Situation
+from vizd.diagnosis.notify.message import Message
+from vizd.diagnosis.notify.notice import Notice
+from vizd.diagnosis.notify.outbox import Outbox
+from vizd.diagnosis.notify.pace import Pace
+from vizd.diagnosis.notify.stake import ENDED, level_of
+from vizd.diagnosis.notify.state import Addressee, State, decode_state
+
+__all__ = ["GIVE_UP_S", "Schedule"]
+
+GIVE_UP_S = 24 * 3_600
+"""For how long the end of an incident is sent again if it fails. An open incident is tried for as long as it lasts."""
+_MAX_HOLD_S = 8
+"""Bad news waits at most this long for the verdicts about further shards."""
+_MAX_INCIDENTS = 1_000
+"""So many notices are kept, and as many ids of ended incidents: twice ``IncidentStore.MAX_ENDED``."""
+
+
+class Schedule:
+    """The incidents that receivers have to know about.
+
+    Pass it each version of an incident with ``observe``. At each tick, call ``advance``, and then ``take`` for each
+    receiver; report the result of a message with ``finish``.
+
+    :ivar has_changed: there is something new to store since the last call of ``encode``.
+    :ivar dropped: the number of incidents whose end a receiver will never learn, by its key.
+    :ivar now_s: the time of the last call of ``advance``. It starts no earlier than the time of the stored state.
+    """
+
+    def __init__(
+        self,
+        settings: Settings,
+        receivers: Sequence[Addressee],
+        stored: bytes,
+        incidents: Iterable[Incident],
+        now_s: float,
+    ) -> None:
+        """
+        :param stored: the last result of ``encode``. If it is empty, incidents that have ended get no message.
+        :param incidents: the newest version of each incident, in the order of their changes.
+        :raises ValueError: ``stored`` can't be read.
+        """
+        state = State()
+        if stored:
+            state = decode_state(stored, receivers, settings.cluster_name, now_s)
+        # The receivers may have changed since the state was stored.
+        state.paces = {receiver.key: state.paces.get(receiver.key, Pace()) for receiver in receivers}
+        # The answer to a message that was on its way will not arrive here.
+        for notice in state.notices.values():
+            for knowledge in notice.knowledge.values():
+                knowledge.is_sending = False
+
+        self.has_changed = True
+        self.dropped = Counter[str]()
+        self.now_s = max(now_s, state.now_s)
+        self._settings = settings
+        self._state = state
+        self._situation = Situation()
+        self._versions: dict[str, Incident] = {}
+        """The newest version of each open incident that has a notice."""
+        self._outboxes = {
+            receiver.key: Outbox(receiver, state.paces[receiver.key], state.notices, settings, self._note_change)
+            for receiver in receivers
+        }
+        for incident in incidents:
+            if not stored and not incident.open:
+                state.ended[incident.id] = None
+            self.observe(incident)
+        # This news has already waited for a sender.
+        for notice in state.notices.values():
+            notice.held_s = None
+
+    def _note_change(self) -> None:
+        self.has_changed = True
+
+    def encode(self) -> bytes:
+        """Return what a restart needs, and reset ``has_changed``."""
+        self.has_changed = False
+        self._state.now_s = self.now_s
+        return msgspec.json.encode(self._state)
+
+    @property
+    def open_ids(self) -> list[str]:
+        """The incidents that have a notice and have not ended."""
+        return [notice.id for notice in self._state.notices.values() if notice.level != ENDED]
+
+    @property
+    def is_failing(self) -> bool:
+        """Whether the last request to each receiver has failed."""
+        return all(pace.is_failing(self.now_s) for pace in self._state.paces.values())
+
+    # Versions of incidents.
+
+    def observe(self, incident: Incident) -> None:
+        """Process a new version of an incident. One whose end has been processed, even before a restart, is ignored."""
+        if incident.id in self._state.ended:
+            return
+        notice = self._state.notices.get(incident.id)
+        # It counted as lost only because this daemon had not read the log so far.
+        if notice is not None and notice.is_lost:
+            notice.reopen()
+
+        is_severe_enough = level_of(incident.severity) >= level_of(self._settings.severity)
+        if incident.part_of is not None:
+            self._merge(incident.id, incident.part_of)
+        elif notice is not None or is_severe_enough:
+            self._update_notice(incident)
+        if not incident.open:
+            self._versions.pop(incident.id, None)
+            self._state.ended[incident.id] = None
+            self._note_change()
+        self._drop_excess()
+
+    def _update_notice(self, incident: Incident) -> None:
+        notice = self._state.notices.setdefault(incident.id, Notice(incident.id))
+        stake_before = notice.stake
+        notice.update(incident, self.now_s, self._situation.log_ms)
+        self._versions[incident.id] = incident
+        if notice.stake.is_worse_than(stake_before):
+            self._hold(notice)
+        if notice.stake != stake_before:
+            self._note_change()
+
+    def _merge(self, part_id: str, whole_id: str) -> None:
+        """Let an incident continue as another one. A receiver that knows the stake of both gets no new message."""
+        notices = self._state.notices
+        part = notices.pop(part_id, None)
+        if part is None:
+            return
+        if whole_id in notices:
+            notices[whole_id].include(part)
+        else:
+            notices[whole_id] = msgspec.structs.replace(part, id=whole_id)
+
+    def _drop_excess(self) -> None:
+        """Keep within ``_MAX_INCIDENTS``. A notice about an open incident is dropped only if none has ended."""
+        ended = self._state.ended
+        if len(ended) > _MAX_INCIDENTS:
+            oldest_id = next(iter(ended))
+            del ended[oldest_id]
+        if len(self._state.notices) > _MAX_INCIDENTS:
+            notices = list(self._state.notices.values())
+            oldest = next((notice for notice in notices if notice.level == ENDED), notices[0])
+            self._drop(oldest)
+
+    def _drop(self, notice: Notice) -> None:
+        for key, outbox in self._outboxes.items():
+            if not outbox.knows_end(notice):
+                self.dropped[key] += 1
+        del self._state.notices[notice.id]
+        self._versions.pop(notice.id, None)
+        self._note_change()
+
+    def end_lost(self, known_ids: Collection[str]) -> None:
+        """End the open notices about incidents that the log does not have any more."""
+        for notice in self._state.notices.values():
+            if notice.level != ENDED and notice.id not in known_ids:
+                notice.end_as_lost(self.now_s)
+                self._note_change()
+
+    # Ticks.
+
+    def advance(self, now_s: float, situation: Situation) -> None:
+        """Let time pass. Call it before ``take``."""
+        self.now_s = now_s
+        self._situation = situation
+        for outbox in self._outboxes.values():
+            outbox.release_shared_alerts()
+        for notice in list(self._state.notices.values()):
+            if notice.id in self._versions:
+                self._advance_outage(notice, self._versions[notice.id])
+            for outbox in self._outboxes.values():
+                outbox.update_muting(notice, situation)
+            if notice.level == ENDED:
+                self._advance_end(notice)
+        self._release_held()
+
+    def _hold(self, notice: Notice) -> None:
+        if notice.held_s is None:
+            notice.held_s = self.now_s
+
+    def _release_held(self) -> None:
+        """Let bad news go out, unless the outage may be about to double. One failure must not page several times."""
+        notices = self._state.notices.values()
+        held = [(notice, notice.held_s) for notice in notices if notice.held_s is not None]
+        if not held:
+            return
+        counted = sum(notice.outage.current for notice in notices)
+        may_double = self._situation.count_threatened() >= max(1, 2 * counted)
+        for notice, held_s in held:
+            # The text of the message has the present number.
+            notice.outage.shards = max(notice.outage.shards, notice.outage.current)
+            if not may_double or notice.may_have_lost_data or self.now_s - held_s >= _MAX_HOLD_S:
+                notice.held_s = None
+
+    def _advance_outage(self, notice: Notice, incident: Incident) -> None:
+        """Change the stake of an outage that has waited long enough for it."""
+        outage = notice.outage
+        if not outage.shards:
+            return
+        # Shards at risk are unseen too, and still count. Any other unseen shard may take no writes either.
+        unseen_count = self._situation.count_unseen(incident.shards)
+        still_fail = not outage.current and not self._situation.failing_nodes.isdisjoint(incident.nodes)
+        has_evidence = unseen_count <= incident.impact.at_risk_now and not still_fail and not self._situation.caveat
+        has_evidence = has_evidence and not incident.headline.is_recurring
+        is_worse = outage.raise_stake_if_due(self.now_s)
+        is_better = outage.lower_stake_if_due(self.now_s, has_evidence=has_evidence, is_ending=notice.is_ending)
+        if is_worse:
+            self._hold(notice)
+        if is_worse or is_better:
+            notice.describe(incident)
+            self._note_change()
+
+    def _advance_end(self, notice: Notice) -> None:
+        """Drop a notice that has ended when all receivers know this, or when it is too late to tell them."""
+        for outbox in self._outboxes.values():
+            outbox.confirm_end_if_needless(notice)
+        is_known_by_all = all(outbox.knows_end(notice) for outbox in self._outboxes.values())
+        if is_known_by_all or self.now_s - notice.ended_s >= GIVE_UP_S:
+            self._drop(notice)
+
+    def take(self, receiver_key: str) -> Message | None:
+        """Return what to send to a receiver now; or ``None``. Until ``finish`` is called, nothing more is due."""
+        return self._outboxes[receiver_key].take(self.now_s, self._situation)
+
+    def finish(self, receiver_key: str, *, is_sent: bool, retry_after_s: float = 0) -> None:
+        """Process the result of the message of ``take``.
+
+        :param retry_after_s: the pause that the receiver has asked for.
+        """
+        self._outboxes[receiver_key].finish(self.now_s, is_sent=is_sent, retry_after_s=retry_after_s)

@@ -1,0 +1,149 @@
+"""What the dispatchers of a daemon report: the incidents of the log, that it stores nothing, and expiring certificates.
+
+Each class is the ``Source`` of one dispatcher. The first two also count each other's open incidents, so that no message
+says that all is well while one is open. A certificate does not count: its warning can last for weeks.
+"""
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+
+from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.notify.certificate_alarm import CertificateAlarm
+from vizd.diagnosis.notify.inputs import Situation
+from vizd.diagnosis.notify.schedule import Schedule
+from vizd.diagnosis.notify.stake import level_of
+from vizd.diagnosis.notify.stale_alarm import StaleAlarm
+from vizd.folds import Folds
+from vizd.staleness import Staleness
+from vizd.state.silences import Silence
+from vizd.util.certificate_expiry import Expiry
+
+__all__ = ["CertificateSource", "LogSource", "StalenessSource", "cluster_situation", "resume_alarm"]
+
+_UNDECIDED_MS = 9_000
+"""Swim and elections decide a doubt about a shard within this time, if they ever do."""
+
+
+def cluster_situation(folds: Folds) -> Situation:
+    """Return the part of the situation that follows from the verdicts."""
+    cluster = folds.cluster
+    return Situation(
+        count_unseen=cluster.statuses.count_unknown,
+        count_threatened=lambda: cluster.shards.count_threatened(_UNDECIDED_MS),
+        failing_nodes=frozenset(cluster.client_writes.failing),
+        log_ms=cluster.time.now_ms,
+    )
+
+
+class LogSource:
+    """The incidents of the log."""
+
+    def __init__(self, folds: Folds, staleness: Callable[[], Staleness | None], alarm: StaleAlarm) -> None:
+        self._folds = folds
+        self._staleness = staleness
+        self._alarm = alarm
+
+    def incidents(self) -> Iterable[Incident]:
+        return self._folds.incidents.changed_since(0)
+
+    def poll(self) -> None:
+        """Return nothing, because the fold passes each new version to the dispatcher."""
+
+    def situation(self) -> Situation:
+        staleness = self._staleness()
+        silences = _current_silences(self._folds, staleness)
+        caveat = ""
+        if staleness is not None:
+            caveat = f"{staleness.sentence} What follows may be out of date."
+        return replace(
+            cluster_situation(self._folds),
+            is_silenced=any(not silence.nodes for silence in silences),
+            silenced_nodes=frozenset(node for silence in silences for node in silence.nodes),
+            caveat=caveat,
+            open_elsewhere=len(self._alarm.incidents),
+        )
+
+
+class StalenessSource:
+    """The incident of the ``StaleAlarm``."""
+
+    def __init__(
+        self,
+        folds: Folds,
+        staleness: Callable[[], Staleness | None],
+        alarm: StaleAlarm,
+        *,
+        severity: str,
+        wall_ms: Callable[[], int],
+    ) -> None:
+        """:param severity: an incident of the log is sent when it reaches this one."""
+        self._folds = folds
+        self._staleness = staleness
+        self._alarm = alarm
+        self._least_level = level_of(severity)
+        self._wall_ms = wall_ms
+
+    def incidents(self) -> Iterable[Incident]:
+        return self._alarm.incidents
+
+    def poll(self) -> Incident | None:
+        return self._alarm.check(self._staleness(), self._wall_ms())
+
+    def situation(self) -> Situation:
+        incidents = self._folds.incidents
+        summary = incidents.newest_summary()
+        # The daemon can store events again while the cluster is still down, or its nodes are not connected.
+        shard_count = summary.shards["total"]
+        is_all_well = summary.severity is None and shard_count > 0 and summary.shards["with_writes"] == shard_count
+        open_count = sum(level_of(incident.severity) >= self._least_level for incident in incidents.newest_open())
+        silences = _current_silences(self._folds, self._staleness())
+        return Situation(
+            is_silenced=any(not silence.nodes for silence in silences),
+            is_in_doubt=not is_all_well,
+            open_elsewhere=open_count,
+        )
+
+
+class CertificateSource:
+    """The incident of the ``CertificateAlarm``."""
+
+    def __init__(
+        self,
+        folds: Folds,
+        staleness: Callable[[], Staleness | None],
+        alarm: CertificateAlarm,
+        *,
+        expiries: Callable[[], Sequence[Expiry]],
+        wall_ms: Callable[[], int],
+    ) -> None:
+        self._folds = folds
+        self._staleness = staleness
+        self._alarm = alarm
+        self._expiries = expiries
+        self._wall_ms = wall_ms
+
+    def incidents(self) -> Iterable[Incident]:
+        return self._alarm.incidents
+
+    def poll(self) -> Incident | None:
+        return self._alarm.check(self._expiries(), self._wall_ms())
+
+    def situation(self) -> Situation:
+        silences = _current_silences(self._folds, self._staleness())
+        # A renewal says nothing about the cluster, so it is never a ``success``.
+        return Situation(is_silenced=any(not silence.nodes for silence in silences), is_in_doubt=True)
+
+
+def resume_alarm(alarm: StaleAlarm | CertificateAlarm, schedule: Schedule) -> None:
+    """Continue an alarm that was open when the last daemon stopped, so that its end is sent."""
+    # A daemon that never had this alarm needs no file.
+    schedule.has_changed = False
+    for incident_id in schedule.open_ids:
+        alarm.resume(incident_id)
+
+
+def _current_silences(folds: Folds, staleness: Staleness | None) -> Sequence[Silence]:
+    if staleness is None:
+        return folds.silences.current
+    # The time of the log stands still, and a silence must end nevertheless.
+    return folds.silences.holding_at(folds.cluster.time.now_ms + staleness.duration_ms)

@@ -1,0 +1,71 @@
+"""What the notifier stores in ``notifications.json`` or in Redis, so that a restart repeats and loses no message."""
+
+from collections.abc import Sequence
+from typing import Protocol
+
+import msgspec
+
+from vizd.diagnosis.notify.notice import Notice
+from vizd.diagnosis.notify.pace import Pace
+from vizd.legacy.notice_advice import separate_advice
+from vizd.legacy.notifications_v1 import OldReceiver, OldState
+
+__all__ = ["Addressee", "State", "decode_state"]
+
+_FORMAT = 2
+"""The format that is written. ``vizd.legacy`` converts the first one."""
+
+
+class Addressee(OldReceiver, Protocol):
+    """What the schedule has to know about a receiver.
+
+    :ivar key: identifies it across restarts.
+    :ivar is_pager: it keeps an alert open until a request with the same key closes it.
+    :ivar fixed_alert: the key that its URL sets for all alerts; or ``None``.
+    """
+
+    key: str
+    is_pager: bool
+    fixed_alert: str | None
+
+
+class State(msgspec.Struct):
+    """All that a restart needs.
+
+    :ivar notices: by the id of their incident.
+    :ivar ended: the ids of the incidents whose end has been processed, the oldest first. It is a set with an order,
+        so the values mean nothing.
+    :ivar paces: by the key of a receiver.
+    :ivar now_s: when it was stored, in seconds since the Unix epoch.
+    """
+
+    format: int = _FORMAT
+    notices: dict[str, Notice] = {}
+    ended: dict[str, None] = {}
+    paces: dict[str, Pace] = {}
+    now_s: float = 0
+
+
+class _Header(msgspec.Struct):
+    """The number of the format. The first one did not store it."""
+
+    format: int = 1
+
+
+def decode_state(stored: bytes, receivers: Sequence[Addressee], cluster_name: str | None, now_s: float) -> State:
+    """Return a stored state. All arguments but the first are needed only to convert the first format.
+
+    :raises ValueError: it can't be read.
+    """
+    try:
+        header = msgspec.json.decode(stored, type=_Header)
+        if header.format > 1:
+            state = msgspec.json.decode(stored, type=State)
+        else:
+            old = msgspec.json.decode(stored, type=OldState)
+            state = State(notices=old.converted_notices(receivers, cluster_name, now_s), ended=old.ended)
+    except msgspec.DecodeError as error:
+        raise ValueError(str(error)) from None
+    for notice in state.notices.values():
+        separate_advice(notice)
+    return state

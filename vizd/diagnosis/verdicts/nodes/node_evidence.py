@@ -1,0 +1,199 @@
+"""What is stored about one node between two verdicts. ``members`` keeps it for all nodes.
+
+Keyframes store the fields by position, so a new field goes at the end and needs a default.
+"""
+
+import msgspec
+
+from vizd.diagnosis.verdicts.event import LogTime
+from vizd.diagnosis.verdicts.status import NEVER_OPENED
+from vizd.eventlog.marks import CLOSED, INTERRUPTED
+from vizd.events.watchers import is_stand_in
+
+__all__ = ["FormerMember", "Member", "is_reload"]
+
+_MAX_CONFIRMATIONS = 8
+"""A member remembers at most this many nodes that have confirmed it. By then, gossip has told all others."""
+_RELOAD_MS = 1_000
+"""The time for a node to connect again after a proxy has closed its stream."""
+_MAX_START_MS = 60_000
+"""A publisher can connect long before the Swim of its process starts: in a recording, 38 s before."""
+_REFUSING_MS = 5_000
+"""A watched node whose port has been closed for this time is dead. Swim needs as long to confirm a node, but it can't
+if no other node is left, as in a cluster of one."""
+
+
+def is_reload(closed_ms: int, at_ms: int) -> bool:
+    """Return whether a stream has been closed for so short a time that the reload of a proxy can explain it."""
+    return at_ms - closed_ms <= _RELOAD_MS
+
+
+class Member(msgspec.Struct, array_like=True):
+    """The evidence about one node. Each new process of the node gets a new ``Member``.
+
+    Its process and its stream:
+
+    :ivar name: the full name of the node; ``None`` if it is not known.
+    :ivar incarnation: identifies the process; ``None`` if the node has never published.
+    :ivar process_ms: when its process first connected.
+    :ivar is_restart: this process has replaced another one.
+    :ivar former_left_ms: when that process left; ``None`` if it has not left in order.
+    :ivar awaits_contact: it has restarted, and has not been seen working with another node since.
+    :ivar is_new: this process had never published before ``process_ms``.
+    :ivar stream: one of ``status.STREAMS``.
+    :ivar stream_ms: when ``stream`` last changed.
+    :ivar heard_ms: when the daemon last heard from it. A disconnect does not count.
+    :ivar may_reconnect: its stream has closed a moment ago. A proxy that is reloaded causes that, too.
+    :ivar away_ms: when the node went away; ``None`` if it is talking, or has never published and is not suspected.
+
+    How late and how complete its events are:
+
+    :ivar skew_ms: when its last message was sent by the node's clock, minus when it arrived by the daemon's clock;
+        ``None`` if the node does not send its time.
+    :ivar max_skew_ms: the highest ``skew_ms`` of this process, which belongs to its fastest message.
+    :ivar lost_ms: when some of its events were last lost.
+    :ivar is_waiting: the daemon is overloaded and makes it wait, so its events may be old, and its gauges held back.
+    :ivar waited_ms: when it last stopped waiting.
+    :ivar is_behind: it waits, or did so a moment ago. The daemon may not have read the end of its stream yet.
+
+    What the other nodes report about it through Swim, which first suspects a node and then confirms it as dead:
+
+    :ivar is_alive: Swim has reported it as alive, and nothing else since.
+    :ivar vouched_ms: when Swim last reported it as alive, or a watched node listed it; ``None``: never.
+    :ivar voucher: the last other node that has done so for this process; ``None`` if none has.
+    :ivar is_dead: Swim has confirmed it and its stream is closed, or its watched port stays closed. The node stays dead
+        even if the nodes that have confirmed it go away.
+    :ivar confirmed_ms: when each reporter confirmed the node as dead, until it reports the node as alive.
+    :ivar overruled_ms: when newer evidence last ended a suspicion of it. Swim may still confirm that suspicion.
+    :ivar has_won: it has won an election since the first of the present reports about it.
+    :ivar healed_ms: when the node came back after a confirmation; ``None`` once Swim has had the time to agree.
+    :ivar left_ms: when it was reported to leave; ``None`` if it has not left.
+    :ivar is_unproven: it was reported as unreachable before its restart, and not as alive since.
+    :ivar missed_by: the nodes that had confirmed an earlier process as dead. This process may still be cut off from
+        them, because a node that restarts in a partition is not reported again. An entry is removed when one of the two
+        nodes reports the other as alive.
+    :ivar is_still_reached: it sends no data, but the others seem to reach it: Swim would have suspected it by now.
+
+    What it publishes:
+
+    :ivar reports_swim: this or an earlier process has published Swim events.
+    :ivar awaits_swim: an earlier process has, and this one has not yet. So its Swim has not started.
+    :ivar reports_engines: this or an earlier process has published the regular report of an open engine.
+    :ivar has_listed_shards: since its restart, it would have reported each shard that it has open.
+
+    What watchers report about it:
+
+    :ivar address: where it was last watched; ``None`` if it never was, or another node has that address now.
+    :ivar has_contact: its process has led a shard, or has learned a commit index from a leader. For a node that
+        publishes: it has stored writes together with another replica.
+    """
+
+    stream_ms: int
+    name: str | None = None
+    incarnation: int | None = None
+    stream: str = NEVER_OPENED
+    process_ms: int = 0
+    is_restart: bool = False
+    is_new: bool = False
+    away_ms: int | None = None
+    is_alive: bool = False
+    is_dead: bool = False
+    left_ms: int | None = None
+    is_unproven: bool = False
+    skew_ms: int | None = None
+    max_skew_ms: int | None = None
+    lost_ms: int = 0
+    healed_ms: int | None = None
+    missed_by: frozenset[int] = frozenset()
+    heard_ms: int = 0
+    has_contact: bool = False
+    vouched_ms: int | None = None
+    confirmed_ms: dict[int, int] = {}
+    address: str | None = None
+    is_waiting: bool = False
+    waited_ms: int = 0
+    is_still_reached: bool = False
+    is_behind: bool = False
+    reports_swim: bool = False
+    awaits_swim: bool = False
+    reports_engines: bool = False
+    has_listed_shards: bool = False
+    may_reconnect: bool = False
+    former_left_ms: int | None = None
+    awaits_contact: bool = False
+    overruled_ms: int = 0
+    has_won: bool = False
+    voucher: int | None = None
+
+    @property
+    def is_watched(self) -> bool:
+        """Whether a watcher publishes for it."""
+        return is_stand_in(self.incarnation)
+
+    @property
+    def is_seen_from_outside(self) -> bool:
+        """Whether the node publishes nothing itself, and is known only through a watcher or through other nodes."""
+        return self.incarnation is None or self.is_watched
+
+    @property
+    def is_away(self) -> bool:
+        """Whether the node is missing. A stream that the daemon itself has ended is no evidence of that."""
+        return self.away_ms is not None and self.stream != INTERRUPTED
+
+    @property
+    def has_left(self) -> bool:
+        """Whether Swim has reported that it leaves."""
+        return self.left_ms is not None
+
+    @property
+    def lag_ms(self) -> int:
+        """How much longer its last message took than its fastest one."""
+        if self.skew_ms is None:
+            return 0
+        # A slower message has a lower skew. But the skew also falls when a clock that was ahead is corrected, and that
+        # is no lag. So only the part of the fall below zero counts.
+        usual_skew_ms = min(self.max_skew_ms or 0, 0)
+        return max(0, usual_skew_ms - self.skew_ms)
+
+    def note_confirmation(self, reporter: int, at_ms: int) -> None:
+        """Record who has confirmed it as dead. The mapping is replaced, because the copies for keyframes share it."""
+        if len(self.confirmed_ms) < _MAX_CONFIRMATIONS:
+            self.confirmed_ms = {**self.confirmed_ms, reporter: at_ms}
+
+    def is_starting(self, now_ms: int) -> bool:
+        """Return whether it has restarted, and may be too early in its start to answer the other nodes."""
+        return self.awaits_contact and now_ms - self.process_ms < _MAX_START_MS
+
+    def complete_since_ms(self, now_ms: int) -> int:
+        """Return since when it has neither lost events nor waited for the daemon. While it waits, that is now."""
+        if self.is_waiting:
+            return now_ms
+        return max(self.lost_ms, self.waited_ms)
+
+    def observed_ms(self, time: LogTime, from_ms: int) -> int:
+        """Return for how long since an instant, and up to now, all events of a talking node would have arrived."""
+        observed_from_ms = max(from_ms, self.stream_ms, self.complete_since_ms(time.now_ms), time.listening_ms)
+        return time.now_ms - observed_from_ms
+
+    def keeps_refusing(self, now_ms: int, listening_ms: int = 0) -> bool:
+        """Return whether its watched port has been closed for so long that its process has ended.
+
+        :param listening_ms: earlier time does not count, because the daemon did not run.
+        """
+        closed_ms = now_ms - max(self.stream_ms, listening_ms)
+        return self.is_seen_from_outside and self.stream == CLOSED and closed_ms >= _REFUSING_MS
+
+
+class FormerMember(msgspec.Struct, array_like=True, frozen=True):
+    """A node that is not a member any more. Reports about it are ignored until it connects again.
+
+    :ivar at_ms: when it was removed.
+    :ivar away_ms: since when it was away.
+    :ivar label: its short name in sentences.
+    :ivar by_operator: an operator has removed it. Otherwise it was away for too long, or there were too many members.
+    """
+
+    at_ms: int
+    away_ms: int
+    label: str
+    by_operator: bool

@@ -1,0 +1,113 @@
+"""Turns the passing of time into evidence about nodes.
+
+No mark or event shows that a node has failed to reconnect, that a doubt about it has expired, or that it has been away
+for too long to stay a member.
+"""
+
+from collections.abc import Callable
+
+from vizd.diagnosis.verdicts.event import LogTime
+from vizd.diagnosis.verdicts.nodes.members import Members
+from vizd.diagnosis.verdicts.nodes.node_evidence import Member, is_reload
+from vizd.diagnosis.verdicts.status import TALKING
+from vizd.eventlog.marks import INTERRUPTED, SILENT
+
+__all__ = ["NodeTimeouts"]
+
+_RECONNECT_MS = 10_000
+"""The time for a node to connect again after the daemon has ended its stream: twice the longest delay of publishers."""
+_HEALING_MS = 6_000
+"""When a confirmed node is back, the reports of Swim contradict each other for up to this time."""
+_BEHIND_MS = 2_000
+"""When a node stops waiting because its process has ended, the daemon reads the end of its stream within this time."""
+_OPENING_MS = 2_000
+"""An engine reports as soon as it opens. This wait saves a verdict about each shard that clients open at once."""
+_ENGINE_REPORT_MS = 12_000
+"""If that report may be lost, the next one arrives within this time."""
+_CATCHING_UP_MS = 20_000
+"""A node that has restarted and has contact counts for majorities after this time, even if Swim still misses it. In a
+recording of watched nodes, its shards took writes again after up to 15 s."""
+
+
+class NodeTimeouts:
+    """Records in ``Members`` what has timed out."""
+
+    def __init__(self, time: LogTime, members: Members, has_replicas: Callable[[int], bool]) -> None:
+        """
+        :param has_replicas: returns whether any shard needs a node, so that the node must stay a member.
+        """
+        self._time = time
+        self._members = members
+        self._has_replicas = has_replicas
+
+    def process_second(self) -> None:
+        """Check the timeouts of all members and former members. Call it once a second, before they are judged."""
+        members = self._members
+        # A copy, because the loop may forget members.
+        for node, member in list(members.evidence.items()):
+            self._apply_deadlines(node, member)
+            if member.stream == TALKING:
+                self._follow_start(node, member)
+                continue
+            if member.stream == INTERRUPTED:
+                self._await_reconnect(node, member)
+            elif self._has_expired(node, member):
+                members.forget(node, by_operator=False)
+            elif members.absent.is_outdated(node):
+                members.reconsider_node(node)
+        members.expire_former()
+
+    def _apply_deadlines(self, node: int, member: Member) -> None:
+        """End the healing and the catching up of a member in time, and declare it dead if its port stays closed."""
+        now_ms = self._time.now_ms
+        if member.healed_ms is not None and now_ms - member.healed_ms >= _HEALING_MS:
+            member.healed_ms = None
+            self._members.reconsider_node(node)
+        if member.is_behind and not member.is_waiting and now_ms - member.waited_ms >= _BEHIND_MS:
+            member.is_behind = False
+            if self._members.reports.about(node):
+                self._members.reconsider_node(node)
+        # The Swim of NoriKV keeps a restarted node as failed, so no report would ever end these doubts.
+        is_doubted = member.is_unproven or bool(member.missed_by)
+        if is_doubted and member.has_contact and now_ms - member.process_ms >= _CATCHING_UP_MS:
+            member.is_unproven = False
+            member.missed_by = frozenset()
+            self._members.reconsider_node(node)
+        if member.may_reconnect and not is_reload(member.stream_ms, now_ms):
+            member.may_reconnect = False
+            self._members.reconsider_node(node)
+        # If no other node is left, as in a cluster of one, no confirmation is to be expected.
+        if not member.is_dead and member.keeps_refusing(now_ms, self._time.listening_ms):
+            member.is_dead = True
+            member.is_alive = False
+            self._members.reconsider_node(node)
+
+    def _follow_start(self, node: int, member: Member) -> None:
+        """Notice when the start of a talking node has taken too long, and when it should have reported its shards."""
+        members = self._members
+        if member.awaits_contact and not member.is_starting(self._time.now_ms):
+            # Without a sign of its Swim, the node is probably stuck in its start, and the reports about it are right.
+            members.end_start(node, keeps_reports=member.awaits_swim)
+        if member.is_restart and member.reports_engines and not member.has_listed_shards:
+            has_all_events = member.is_new and not member.lost_ms
+            wait_ms = _OPENING_MS if has_all_events else _ENGINE_REPORT_MS
+            if member.observed_ms(self._time, member.process_ms) >= wait_ms + member.lag_ms:
+                member.has_listed_shards = True
+                members.reconsider_node(node)
+
+    def _await_reconnect(self, node: int, member: Member) -> None:
+        """Count a node as silent if it does not connect again after the daemon has ended its stream."""
+        expected_since_ms = max(member.stream_ms, self._time.listening_ms)
+        if self._time.now_ms - expected_since_ms >= _RECONNECT_MS:
+            self._members.set_stream(node, SILENT)
+            member.away_ms = expected_since_ms
+
+    def _has_expired(self, node: int, member: Member) -> bool:
+        """Return whether a node has been away for so long that it is no member any more."""
+        if member.away_ms is None or self._time.now_ms - member.away_ms < self._members.forget_after_ms:
+            return False
+        if member.has_left:
+            return True
+        # Time alone is no recovery. A node that is still needed stays a problem until an operator removes it.
+        is_needed = member.is_watched or bool(member.address) or self._has_replicas(node) or self._members.are_all_down
+        return not is_needed

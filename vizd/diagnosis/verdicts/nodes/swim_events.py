@@ -1,0 +1,169 @@
+"""Turns Swim events into evidence about nodes.
+
+Swim is the protocol with which the nodes probe each other. In each event its publisher, the reporter, says something
+about a node:
+
+    Alive      it answers
+    Suspect    it does not answer
+    Confirm    it has not answered for so long that the reporter takes it as dead
+    Leave      it leaves the cluster in order
+"""
+
+from vizd.diagnosis.verdicts.event import Event, LogTime
+from vizd.diagnosis.verdicts.event_time import event_time_ms
+from vizd.diagnosis.verdicts.nodes.members import Members
+from vizd.diagnosis.verdicts.nodes.node_evidence import Member
+from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Report
+from vizd.diagnosis.verdicts.status import NEVER_OPENED, SUSPECT, TALKING
+
+__all__ = ["SwimEvents"]
+
+_CONFIRMING_MS = 10_000
+"""Swim confirms a suspicion within this time. NoriKV needs 5 s."""
+_OLD_SUSPICION_MS = 3_000
+"""For this time after a restart, a suspicion is taken to come from a probe of the previous process."""
+
+
+class SwimEvents:
+    """Records in ``Members`` what the nodes report about each other."""
+
+    def __init__(self, time: LogTime, members: Members) -> None:
+        self._time = time
+        self._members = members
+
+    def process_event(self, event: Event) -> None:
+        """Process a Swim event. The node that it is about becomes a member, unless it was removed."""
+        members = self._members
+        reporter = event.node
+        node = event.data["node"]
+        # The reports of a process end when it is replaced. So one that arrives even later does not count.
+        if event.is_from_replaced_process:
+            return
+        at_ms = event_time_ms(event, members, self._time.now_ms)
+        self._note_reporter(event)
+        is_outdated = node in members.former or self._is_outdated(event, at_ms)
+        # Even after an outdated confirmation, the reporter no longer probes the node.
+        if event.kind == "Confirm" and reporter != node and (node in members or not is_outdated):
+            members.get_or_add(node).note_confirmation(reporter, at_ms)
+            members.reconsider_reported(node)
+        if is_outdated:
+            return
+        # If a watched node reports itself as alive, it has only answered its watcher. Its stream shows that already.
+        if event.kind == "Alive" and reporter == node and members.is_watched(node):
+            return
+
+        member = members.get_or_add(node)
+        members.reconsider_reported(node)
+        before = self._facts_for_all_shards(node, member)
+        if event.kind == "Alive":
+            self._process_alive(node, member, reporter, at_ms)
+        elif event.kind == "Leave":
+            member.is_alive = False
+            if member.left_ms is None:
+                member.left_ms = at_ms
+        elif reporter != node:
+            state = CONFIRMED if event.kind == "Confirm" else SUSPECT
+            self._process_report(member, Report(reporter=reporter, node=node, state=state, since_ms=at_ms))
+
+        # Without a stream, only Swim shows whether the node is away.
+        if member.stream == NEVER_OPENED:
+            if member.is_alive:
+                member.away_ms = None
+            elif not member.away_ms:
+                member.away_ms = at_ms
+        if self._facts_for_all_shards(node, member) != before:
+            members.reconsider_node(node)
+
+    def _note_reporter(self, event: Event) -> None:
+        """Process that the Swim of the event's publisher runs."""
+        members = self._members
+        member = members.get(event.node)
+        if member is None or member.is_watched:
+            return
+        member.reports_swim = True
+        member.awaits_swim = False
+        if event.data["node"] != event.node:
+            # If it misses another node itself, the reports about it may show a partition.
+            members.end_start(event.node, keeps_reports=event.kind != "Alive")
+
+    def _facts_for_all_shards(self, node: int, member: Member) -> tuple[object, ...]:
+        """Return what an event can change for all shards of a node, even if the status of the node stays the same."""
+        is_reported = bool(self._members.reports.about(node))
+        return is_reported, member.is_unproven, member.away_ms
+
+    def _is_outdated(self, event: Event, at_ms: int) -> bool:
+        """Return whether a Suspect, Confirm or Leave is no longer true of its node. An Alive is never outdated.
+
+        :param at_ms: when the event happened, by the clock of the log.
+        """
+        if event.kind == "Alive":
+            return False
+        members = self._members
+        reporter = event.node
+        node = event.data["node"]
+        member = members.get(node)
+        # An old, restated event must not bring back a node that would be forgotten by now.
+        if member is None or member.incarnation is None:
+            return at_ms < self._time.now_ms - members.forget_after_ms
+        # A node may go on to confirm a suspicion that a return, a start, a write or an election has overruled.
+        is_just_overruled = at_ms - member.overruled_ms < _CONFIRMING_MS
+        may_be_overruled = is_just_overruled or members.is_watched(reporter) or reporter in member.missed_by
+        if event.kind == "Confirm" and member.stream == TALKING and may_be_overruled:
+            return reporter not in members.reports.about(node)
+        # The event may be about the process before the restart.
+        if member.is_restart and reporter != node:
+            if event.kind == "Suspect" and not member.awaits_contact:
+                return at_ms < member.process_ms + _OLD_SUSPICION_MS
+            return at_ms < member.process_ms
+        # A restated event may be about an earlier process that the daemon has never seen.
+        return member.is_new and event.restated and at_ms < member.process_ms
+
+    def _process_report(self, member: Member, report: Report) -> None:
+        """Process a suspicion or a confirmation of a member."""
+        member.is_alive = False
+        if not self._members.reports.about(report.node):
+            member.has_won = False
+        # For the shards of a talking node, a confirmation says no more than the suspicion before it.
+        if member.stream != TALKING or report.reporter not in self._members.reports.about(report.node):
+            self._members.reconsider_link(report.reporter, report.node)
+        self._members.reports.add(report)
+
+    def _process_alive(self, node: int, member: Member, reporter: int, at_ms: int) -> None:
+        """Process a report that a node is alive. This withdraws the reporter's suspicion or confirmation, if any."""
+        reports = self._members.reports.about(node)
+        withdrawn = reports.get(reporter)
+        ended = set()
+        if withdrawn is not None:
+            ended.add(withdrawn)
+        # A reporter that has restarted may list a dead node as alive. So the report has further effects only if the
+        # stream of the node does not contradict it.
+        if member.stream in (TALKING, NEVER_OPENED):
+            member.left_ms = None
+            # A node refutes all suspicions at once, so those of other reporters end, too.
+            suspicions = [report for report in reports.values() if report.state == SUSPECT]
+            ended.update(report for report in suspicions if report.since_ms <= at_ms)
+        self._members.reports.end(ended, at_ms)
+        for report in ended:
+            self._members.reconsider_link(report.reporter, node)
+
+        member.is_alive = True
+        member.vouched_ms = max(at_ms, member.vouched_ms or 0)
+        member.confirmed_ms = {other: ms for other, ms in member.confirmed_ms.items() if other != reporter}
+        if reporter != node and member.stream == TALKING:
+            member.voucher = reporter
+        self._end_doubts(node, member, reporter)
+        if withdrawn is not None and withdrawn.state == CONFIRMED:
+            # Only a closed port keeps the node dead. If others still confirm it, the next verdict makes it dead again.
+            member.is_dead = member.keeps_refusing(self._time.now_ms)
+            member.healed_ms = self._time.now_ms if member.stream == TALKING else None
+
+    def _end_doubts(self, node: int, member: Member, reporter: int) -> None:
+        """Record that a node and its reporter reach each other. A restart of either may have left a doubt about it."""
+        # What a node says about itself shows no contact.
+        if reporter != node:
+            member.is_unproven = False
+            self._members.end_start(node)
+        self._members.reconsider_link(reporter, node)
+        member.missed_by -= {reporter}
+        if reporter in self._members:
+            self._members[reporter].missed_by -= {node}

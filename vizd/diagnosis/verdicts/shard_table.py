@@ -1,0 +1,218 @@
+"""The rows of ``/api/shards``: each status with its elections, and with what the storage of its replicas has reported.
+
+They are computed only on request: ``ShardTable`` from the history of the statuses, and ``ShardStorage`` from the
+windows of the log.
+"""
+
+import math
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+import msgspec
+
+from vizd.diagnosis.verdicts.status import TALKING, NodeStatus, ShardStatus, status_fields
+from vizd.diagnosis.verdicts.status_history import StatusHistory
+from vizd.eventlog.window import Window
+from vizd.events.facet import Facet
+from vizd.events.json_layout import duration_of, fsync_tail_slice
+from vizd.state.coverage import COMPLETE, Coverage
+
+__all__ = ["ShardStorage", "ShardTable"]
+
+_ELECTIONS_MS = 3_600_000
+"""The elections of a shard are counted over this time: the last hour."""
+_STORAGE_TYPES = ("Wal", "Compaction", "Lsm", "SlotHeat")
+"""The types of events that show that a node reports the storage of a shard."""
+
+
+@dataclass(slots=True)
+class _Replica:
+    """The measurements of one shard on one node.
+
+    :ivar fsyncs_ms: the duration of each fsync.
+    :ivar stalls: the number of L0Stall events.
+    :ivar pressure: the highest reported write pressure; ``None`` if none was reported.
+    :ivar heat: the highest reported heat of a slot; ``None`` if none was reported.
+    :ivar reads: the reads that have begun in the counted seconds of its node; ``writes`` likewise.
+    """
+
+    fsyncs_ms: list[int] = field(default_factory=list)
+    stalls: int = 0
+    pressure: float | None = None
+    heat: float | None = None
+    reads: int = 0
+    writes: int = 0
+
+    def fields(self) -> dict[str, Any]:
+        """Return the measurements as a row has them."""
+        return {"fsync_p99_ms": self._p99_ms(), "stalls": self.stalls, "pressure": self.pressure, "heat": self.heat}
+
+    def _p99_ms(self) -> int | None:
+        """Return the 99th percentile of the fsyncs, by the nearest rank; ``None`` without fsyncs."""
+        if not self.fsyncs_ms:
+            return None
+        durations_ms = sorted(self.fsyncs_ms)
+        rank = math.ceil(len(durations_ms) * 99 / 100)
+        return durations_ms[rank - 1]
+
+
+class _Target(NamedTuple):
+    """How the events with one facet are counted. A facet is the kind, the nodes and the shard that many events share.
+
+    :ivar kind: the name of their kind; empty if they are not about the storage of a shard, and are ignored.
+    :ivar replica: where they are counted. For ignored events, it is an unused object.
+    :ivar duration: for fsyncs, the part of their JSON that ends with the duration.
+    """
+
+    kind: str
+    replica: _Replica
+    duration: slice
+
+
+def _highest(values: Iterable[Any]) -> Any:
+    """Return the highest of the values that are not ``None``; ``None`` if there is none."""
+    return max((value for value in values if value is not None), default=None)
+
+
+class ShardStorage:
+    """The measurements of all replicas in a time span. The caller passes the windows of that span to ``add_window``.
+
+    :ivar from_ms: the start of the span.
+    :ivar to_ms: the end of the span.
+    :ivar replicas: the measurements by shard, then by node.
+    """
+
+    def __init__(self, from_ms: int, to_ms: int, coverage: Coverage) -> None:
+        # Events that are older than the span can arrive in it, until the end of a late time that began before it.
+        self._late_until_ms = coverage.late_until_ms(from_ms)
+        self.from_ms = from_ms
+        self.to_ms = to_ms
+        self.replicas: dict[int, dict[int, _Replica]] = {}
+        self._targets: dict[Facet, _Target] = {}
+        self._coverage = coverage
+        self._counted_seconds: dict[int, set[int]] = {}
+
+    def add_window(self, window: Window) -> None:
+        """Add the events of a window. Only those with a heat, a write pressure or counters are decoded."""
+        events: Iterable[tuple[Facet, bytes]] = zip(window.facets, window.fragments, strict=True)
+        late_nodes = {node for node, until_ms in self._late_until_ms.items() if window.start_ms < until_ms}
+        if late_nodes:
+            events = [(facet, fragment) for facet, fragment in events if facet.nodes[0] not in late_nodes]
+        for facet, fragment in events:
+            kind, replica, duration = self._targets.get(facet) or self._add_target(facet)
+            if kind == "Fsync":
+                # Most events are fsyncs, so their JSON is not decoded.
+                replica.fsyncs_ms.append(duration_of(fragment[duration]))
+            elif kind == "L0Stall":
+                replica.stalls += 1
+            elif kind == "SlotHeat":
+                replica.heat = _highest((replica.heat, _data(fragment)["heat"]))
+            elif kind == "WritePressureUpdate":
+                replica.pressure = _highest((replica.pressure, _data(fragment)["kind"]["ratio"]))
+            elif kind == "Operations" and (window.start_ms - self.from_ms) // 1_000 in self._seconds_of(facet.nodes[0]):
+                counts = _data(fragment)["kind"]
+                replica.reads += counts["reads_begun"]
+                replica.writes += counts["writes_begun"]
+
+    def _seconds_of(self, node: int) -> set[int]:
+        """Return the indexes of the span's whole seconds in which the events of a node are complete and not late."""
+        if node not in self._counted_seconds:
+            statuses = self._coverage.step_statuses(node, self.from_ms, 1_000, (self.to_ms - self.from_ms) // 1_000)
+            complete = {index for index, status in enumerate(statuses) if status == COMPLETE}
+            self._counted_seconds[node] = complete - self._coverage.late_steps(node, self.from_ms, self.to_ms, 1_000)
+        return self._counted_seconds[node]
+
+    def rate(self, node: int, count: int) -> float | None:
+        """Return a count of a replica per second; ``None`` if its node has sent no counters in the span."""
+        seconds = self._counted_seconds.get(node)
+        return round(count / len(seconds), 2) if seconds else None
+
+    def _add_target(self, facet: Facet) -> _Target:
+        """Decide how the events with a new facet are counted, and store and return the decision."""
+        kind = ""
+        replica = _Replica()
+        if facet.shard is not None and facet.kind.type.name in _STORAGE_TYPES:
+            # The only kind of SlotHeat has no name of its own.
+            kind = facet.kind.name or facet.kind.type.name
+            replicas = self.replicas.setdefault(facet.shard, {})
+            replica = replicas.setdefault(facet.nodes[0], replica)
+        target = self._targets[facet] = _Target(kind, replica, fsync_tail_slice(facet))
+        return target
+
+
+def _data(fragment: bytes) -> Any:
+    """Return the fields of an event, from its JSON."""
+    return msgspec.json.decode(fragment)["event"]["data"]
+
+
+class ShardTable:
+    """The statuses at one time, and the elections before it.
+
+    :ivar elections_from_ms: since when elections are counted: ``_ELECTIONS_MS`` before the time of the table, or later
+        if the history does not reach back that far.
+    """
+
+    def __init__(self, history: StatusHistory, oldest_ms: int, at_ms: int) -> None:
+        """
+        :param oldest_ms: when the log starts.
+        :param at_ms: the time of the table.
+        """
+        from_ms = max(at_ms - _ELECTIONS_MS, oldest_ms, history.known_from_ms)
+        self.elections_from_ms = min(from_ms, at_ms)
+        self._nodes: dict[int, NodeStatus] = {}
+        self._shards: dict[int, ShardStatus] = {}
+        self._elections = Counter[int]()
+        self._uncounted_elections = history.elections(self.elections_from_ms, at_ms)
+        for status in history.at(at_ms):
+            if isinstance(status, NodeStatus):
+                self._nodes[status.node] = status
+            else:
+                self._shards[status.shard] = status
+
+    def count_elections(self) -> Iterator[None]:
+        """Count the elections in short steps, and yield after each. Run it to its end before ``rows``."""
+        for shards in self._uncounted_elections:
+            self._elections.update(shards)
+            yield
+
+    def rows(self, storage: ShardStorage, only: Collection[int] = ()) -> Iterator[dict[str, Any]]:
+        """Yield the items of ``/api/shards``, in the order of the shards.
+
+        :param only: the numbers of the wanted shards; empty: all shards.
+        """
+        shards = set(self._shards)
+        if only:
+            shards.intersection_update(only)
+        for shard in sorted(shards):
+            yield self._row(self._shards[shard], storage)
+
+    def _row(self, status: ShardStatus, storage: ShardStorage) -> dict[str, Any]:
+        measured = storage.replicas.get(status.shard, {})
+        replicas = [self._replica_fields(node, measured, storage) for node in status.replicas]
+        known_reads = [replica["reads_per_s"] for replica in replicas if replica["reads_per_s"] is not None]
+        known_stalls = [replica["stalls"] for replica in replicas if replica["stalls"] is not None]
+        stalls = sum(known_stalls) if known_stalls else None
+        return status_fields(status) | {
+            "elections": self._elections[status.shard],
+            "fsync_p99_ms": _highest(replica["fsync_p99_ms"] for replica in replicas),
+            "stalls": stalls,
+            "heat": _highest(replica["heat"] for replica in replicas),
+            # One replica serves a read, but each of them applies a write.
+            "reads_per_s": round(sum(known_reads), 2) if known_reads else None,
+            "writes_per_s": _highest(replica["writes_per_s"] for replica in replicas),
+            "replicas": replicas,
+        }
+
+    def _replica_fields(self, node: int, measured: Mapping[int, _Replica], storage: ShardStorage) -> dict[str, Any]:
+        replica = measured.get(node, _Replica())
+        fields = {"node": node, **replica.fields()}
+        fields["reads_per_s"] = storage.rate(node, replica.reads)
+        fields["writes_per_s"] = storage.rate(node, replica.writes)
+        status = self._nodes.get(node)
+        would_report = status is not None and status.stream == TALKING and not status.watched
+        # The lack of events means "no stalls" only if the node would have reported them.
+        if node not in measured and not would_report:
+            fields["stalls"] = None
+        return fields
