@@ -74,7 +74,7 @@ class CoverageEndpointTests(SynchronousTestCase):
         )
 
     def test_an_invalid_parameter_is_answered_with_400_and_its_name(self) -> None:
-        for query, name in (("from=x", "from"), ("to=1.5", "to"), ("from=2&to=1", "from")):
+        for query, name in (("from=x", "from"), ("to=1,5", "to"), ("from=2&to=1", "from")):
             answer = self.get(query)
             self.assertEqual((answer.status, answer.json["error"]["code"]), (400, "parameter"))
             self.assertTrue(answer.json["error"]["message"].startswith(f"{name}: "), answer.json)

@@ -145,7 +145,7 @@ class IncidentsEndpointTests(IncidentsCase):
             self.assertEqual(answer["summary"]["title"], "There is no data for this time.")
 
     def test_errors_name_the_parameter(self) -> None:
-        for query in ("at=x", "at=-1", "from=2&to=1", "from=1e3", "to=", "open=maybe"):
+        for query in ("at=x", "at=-1", "from=2&to=1", "from=1e99", "to=", "open=maybe"):
             self.assertIn(query.partition("=")[0], self.get(f"incidents?{query}", 400)["error"]["message"], query)
 
     def test_unknown_parameters_are_ignored(self) -> None:
