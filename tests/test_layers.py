@@ -19,17 +19,8 @@ import vizd
 ROOT = Path(vizd.__file__).parent
 
 STREAM = ("ingest", "coalescer", "staleness", "eventlog", "state", "stream", "web.websocket", "web.endpoints.history")
-"""The half that receives, stores and serves events. It imports nothing of ``DIAGNOSIS``, directly or not."""
-DIAGNOSIS = (
-    "diagnosis.verdicts",
-    "diagnosis.engines",
-    "diagnosis.findings",
-    "diagnosis.incidents",
-    "diagnosis.availability",
-    "diagnosis.archive",
-    "diagnosis.notify",
-)
-"""The half that concludes from the events."""
+"""The half that receives, stores and serves events. It imports nothing of ``vizd.diagnosis``, directly or not."""
+BELOW_BOTH_HALVES = ("events", "messages", "util", "wire")
 
 ALLOWED_PACKAGES = {
     "wire": (),
@@ -48,8 +39,7 @@ ALLOWED_PACKAGES = {
     "diagnosis/availability": ("messages", "eventlog.window", "state.codec", "diagnosis.verdicts.status",
                                "diagnosis.incidents", "util.time_units"),
     "legacy": ("eventlog.window", "state", "diagnosis.verdicts", "diagnosis.findings", "diagnosis.incidents", "client",
-               "incident_file.chunks", "incident_file.content", "incident_file.writer", "diagnosis.notify.message",
-               "diagnosis.notify.notice", "diagnosis.notify.stake"),
+               "incident_file.chunks", "incident_file.content", "incident_file.writer"),
     "stream": ("events", "messages", "eventlog", "state", "util.bounded", "util.time_units"),
     "schema": ("events", "messages", "state", "diagnosis.verdicts", "diagnosis.findings", "diagnosis.engines",
                "stream"),
@@ -64,9 +54,8 @@ ALLOWED_PACKAGES = {
             "util.time_units"),
     "config": ("access", "eventlog.redis.url", "incident_file", "ingest", "diagnosis.findings.thresholds", "util",
                "diagnosis.notify.receivers", "diagnosis.notify.receivers_file", "watch.address", "web"),
-    "diagnosis/notify": ("folds", "diagnosis.incidents", "diagnosis.findings.finding", "legacy.notice_advice",
-                         "legacy.notifications_v1", "messages", "staleness", "state.silences", "util",
-                         "diagnosis.verdicts.phrases"),
+    "diagnosis/notify": ("diagnosis.incidents", "diagnosis.findings.finding", "diagnosis.verdicts.cluster",
+                         "diagnosis.verdicts.phrases", "messages", "staleness", "state.silences", "util"),
     "monitoring": ("diagnosis.archive", "events", "messages", "eventlog", "state", "diagnosis.verdicts",
                    "diagnosis.findings", "diagnosis.incidents", "stream", "schema", "ingest", "web", "config",
                    "coalescer", "staleness", "folds", "util"),
@@ -219,13 +208,19 @@ def import_chains(names: Iterable[str]) -> dict[str, str]:
 
 class TwoHalves(TestCase):
     def chains_to_diagnosis(self, names: Iterable[str]) -> list[str]:
-        return [chain for name, chain in import_chains(names).items() if is_in_half(name, DIAGNOSIS)]
+        return [chain for name, chain in import_chains(names).items() if is_within(name, "vizd.diagnosis")]
 
     def test_the_stream_imports_nothing_of_the_diagnosis(self) -> None:
-        for part in (*STREAM, *DIAGNOSIS):
+        for part in STREAM:
             self.assertTrue(is_module(f"vizd.{part}"), part)
         stream = [name for name in map(name_of, ROOT.rglob("*.py")) if is_in_half(name, STREAM)]
         self.assertEqual(self.chains_to_diagnosis(stream), [])
+
+    def test_the_diagnosis_imports_nothing_that_stands_above_it(self) -> None:
+        chains = import_chains(map(name_of, (ROOT / "diagnosis").rglob("*.py")))
+        allowed = ("diagnosis", *STREAM, *BELOW_BOTH_HALVES)
+        above = [chain for name, chain in chains.items() if name != "vizd" and not is_in_half(name, allowed)]
+        self.assertEqual(above, [])
 
     def test_the_test_of_the_stream_alone_imports_none_either(self) -> None:
         self.assertEqual(self.chains_to_diagnosis(imports(ROOT.parent / "tests/test_stream_alone.py")), [])

@@ -12,6 +12,7 @@ These modules send the messages.
 - ``service`` is the Twisted service. ``dispatcher`` runs a schedule for it, with the incidents of ``sources``.
 - ``transport`` takes the messages of the dispatchers, and counts the results.
 - ``state`` defines what a restart needs, and ``stores`` keeps that in memory, in a file or in Redis.
+  ``state_v1`` converts its first format.
 - ``receivers`` and ``pagers`` send one message with Apprise. ``thread`` keeps that off the reactor.
 - ``attempt`` and ``connection_errors`` find out why a message has failed.
 

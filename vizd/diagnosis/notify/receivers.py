@@ -13,7 +13,7 @@ from vizd.diagnosis.notify.attempt import Attempt, observe_attempt
 from vizd.diagnosis.notify.connection_errors import NO_ANSWER
 from vizd.diagnosis.notify.message import Message
 from vizd.diagnosis.notify.plugins import Pager, adapter_of, load_plugin
-from vizd.legacy.notifications_v1 import old_alert_key
+from vizd.diagnosis.notify.state_v1 import old_alert_key
 
 __all__ = ["Receiver"]
 

@@ -15,11 +15,10 @@ from vizd.diagnosis.notify.certificate_alarm import CertificateAlarm
 from vizd.diagnosis.notify.dispatcher import Clocks, Dispatcher
 from vizd.diagnosis.notify.inputs import Settings
 from vizd.diagnosis.notify.receivers import Receiver
-from vizd.diagnosis.notify.sources import CertificateSource, LogSource, StalenessSource, resume_alarm
+from vizd.diagnosis.notify.sources import CertificateSource, LogSource, ReportedFolds, StalenessSource, resume_alarm
 from vizd.diagnosis.notify.stale_alarm import StaleAlarm
 from vizd.diagnosis.notify.stores import Store
 from vizd.diagnosis.notify.transport import ThreadTransport
-from vizd.folds import Folds
 from vizd.staleness import Staleness
 from vizd.util.certificate_expiry import Expiry
 
@@ -48,7 +47,7 @@ class Notifier(Service):
         self,
         settings: Settings,
         receivers: Sequence[Receiver],
-        folds: Folds,
+        folds: ReportedFolds,
         *,
         staleness: Callable[[], Staleness | None],
         store: Store,

@@ -6,25 +6,40 @@ says that all is well while one is open. A certificate does not count: its warni
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
+from typing import Protocol
 
+from vizd.diagnosis.incidents.fold import Incidents
 from vizd.diagnosis.incidents.incident import Incident
 from vizd.diagnosis.notify.certificate_alarm import CertificateAlarm
 from vizd.diagnosis.notify.inputs import Situation
 from vizd.diagnosis.notify.schedule import Schedule
 from vizd.diagnosis.notify.stake import level_of
 from vizd.diagnosis.notify.stale_alarm import StaleAlarm
-from vizd.folds import Folds
+from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.staleness import Staleness
-from vizd.state.silences import Silence
+from vizd.state.silences import Silence, Silences
 from vizd.util.certificate_expiry import Expiry
 
-__all__ = ["CertificateSource", "LogSource", "StalenessSource", "cluster_situation", "resume_alarm"]
+__all__ = ["CertificateSource", "LogSource", "ReportedFolds", "StalenessSource", "cluster_situation", "resume_alarm"]
 
 _UNDECIDED_MS = 9_000
 """Swim and elections decide a doubt about a shard within this time, if they ever do."""
 
 
-def cluster_situation(folds: Folds) -> Situation:
+class ReportedFolds(Protocol):
+    """Those folds of a daemon that notifications depend on."""
+
+    @property
+    def cluster(self) -> Cluster: ...
+
+    @property
+    def incidents(self) -> Incidents: ...
+
+    @property
+    def silences(self) -> Silences: ...
+
+
+def cluster_situation(folds: ReportedFolds) -> Situation:
     """Return the part of the situation that follows from the verdicts."""
     cluster = folds.cluster
     return Situation(
@@ -38,7 +53,7 @@ def cluster_situation(folds: Folds) -> Situation:
 class LogSource:
     """The incidents of the log."""
 
-    def __init__(self, folds: Folds, staleness: Callable[[], Staleness | None], alarm: StaleAlarm) -> None:
+    def __init__(self, folds: ReportedFolds, staleness: Callable[[], Staleness | None], alarm: StaleAlarm) -> None:
         self._folds = folds
         self._staleness = staleness
         self._alarm = alarm
@@ -69,7 +84,7 @@ class StalenessSource:
 
     def __init__(
         self,
-        folds: Folds,
+        folds: ReportedFolds,
         staleness: Callable[[], Staleness | None],
         alarm: StaleAlarm,
         *,
@@ -109,7 +124,7 @@ class CertificateSource:
 
     def __init__(
         self,
-        folds: Folds,
+        folds: ReportedFolds,
         staleness: Callable[[], Staleness | None],
         alarm: CertificateAlarm,
         *,
@@ -142,7 +157,7 @@ def resume_alarm(alarm: StaleAlarm | CertificateAlarm, schedule: Schedule) -> No
         alarm.resume(incident_id)
 
 
-def _current_silences(folds: Folds, staleness: Staleness | None) -> Sequence[Silence]:
+def _current_silences(folds: ReportedFolds, staleness: Staleness | None) -> Sequence[Silence]:
     if staleness is None:
         return folds.silences.current
     # The time of the log stands still, and a silence must end nevertheless.

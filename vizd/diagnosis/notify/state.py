@@ -7,13 +7,12 @@ import msgspec
 
 from vizd.diagnosis.notify.notice import Notice
 from vizd.diagnosis.notify.pace import Pace
-from vizd.legacy.notice_advice import separate_advice
-from vizd.legacy.notifications_v1 import OldReceiver, OldState
+from vizd.diagnosis.notify.state_v1 import OldReceiver, OldState
 
 __all__ = ["Addressee", "State", "decode_state"]
 
 _FORMAT = 2
-"""The format that is written. ``vizd.legacy`` converts the first one."""
+"""The format that is written. ``state_v1`` converts the first one."""
 
 
 class Addressee(OldReceiver, Protocol):
@@ -67,5 +66,14 @@ def decode_state(stored: bytes, receivers: Sequence[Addressee], cluster_name: st
     except msgspec.DecodeError as error:
         raise ValueError(str(error)) from None
     for notice in state.notices.values():
-        separate_advice(notice)
+        _separate_advice(notice)
     return state
+
+
+def _separate_advice(notice: Notice) -> None:
+    """Convert a notice of a release up to 1.3.0, which stored its advice among its ``lines``."""
+    for index, line in enumerate(notice.lines):
+        if line.startswith("What to do: "):
+            notice.advice = notice.lines[index:]
+            notice.lines = notice.lines[:index]
+            return
