@@ -13,6 +13,8 @@ from tests.support.search import SEARCH
 from vizd.eventlog.marks import SILENT
 
 EXAMPLES = 8
+_FOUND_SEEDS = (1522135226,)
+"""Those with which a search has found a fault."""
 _SEED_NODE = 1
 _SUSPECT_S, _SILENT_S, _CONFIRM_S = 2, 5, 7
 _PAGE_S = 20
@@ -166,7 +168,8 @@ class FaultyCluster:
 class LastDeathTests(SynchronousTestCase):
     def check(self, *, has_swim: bool) -> None:
         first_seed = randrange(2**32) if SEARCH > 1 else 0
-        for seed in range(first_seed, first_seed + max(EXAMPLES, round(EXAMPLES * SEARCH))):
+        seeds = range(first_seed, first_seed + max(EXAMPLES, round(EXAMPLES * SEARCH)))
+        for seed in (*_FOUND_SEEDS, *seeds):
             rng = Random(seed)
             faulty = FaultyCluster(rng, has_swim=has_swim)
             faulty.run(3)
@@ -175,7 +178,7 @@ class LastDeathTests(SynchronousTestCase):
                 faulty.run(rng.choice((1, 4, 10, 20)))
             for node in faulty.nodes:
                 faulty.repair(node)
-            # The alerts of these faults have ended after this time, so the last one needs its own page.
+            # These faults are over after this time, so the last one needs its own page, even if an alert is open.
             faulty.run(90)
 
             earlier_count = len(faulty.cluster.received)

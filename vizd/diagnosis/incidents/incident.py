@@ -138,6 +138,8 @@ class Headline:
     :ivar is_recurring: writes keep stopping, so a recovery does not count yet.
     :ivar stop_ms: the start of the longest stop that a shard has now; 0 if all take writes.
     :ivar sentences: the parts of ``Incident.rest``.
+    :ivar down_nodes: the nodes that are dead or missing.
+    :ivar away_nodes: these, and those that may turn out to be; ``None`` if an older daemon has stored the incident.
     """
 
     clause: str = ""
@@ -154,6 +156,8 @@ class Headline:
     is_recurring: bool = False
     stop_ms: int = 0
     sentences: tuple[str, ...] = ()
+    down_nodes: tuple[int, ...] = ()
+    away_nodes: tuple[int, ...] | None = None
 
 
 @dataclass(frozen=True, slots=True)

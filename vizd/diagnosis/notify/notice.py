@@ -4,6 +4,7 @@ Such a ``Notice`` is stored, so it outlasts the incident in the log.
 """
 
 import hashlib
+from collections.abc import Set
 from datetime import UTC, datetime
 
 import msgspec
@@ -17,6 +18,8 @@ __all__ = ["Knowledge", "Notice"]
 
 _EARLIER_PROBLEM_MS = 30_000
 """An incident that is so much older than the problem in its title began with another problem."""
+_BACK_S = 60
+"""A node that fails again within this time of its return has the same fault, such as a crash loop."""
 
 
 class Knowledge(msgspec.Struct):
@@ -60,6 +63,9 @@ class Notice(msgspec.Struct):
     :ivar held_s: since when bad news about it waits for the extent of the failure; ``None`` if none does.
     :ivar is_only_possible: see ``Impact``.
     :ivar is_forecast: see ``Stake``.
+    :ivar deaths: see ``Stake``.
+    :ivar reported_nodes: the nodes whose failure is no news, each with the time of its return, or ``None`` while it is
+        away. It is ``None`` itself until ``follow_nodes`` has seen the incident critical.
     """
 
     id: str
@@ -79,12 +85,14 @@ class Notice(msgspec.Struct):
     is_only_possible: bool = False
     is_forecast: bool = False
     advice: list[str] = []
+    deaths: int = 0
+    reported_nodes: dict[int, float | None] | None = None
 
     @property
     def stake(self) -> Stake:
         """What each receiver should know."""
         shards = 0 if self.level == ENDED else self.outage.shards
-        return Stake(self.level, shards, self.outage.stops, self.may_have_lost_data, self.is_forecast)
+        return Stake(self.level, shards, self.outage.stops, self.may_have_lost_data, self.is_forecast, self.deaths)
 
     @property
     def has_recovered(self) -> bool:
@@ -105,6 +113,8 @@ class Notice(msgspec.Struct):
         # All other keys stay those of earlier releases, whose alerts may be open.
         if self.is_forecast:
             identity.append("forecast")
+        if self.deaths:
+            identity.append(self.deaths)
         digest = hashlib.sha256(msgspec.json.encode(identity)).hexdigest()
         return f"norikv-vizd-{digest[:20]}"
 
@@ -141,6 +151,25 @@ class Notice(msgspec.Struct):
         else:
             self.describe(incident)
 
+    def follow_nodes(self, incident: Incident, now_s: float, silenced: Set[int]) -> None:
+        """Raise the stake if a node is down that no message has named, unless an operator has silenced it."""
+        away = incident.headline.away_nodes
+        if away is None or self.level != CRITICAL:
+            return
+        # The first critical message names these nodes. An older daemon may have sent it.
+        before = dict.fromkeys(away) if self.reported_nodes is None else self.reported_nodes
+        returns_s = {node: None if node in away else back_s or now_s for node, back_s in before.items()}
+        reported = {node: back_s for node, back_s in returns_s.items() if back_s is None or now_s - back_s < _BACK_S}
+        unreported = set(away) - reported.keys() - silenced
+        if unreported.intersection(incident.headline.down_nodes):
+            self.deaths += 1
+            self.held_s = self.held_s or now_s
+        # The next message names all that are away, so nodes that fail together page once.
+        if unreported and self.held_s is not None:
+            reported |= dict.fromkeys(unreported)
+            self.describe(incident)
+        self.reported_nodes = reported
+
     def describe(self, incident: Incident) -> None:
         """Take the sentences of a version of the incident."""
         self.title = incident.title
@@ -176,6 +205,9 @@ class Notice(msgspec.Struct):
         self.level = stake.level
         self.may_have_lost_data = stake.may_have_lost_data
         self.is_forecast = stake.is_forecast
+        self.deaths = stake.deaths
+        if part.reported_nodes is not None:
+            self.reported_nodes = part.reported_nodes | (self.reported_nodes or {})
         for receiver_key, knowledge in part.knowledge.items():
             self.known_by(receiver_key).merge(knowledge)
 

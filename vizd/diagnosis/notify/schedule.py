@@ -183,6 +183,7 @@ class Schedule:
         for notice in list(self._state.notices.values()):
             if notice.id in self._versions:
                 self._advance_outage(notice, self._versions[notice.id])
+                self._advance_nodes(notice, self._versions[notice.id])
             for outbox in self._outboxes.values():
                 outbox.update_muting(notice, situation)
             if notice.level == ENDED:
@@ -217,12 +218,21 @@ class Schedule:
         still_fail = not outage.current and not self._situation.failing_nodes.isdisjoint(incident.nodes)
         has_evidence = unseen_count <= incident.impact.at_risk_now and not still_fail and not self._situation.caveat
         has_evidence = has_evidence and not incident.headline.is_recurring
+        # A further node may just have died, and the message that first names it must not be good news.
+        unreported = set(incident.headline.away_nodes or ()).difference(notice.reported_nodes or ())
+        has_evidence = has_evidence and unreported <= self._situation.silenced_nodes
         is_worse = outage.raise_stake_if_due(self.now_s)
         is_better = outage.lower_stake_if_due(self.now_s, has_evidence=has_evidence, is_ending=notice.is_ending)
         if is_worse:
             self._hold(notice)
         if is_worse or is_better:
             notice.describe(incident)
+            self._note_change()
+
+    def _advance_nodes(self, notice: Notice, incident: Incident) -> None:
+        before = notice.reported_nodes
+        notice.follow_nodes(incident, self.now_s, self._situation.silenced_nodes)
+        if notice.reported_nodes != before:
             self._note_change()
 
     def _advance_end(self, notice: Notice) -> None:

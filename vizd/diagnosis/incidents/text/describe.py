@@ -27,7 +27,7 @@ from vizd.diagnosis.verdicts.cluster import Cluster
 from vizd.diagnosis.verdicts.labels import Labels
 from vizd.diagnosis.verdicts.phrases import MAX_LISTED
 from vizd.diagnosis.verdicts.shards.shard_recovery import MAX_RECOVERY_MS
-from vizd.diagnosis.verdicts.status import LEFT, UNOPENED_REASONS
+from vizd.diagnosis.verdicts.status import LEFT, PARTITIONED, UNOPENED_REASONS
 
 __all__ = ["MAX_FINDINGS", "describe"]
 
@@ -150,6 +150,11 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     hold_ms = 0 if severity == CRITICAL or affected.is_any_in_doubt or is_any_away else _HOLD_MS
     long_at_risk = affected.long_at_risk(with_failing=impact.may_have_failed_writes)
     at_risk_now = max(impact.at_risk_now, len(long_at_risk))
+    down = nodes_of(each for each in lasting if each.traits.is_absence and each.rule_class.severity == CRITICAL)
+    without_data = {absence.node for absence in cause.absences if absence.kind not in (PARTITIONED, LEFT)}
+    unvouched = {node for node in without_data if not cluster.members.is_still_reached(node)}
+    # A node in a restart loop is not back, although it runs between two crashes.
+    looping = nodes_of(problem for problem in lasting if problem.traits.explains_absence)
     headline = Headline(
         clause=text.title,
         since_ms=text.since_ms,
@@ -160,6 +165,8 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
         about_writes=cluster.members.labels.sentence(text.about_writes) if affected.stake else "",
         is_recurring=bool(affected.recurring),
         stop_ms=affected.longest_stop_ms(),
+        down_nodes=tuple(sorted(down)),
+        away_nodes=tuple(sorted(down | unvouched | looping)),
     )
     return _Parts(
         cause=rule,
@@ -256,6 +263,7 @@ def _past_parts(cluster: Cluster, record: Record, cause: Cause) -> _Parts:
         lasted_ms=text.lasted_ms,
         is_notable=text.is_notable,
         has_timed_out=bool(unopened) or _lacks_recovery(cluster, record),
+        away_nodes=(),
     )
     check = past_advice(cluster, cause.rule, cause.problems, text.absences)
     advice = (Advice(unopened), check) if unopened else (check,)
