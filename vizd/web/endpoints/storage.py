@@ -181,7 +181,7 @@ class FsyncsEndpoint(PacedEndpoint[DaemonParts]):
         paced = PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER)
         paced.write(b"{")
         histograms = FsyncHistograms(steps, self.parts.timeline.coverage)
-        if wanted.shards:
+        if wanted.shards.included:
             complete_from_ms = await self._read_log(histograms, steps, wanted)
             fields |= incomplete_fields(steps.from_s * 1_000, complete_from_ms)
         else:
