@@ -151,7 +151,7 @@ def _headline_text(headline: _Headline, values: Sequence[float]) -> str:
     figure = f"about {rounded(median(values))} {headline.unit}"
     if len(values) == 1:
         return f"{figure} (one round)"
-    return f"{figure} (median of {len(values)} rounds, from {rounded(min(values))} to {rounded(max(values))})"
+    return f"{figure} (median of {len(values)} runs, from {rounded(min(values))} to {rounded(max(values))})"
 
 
 def results_text(record: Record) -> str:

@@ -60,7 +60,7 @@ class DocumentTests(SynchronousTestCase):
             Row("quiet", "", "", 1.0, by_round=(0.999,)),
         ]
         readme = with_figures((ROOT / "README.md").read_text(), {"any": Measured("", "", "", 0, rows)})
-        self.assertIn("about 4,000 events/s (median of 3 rounds, from 1,000 to 10,000)", readme)
+        self.assertIn("about 4,000 events/s (median of 3 runs, from 1,000 to 10,000)", readme)
         self.assertIn("about 99.9% of a core (one round)", readme)
 
     def test_a_row_has_the_range_of_its_rounds(self) -> None:
