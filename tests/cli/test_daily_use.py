@@ -146,6 +146,7 @@ class DaemonTests(VizctlCase):
         self.assertEqual((event["node"], event["event"]["type"]), (2, "Wal"))
         self.assertRegex(result.stderr, r"log begins at 20\S+Z: it knows nothing before that")
         self.assertIn("use Lsm.L0Stall", self.trouble("history", "--types", "L0Stall", status=2))
+        self.assertIn("18:51 (UTC)", self.trouble("history", "--from", "18.51", status=2))
 
     def test_a_quiet_follower_ends_when_its_reader_has_gone(self) -> None:
         for command in ("tail", "incidents --follow", "findings --follow"):

@@ -165,7 +165,7 @@ class Cases:
         async def talk() -> None:
             async with self.make(f"http://127.0.0.1:{proxy.port}", Subscription(types=["raft"])) as stream:
                 messages = aiter(stream)
-                await stream.filter(types=["Wal.Fsync"])
+                await stream.filter(types=["Wal.Fsync"], nodes=["3"])
                 await stream.filter(types=["LeaderElected"])
                 await self.until(messages, lambda each: isinstance(each, Error))
                 self.assertEqual(stream.subscription.wanted.types, ("Wal.Fsync",))
@@ -177,7 +177,7 @@ class Cases:
                 self.assertIn("'-1' is not an id", error.message)
                 await self.until(messages, lambda each: isinstance(each, Connected))
                 filters = [client["filter"] for client in daemon.get("/api/stats")[1]["clients"]]
-                self.assertEqual(filters[-1], {"types": ["Wal.Fsync"]})
+                self.assertEqual(filters[-1], {"types": ["Wal.Fsync"], "nodes": [3]})
 
         return self.run_with(talk())
 

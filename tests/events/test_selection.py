@@ -11,7 +11,8 @@ class KindSelectionTests(SynchronousTestCase):
     def test_the_error_for_an_unknown_name_gives_the_nearest_right_one(self) -> None:
         for wrong, right in (
             ("L0Stall", "Lsm.L0Stall"),
-            ("-fsync", "Wal.Fsync"),
+            ("-fsync", "-Wal.Fsync"),
+            ("not:Wal", "-Wal"),
             ("Wal.L0Stall", "Lsm.L0Stall"),
             ("lsm.l0_stall", "Lsm.L0Stall"),
             ("Waal", "Wal"),

@@ -131,7 +131,8 @@ def _parse_time(text: str) -> Time:
     if text.lower() == "now":
         return Time("ago", 0)
     number = parse_unix_time(text)
-    if number is not None and number <= MAX_MS:
+    # A small number with a point, such as 18.51, is a mistyped time of day.
+    if number is not None and number <= MAX_MS and (text.isdigit() or number >= 10**9):
         # A small number is a Unix time too, as in ``--from 0``. So 1851 and 20260131 are in January 1970. A user who
         # meant 18:51 or a date sees that year in the time range that ``history`` and ``incidents`` print.
         return Time("fixed", unix_time_ms(number))

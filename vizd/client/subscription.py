@@ -36,7 +36,7 @@ def filter_list(values: Iterable[Any] | int) -> tuple[Any, ...]:
     if isinstance(values, str):
         words = [word.strip() for word in values.split(",")]
         return tuple(_number_or_name(word) for word in words if word)
-    return tuple(values)
+    return tuple(_number_or_name(value) if isinstance(value, str) else value for value in values)
 
 
 def _number_or_name(word: str) -> int | str:

@@ -4,6 +4,7 @@ The daemon, the client library and ``vizctl`` all use it, so they accept the sam
 rules are in ``docs/reference/websocket.md``, "Filters".
 """
 
+import re
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from difflib import get_close_matches
@@ -27,6 +28,8 @@ TYPES_ITEMS = [sign + name for sign in ("", KIND_EXCLUSION) for name in _USUAL_N
 _MAX_ID_DIGITS = len(str(MAX_ID))
 _MAX_QUOTED_CHARACTERS = 40
 """An error repeats only this much of what the client has sent, which can be of any length."""
+_ANY_EXCLUSION = re.compile(r"\A(-|!|not:)")
+"""How a user may try to leave out a type."""
 
 _MASKS_BY_NAME = {str(kind).lower(): mask_of_kinds([kind]) for kind in KINDS} | {
     name: mask_of_kinds(event_type.kinds) for name, event_type in TYPES_BY_NAME.items()
@@ -64,7 +67,7 @@ class KindSelection:
             name = item.removeprefix(KIND_EXCLUSION)
             mask = _MASKS_BY_NAME.get(name.lower())
             if mask is None:
-                raise ValueError(_unknown_name_text(name))
+                raise ValueError(_unknown_name_text(item))
             if item.startswith(KIND_EXCLUSION):
                 excluded |= mask
             else:
@@ -93,13 +96,15 @@ def _names_of(mask: int) -> list[str]:
     return names
 
 
-def _unknown_name_text(name: str) -> str:
-    quoted = name[:_MAX_QUOTED_CHARACTERS]
+def _unknown_name_text(item: str) -> str:
+    quoted = item[:_MAX_QUOTED_CHARACTERS]
+    name = _ANY_EXCLUSION.sub("", quoted)
+    sign = "" if name == quoted else KIND_EXCLUSION
     types = ", ".join(event_type.name for event_type in TYPES)
     problem = f"{quoted!r} is not an event type or kind"
-    matches = get_close_matches(quoted.lower(), _SUGGESTIONS, n=1)
+    matches = get_close_matches(name.lower(), _SUGGESTIONS, n=1)
     if matches:
-        return f"{problem}: use {_SUGGESTIONS[matches[0]]} if you mean that; the types are {types}"
+        return f"{problem}: use {sign}{_SUGGESTIONS[matches[0]]} if you mean that; the types are {types}"
     return f"{problem}: use {types}, or a kind such as Lsm.L0Stall"
 
 
