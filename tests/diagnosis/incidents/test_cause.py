@@ -17,6 +17,15 @@ class NameTests(ScriptedTests):
         self.cluster.open_shards(*nodes)
         self.cluster.report("Alive", nodes, [1, *nodes])
 
+    def test_short_partitions_of_one_node_add_up_beside_a_long_one_of_another(self) -> None:
+        cluster = self.cluster = ScriptedCluster(5, leaders=[1])
+        for node, seconds in ((5, 3), (5, 3), (4, 14)):
+            cluster.report("Suspect", [node], [1, 2, 3])
+            cluster.wait(seconds)
+            cluster.report("Alive", [node], [1, 2, 3])
+            cluster.wait(1)
+        self.assertEqual(cluster.one().title, "Nodes 1, 2 and 3 could not reach nodes 4 and 5.")
+
     def test_a_slow_disk_after_an_outage_is_an_incident_of_its_own(self) -> None:
         cluster = self.cluster
         cluster.kill(2, 3)

@@ -8,6 +8,7 @@ accompany or follow the outage, and must not rename the incident then. So this m
 """
 
 from bisect import bisect_right
+from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -20,6 +21,8 @@ __all__ = ["Cause", "main_absences", "past_cause", "present_cause"]
 
 _SHORT_FACTOR = 3
 """A mere suspicion is left out if the longest absence has lasted more than this many times as long."""
+_GOSSIP_MS = 2_000
+"""A suspicion that only gossip has spread is withdrawn within this time."""
 _NOTICED_LATE_MS = 5_000
 """A failure that ended this long before an outage was found can still have caused it."""
 _RECOVERY_MS = 10_000
@@ -41,9 +44,15 @@ def main_absences(absences: Sequence[Absence], now_ms: int) -> list[Absence]:
     """
     lengths_ms = [absence.end_ms(now_ms) - absence.since_ms for absence in absences]
     least_ms = max(lengths_ms, default=0) // _SHORT_FACTOR
+    # The times of a node that is cut off again and again add up.
+    cut_off_ms = Counter[int]()
+    for absence, length_ms in zip(absences, lengths_ms, strict=True):
+        if absence.was_only_partitioned and length_ms >= _GOSSIP_MS:
+            cut_off_ms[absence.node] += length_ms
     main = []
     for absence, length_ms in zip(absences, lengths_ms, strict=True):
-        is_short_suspicion = absence.end is not None and length_ms < least_ms and absence.was_only_partitioned
+        counted_ms = cut_off_ms[absence.node] if length_ms >= _GOSSIP_MS else length_ms
+        is_short_suspicion = absence.end is not None and counted_ms < least_ms and absence.was_only_partitioned
         if not is_short_suspicion and not absence.is_reconnect:
             main.append(absence)
     return main
