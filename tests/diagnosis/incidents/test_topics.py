@@ -26,6 +26,17 @@ class SteadyTests(ScriptedTests):
             self.assertGreater(sum(durations_s) / len(durations_s), 8, slow_share)
             self.assertGreaterEqual(min(durations_s[1:-1]), 4, (slow_share, durations_s))
 
+    def test_a_short_suspicion_can_be_read_and_is_past_when_the_node_is_back(self) -> None:
+        cluster = self.cluster
+        cluster.report("Suspect", [3], [1])
+        self.assertEqual(cluster.said(), "[warning] Node 1 can't reach node 3.")
+        cluster.report("Alive", [3], [1])
+        self.assertEqual(cluster.said(), "[warning] Node 1 could not reach node 3.")
+        cluster.wait(3)
+        self.assertEqual(cluster.said(), "[warning] Node 1 could not reach node 3.")
+        cluster.wait(2)
+        self.assertEqual(cluster.said(), "All 3 nodes are up, all 12 shards take writes.")
+
     def test_a_stop_of_writes_replaces_a_held_warning_at_once(self) -> None:
         cluster = self.cluster
         cluster.write(5, 1, 2, 3, ms=300)

@@ -140,6 +140,8 @@ class Headline:
     :ivar sentences: the parts of ``Incident.rest``.
     :ivar down_nodes: the nodes that are dead or missing.
     :ivar away_nodes: these, and those that may turn out to be; ``None`` if an older daemon has stored the incident.
+    :ivar cut_nodes: the nodes that ``clause`` is about, if all of them are partitioned.
+    :ivar past_clause: replaces a held ``clause`` when one of ``cut_nodes`` is back.
     """
 
     clause: str = ""
@@ -158,6 +160,8 @@ class Headline:
     sentences: tuple[str, ...] = ()
     down_nodes: tuple[int, ...] = ()
     away_nodes: tuple[int, ...] | None = None
+    cut_nodes: tuple[int, ...] = ()
+    past_clause: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -37,6 +37,8 @@ MAX_FINDINGS = 100
 
 _HOLD_MS = 10_000
 """The summary keeps the sentences about a minor topic for this time: enough to read them and to look at a plot."""
+_PARTITION_HOLD_MS = 4_000
+"""The same for a partition that stops no writes. Gossip changes its sentences several times a second."""
 
 
 class _Parts(NamedTuple):
@@ -145,9 +147,8 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     text = text._replace(rest=[*text.rest, recurrence_clause(cause, affected, impact)])
 
     severity = CRITICAL if affected.stopped else worst(record.lasting_rules)
-    # A sentence about a node that is away is never held, because it is false as soon as the node is back.
-    is_any_away = any(absence.kind != LEFT for absence in cause.absences)
-    hold_ms = 0 if severity == CRITICAL or affected.is_any_in_doubt or is_any_away else _HOLD_MS
+    is_urgent = severity == CRITICAL or affected.is_any_in_doubt
+    hold_ms = 0 if is_urgent else _hold_ms(cause.absences, text)
     long_at_risk = affected.long_at_risk(with_failing=impact.may_have_failed_writes)
     at_risk_now = max(impact.at_risk_now, len(long_at_risk))
     down = nodes_of(each for each in lasting if each.traits.is_absence and each.rule_class.severity == CRITICAL)
@@ -167,6 +168,8 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
         stop_ms=affected.longest_stop_ms(),
         down_nodes=tuple(sorted(down)),
         away_nodes=tuple(sorted(down | unvouched | looping)),
+        cut_nodes=tuple(absence.node for absence in text.absences if text.past_title),
+        past_clause=text.past_title,
     )
     return _Parts(
         cause=rule,
@@ -179,6 +182,16 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
         measured=current_changes(record.measured, cluster),
         effects=effects_of(cluster, affected, lasting, text.sides),
     )
+
+
+def _hold_ms(absences: Sequence[Absence], text: Text) -> int:
+    """Return how long the summary keeps the sentences about a warning that does not affect writes."""
+    kinds = {absence.kind for absence in absences} - {LEFT}
+    if not kinds:
+        return _HOLD_MS
+    # A sentence about an absence is false as soon as the node is back, so it is held only if it has a past tense.
+    stays_true = bool(text.past_title) or not text.absences
+    return _PARTITION_HOLD_MS if kinds == {PARTITIONED} and stays_true else 0
 
 
 def _present_rule_and_text(

@@ -94,6 +94,7 @@ class Descriptions:
         """Return the summary as it is now. ``Summary.as_of`` still has to fill in how long ago something happened."""
         if self._summary is None:
             topics = self.held.to_show(self._topics(), self._cluster.time.now_ms)
+            topics = [topic.as_true_now(self._cluster.members) for topic in topics]
             summary = summarize(self._cluster, topics, self._last_incident())
             self._summary = replace(summary, at_ms=self.changed_ms or self._store.newest_summary_ms)
         return self._summary

@@ -54,6 +54,7 @@ class Text(NamedTuple):
     :ivar suffix: a duration at the end of the title. The summary leaves it out, because it says how long it lasted.
     :ivar is_notable: the summary repeats ``rest`` when it names this as the last incident.
     :ivar about_writes: the title or the clause of ``rest`` that says which shards take no writes now, if one does.
+    :ivar past_title: the title in the past tense, if it is only about partitioned nodes.
     """
 
     title: str
@@ -65,6 +66,7 @@ class Text(NamedTuple):
     suffix: str = ""
     is_notable: bool = False
     about_writes: str = ""
+    past_title: str = ""
 
 
 # For both tenses.
@@ -154,7 +156,10 @@ def _present_absences(
     # After several clauses, it would not be clear which nodes a sentence with "they" is about.
     if not _has_several_clauses(title):
         rest.insert(0, _nodes_clause(cluster, absences, affected))
-    return Text(title, rest, since_ms, absences=absences, sides=sides_of(links), about_writes=affected.clause())
+    text = Text(title, rest, since_ms, absences=absences, sides=sides_of(links), about_writes=affected.clause())
+    if all(absence.was_only_partitioned for absence in absences):
+        return text._replace(past_title=absence_clause(absences, links, cluster.members.labels, is_past=True))
+    return text
 
 
 def _report_age_clause(cluster: Cluster, links: Collection[Link]) -> str:

@@ -13,6 +13,7 @@ from collections.abc import Sequence
 import msgspec
 
 from vizd.diagnosis.incidents.incident import Incident
+from vizd.diagnosis.verdicts.nodes.members import Members
 
 __all__ = ["HeldTopics", "Topic"]
 
@@ -37,6 +38,8 @@ class Topic(msgspec.Struct, array_like=True, frozen=True):
     since_ms: int
     stake: int
     hold_ms: int
+    cut_nodes: tuple[int, ...] = ()
+    past_clause: str = ""
 
     @classmethod
     def of(cls, incident: Incident) -> "Topic":
@@ -53,12 +56,21 @@ class Topic(msgspec.Struct, array_like=True, frozen=True):
             since_ms=headline.since_ms,
             stake=headline.stake,
             hold_ms=headline.hold_ms,
+            cut_nodes=headline.cut_nodes,
+            past_clause=headline.past_clause,
         )
 
     @property
     def is_minor(self) -> bool:
         """Whether the summary holds its sentences. Otherwise it is urgent, and each change is shown at once."""
         return self.hold_ms > 0
+
+    def as_true_now(self, members: Members) -> "Topic":
+        """Return a held topic in the past tense if a node that it calls partitioned is up again; else unchanged."""
+        if not any(map(members.is_up, self.cut_nodes)):
+            return self
+        title = members.labels.sentence(self.past_clause)
+        return msgspec.structs.replace(self, title=title, rest="", clause=self.past_clause)
 
 
 _Key = tuple[str, int]
