@@ -40,6 +40,12 @@ class DeathTests(ScheduleCase):
         self.assertEqual(self.kinds(15, down(1, away=(2,))), [])
         self.assertEqual(self.kinds(5, down(1, 2)), ["failure"])
 
+    def test_a_stop_that_the_page_of_a_death_has_reported_does_not_page_again(self) -> None:
+        self.during(30, replace(down(1), impact=OUTAGE))
+        self.during(5, down(1))
+        self.assertEqual(self.kinds(10, replace(down(1, away=(2,)), impact=OUTAGE)), [])
+        self.assertEqual(self.kinds(60, replace(down(1, 2), impact=OUTAGE)), ["failure"])
+
     def test_a_silenced_node_pages_when_its_silence_ends(self) -> None:
         self.during(5, down(1))
         self.situation = Situation(silenced_nodes=frozenset({2}))

@@ -164,6 +164,8 @@ class Notice(msgspec.Struct):
         if unreported.intersection(incident.headline.down_nodes):
             self.deaths += 1
             self.held_s = self.held_s or now_s
+            # This message also reports the stop that lasts, which must not page again when it has become long.
+            self.outage.reported_s = now_s
         # The next message names all that are away, so nodes that fail together page once.
         if unreported and self.held_s is not None:
             reported |= dict.fromkeys(unreported)
