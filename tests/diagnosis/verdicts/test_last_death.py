@@ -194,3 +194,18 @@ class LastDeathTests(SynchronousTestCase):
 
     def test_without_swim(self) -> None:
         self.check(has_swim=False)
+
+
+class ForgottenReporterTests(SynchronousTestCase):
+    def test_its_confirmation_does_not_make_a_lost_line_page(self) -> None:
+        cluster = NotifiedCluster(5, shards=2)
+        cluster.close(5)
+        cluster.report("Confirm", [5], [4])
+        cluster.leave(4)
+        cluster.forget(4)
+        cluster.revive(5)
+        cluster.wait(70)
+        earlier_count = len(cluster.received)
+        cluster.close(5)
+        cluster.wait(30)
+        self.assertEqual(cluster.titles()[earlier_count:], [])

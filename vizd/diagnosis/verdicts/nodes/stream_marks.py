@@ -97,7 +97,8 @@ class StreamMarks:
             address=before.address,
             reports_swim=before.reports_swim,
             reports_engines=before.reports_engines,
-            confirmed_ms=before.confirmed_ms,
+            # A reporter that is forgotten can never withdraw its confirmation.
+            confirmed_ms={reporter: at_ms for reporter, at_ms in before.confirmed_ms.items() if reporter in members},
         )
         # A node that starts to publish takes over from its watcher without a restart, unless its port was closed.
         takes_over = before.is_watched and not member.is_watched and before.stream != CLOSED
