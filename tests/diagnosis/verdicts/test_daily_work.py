@@ -178,8 +178,10 @@ class RecordedTests(SynchronousTestCase):
         )
 
     def test_a_new_freeze_is_not_named_after_a_problem_that_is_over(self) -> None:
+        # The first page comes before the freeze can be seen, so only the second one names the node.
         self.assertEqual(
-            pages("daily/second-cut-then-freeze-past-title"), [(156, "CRITICAL: Shard 0 probably takes no writes.")]
+            pages("daily/second-cut-then-freeze-past-title"),
+            [(156, "CRITICAL: Shard 0 probably takes no writes."), (169, "CRITICAL: Node 0 sends no data.")],
         )
 
     def test_a_rolling_restart_is_not_critical_while_all_nodes_are_up(self) -> None:

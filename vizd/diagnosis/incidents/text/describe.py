@@ -152,7 +152,10 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     long_at_risk = affected.long_at_risk(with_failing=impact.may_have_failed_writes)
     at_risk_now = max(impact.at_risk_now, len(long_at_risk))
     down = nodes_of(each for each in lasting if each.traits.is_absence and each.rule_class.severity == CRITICAL)
-    without_data = {absence.node for absence in cause.absences if absence.kind not in (PARTITIONED, LEFT)}
+    # A node that has left can go missing only while the cluster starts after an orderly stop.
+    is_starting = cluster.members.planned_start_ends_ms(cluster.members.evidence) is not None
+    harmless_kinds = (PARTITIONED,) if is_starting else (PARTITIONED, LEFT)
+    without_data = {absence.node for absence in cause.absences if absence.kind not in harmless_kinds}
     unvouched = {node for node in without_data if not cluster.members.is_still_reached(node)}
     # A node in a restart loop is not back, although it runs between two crashes.
     looping = nodes_of(problem for problem in lasting if problem.traits.explains_absence)
