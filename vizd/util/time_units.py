@@ -10,7 +10,7 @@ _UNIT_S = {"s": 1, "min": 60, "h": 3_600, "d": 86_400}
 """The length of each unit of a duration, in seconds."""
 _SECONDS_SHOWN_BELOW_MINUTES = 10
 """In a longer duration, the seconds do not matter."""
-_UNIX_TIME_FORM = re.compile(r"[0-9]{1,100}(\.[0-9]{1,100})?([eE]\+?[0-9]{1,2})?")
+_UNIX_TIME_FORM = re.compile(r"[0-9]{1,100}(\.[0-9]{1,100})?([eE][+-]?[0-9]{1,3})?")
 """A number as programs print it. The limits keep the cost of a conversion small."""
 
 

@@ -95,8 +95,7 @@ def instant(name: str, remark: str = "") -> Parameter[int | None]:
             raise invalid_value(name, text, "milliseconds since the Unix epoch, such as 1765000000000")
         return unix_time_ms(given)
 
-    # The schema stays that of an integer, because clients are generated from it.
-    return Parameter(name, integer(), description, parse)
+    return Parameter(name, NUMBER | {"minimum": 0, "maximum": MAX_U64}, description, parse)
 
 
 def flag(name: str, description: str) -> Parameter[bool]:
