@@ -82,9 +82,15 @@ class SwimEvents:
             return
         member.reports_swim = True
         member.awaits_swim = False
-        if event.data["node"] != event.node:
-            # If it misses another node itself, the reports about it may show a partition.
-            members.end_start(event.node, keeps_reports=event.kind != "Alive")
+        if event.data["node"] == event.node:
+            return
+        subject = members.get(event.data["node"])
+        is_missed_by_all = subject is not None and (subject.is_away or subject.is_starting(self._time.now_ms))
+        if event.kind == "Alive":
+            members.end_start(event.node)
+        elif not is_missed_by_all:
+            # It can't reach a node that works, so the reports about it may show a partition.
+            members.end_start(event.node, keeps_reports=True)
 
     def _facts_for_all_shards(self, node: int, member: Member) -> tuple[object, ...]:
         """Return what an event can change for all shards of a node, even if the status of the node stays the same."""
