@@ -188,11 +188,13 @@ class OutputTests(VizctlCase):
         self.daemon.wait_for_stats(lambda stats: stats["connected_clients"] == 1)
         self.publish()
         self.assertIn("elected", self.line(process))
-        self.assertEqual(self.end(process), (0, ""))
+        status, said = self.end(process)
+        self.assertEqual(status, 0)
+        self.assertRegex(said, r"\Avizctl: warning: the daemon's log begins at \S+: it knows nothing before that\n\Z")
 
     def test_history_with_follow_prints_each_event_once(self) -> None:
         publisher = self.publish()
-        process = self.start("history", "--follow", "--json", "--from", "-1h")
+        process = self.start("history", "--follow", "--json", "--from", "0")
         heard = [json.loads(self.line(process))["ts"] for _ in range(3)]
         publisher.send([VizEvent(ts_ms=1_700_000_000_004, swim=SwimEvt(node=1, kind=SWIM_KIND_ALIVE))])
         heard.append(json.loads(self.line(process))["ts"])

@@ -59,10 +59,11 @@ async def print_stream(
         filter_lists = await resolve_filter(output, api, filter_options)
         subscription = replace(subscription, **filter_lists)
         from_ms = await resolve_time(api, start)
-        if from_ms is not None:
+        if from_ms:
             # An empty range has only the totals.
             async for totals in api.history(from_ms=0, to_ms=0):
                 output.warn_if_before_log(totals, from_ms)
+        if from_ms is not None:
             subscription = replace(subscription, position=await _position_at(api, from_ms))
         async with options.subscriber(subscription) as stream:
             async for message in stream:
