@@ -112,7 +112,7 @@ class SwimEvents:
         if member is None or member.incarnation is None:
             return at_ms < self._time.now_ms - members.forget_after_ms
         # A node may go on to confirm a suspicion that a return, a start, a write or an election has overruled.
-        is_just_overruled = at_ms - member.overruled_ms < _CONFIRMING_MS
+        is_just_overruled = member.overruled_ms > 0 and at_ms - member.overruled_ms < _CONFIRMING_MS
         may_be_overruled = is_just_overruled or members.is_watched(reporter) or reporter in member.missed_by
         if event.kind == "Confirm" and member.stream == TALKING and may_be_overruled:
             return reporter not in members.reports.about(node)
