@@ -51,6 +51,7 @@ def answers(served: Served, from_ms: int = FROM_MS) -> dict[str, Any]:
     found = {each: served.json(each) for each in (*VERDICTS, "/api/state", *past, *spans, timeline)}
     for node in found[spans[2]]["nodes"]:
         del node["received"]  # It counts whole slots of ten seconds, also beyond the end.
+    del found[spans[0]]["log_from_ms"]  # A file begins later than the daemon's log.
     insight = served.json("/api/insight")
     findings = {each["id"]: (each["open"], each["first_ms"]) for each in insight["findings"]}
     return found | {"findings": findings, "thresholds": insight["thresholds"]}
@@ -202,7 +203,7 @@ class ExactFileTests(SynchronousTestCase):
         served = serve_file(night().export())
         for query in ("types=swim,raft", "nodes=2", "shards=3", "types=wal&limit=12"):
             target = f"/api/history?from={FROM_MS}&{query}"
-            self.assertEqual(served.json(target), night().served.json(target))
+            self.assertEqual(served.json(target), night().served.json(target) | {"log_from_ms": FROM_MS})
 
     def test_it_is_served_below_a_path_of_another_root(self) -> None:
         clock = Clock()
