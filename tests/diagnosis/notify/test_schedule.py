@@ -181,11 +181,11 @@ class StakeTests(ScheduleCase):
         [better] = self.during(20, opened("x", stopped=3))
         self.assertIn("Fewer shards are affected.\n3 shards take no writes.", better.body)
 
-    def test_a_text_that_waits_for_a_lower_stake_has_the_newest_advice(self) -> None:
+    def test_a_notice_that_waits_for_a_lower_stake_has_the_newest_text(self) -> None:
         notice = Notice("x")
         notice.update(replace(opened("x", stopped=12), advice=(Advice("End node 3.", "kill 3"),)), now_s=0)
         notice.update(replace(opened("x", stopped=3), advice=(Advice("Start node 2."),)), now_s=1)
-        self.assertIn("12 shards", notice.lines[0])
+        self.assertEqual((notice.stake.shards, notice.lines[0]), (12, "3 shards take no writes."))
         self.assertEqual(notice.advice, ["What to do: Start node 2."])
         self.assertNotIn("node 3", " ".join(notice.lines))
 

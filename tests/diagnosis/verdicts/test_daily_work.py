@@ -25,11 +25,11 @@ class Case(SynchronousTestCase):
 
 
 class AbsenceTests(Case):
-    def test_a_node_that_swim_would_miss_is_only_a_warning(self) -> None:
+    def test_a_node_that_swim_would_miss_is_at_first_a_warning(self) -> None:
         self.cluster.fall_silent(3)
         self.cluster.wait(60)
         self.assertEqual(self.cluster.kinds(), [])
-        self.assertIn("The other nodes still reach it.", self.cluster.said())
+        self.assertIn("No node reports it missing.", self.cluster.said())
 
     def test_the_reload_of_a_proxy_does_not_make_it_page(self) -> None:
         self.cluster.fall_silent(3)
@@ -176,6 +176,23 @@ class RecordedTests(SynchronousTestCase):
             pages("daily/second-death-never-pages"),
             [(29, "CRITICAL: Node 0 died."), (106, "CRITICAL: Node 0 disconnected.")],
         )
+
+    def test_the_death_of_a_leader_pages_although_swim_has_joined_nobody(self) -> None:
+        # It is killed at 48.9 s.
+        self.assertEqual(pages("daily/seed-starts-last-death-never-pages"), [(64, "CRITICAL: Node 2 disconnected.")])
+
+    def test_a_backlog_with_writes_disproves_the_outage(self) -> None:
+        recording = played("daily/disproved-outage")
+        incident, _ = recording.incidents.between(None, None)
+        self.assertEqual((incident.title, incident.rest), ("Nodes 0, 1 and 2 sent no data.", ""))
+        self.assertEqual((incident.impact.unknown_shards, incident.impact.unknown_ms), (0, 0))
+        self.assertEqual([step.text for step in incident.steps if "writes" in step.text], [])
+        _, end = recording.messages.received[-1]
+        self.assertNotIn("writes", end.body)
+
+    def test_good_news_that_is_outdated_when_its_quota_allows_it_is_not_sent(self) -> None:
+        received = played("daily/better-after-recovery").messages.received
+        self.assertEqual([at_ms for at_ms, message in received if message.title.startswith("BETTER")], [38_000])
 
     def test_a_new_freeze_is_not_named_after_a_problem_that_is_over(self) -> None:
         # The first page comes before the freeze can be seen, so only the second one names the node.

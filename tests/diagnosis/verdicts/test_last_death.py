@@ -1,4 +1,4 @@
-"""After any sequence of faults and repairs, the end of a node pages: with the Swim of NoriKV, and without any.
+"""After any sequence of faults and repairs, the end of a node pages: whatever Swim reports.
 
 In this module, the *line* of a node is its connection to the daemon.
 """
@@ -165,11 +165,14 @@ class FaultyCluster:
             cluster.send(*(cluster.event("Lsm.Operations", node, owner=0, node=node, **counts) for node in sending))
 
 
+def seeds() -> list[int]:
+    first_seed = randrange(2**32) if SEARCH > 1 else 0
+    return [*_FOUND_SEEDS, *range(first_seed, first_seed + max(EXAMPLES, round(EXAMPLES * SEARCH)))]
+
+
 class LastDeathTests(SynchronousTestCase):
     def check(self, *, has_swim: bool) -> None:
-        first_seed = randrange(2**32) if SEARCH > 1 else 0
-        seeds = range(first_seed, first_seed + max(EXAMPLES, round(EXAMPLES * SEARCH)))
-        for seed in (*_FOUND_SEEDS, *seeds):
+        for seed in seeds():
             rng = Random(seed)
             faulty = FaultyCluster(rng, has_swim=has_swim)
             faulty.run(3)
@@ -194,6 +197,89 @@ class LastDeathTests(SynchronousTestCase):
 
     def test_without_swim(self) -> None:
         self.check(has_swim=False)
+
+
+class ArbitraryCluster:
+    """Nodes whose Swim reports follow no model: they are missing, old, restated or contradictory.
+
+    :ivar story: what has happened.
+    """
+
+    def __init__(self, rng: Random) -> None:
+        self.cluster = NotifiedCluster(rng.choice((2, 3, 3, 5)), shards=1, has_swim=rng.random() < 0.8)
+        self.running = list(self.cluster.nodes)
+        self.story: list[str] = []
+        self._rng = rng
+
+    def report(self, victim: int, *, leave_age_s: int = 0) -> None:
+        """Send any report. A Leave of ``victim`` has at least this age."""
+        rng = self._rng
+        kind = rng.choice(("Alive", "Alive", "Suspect", "Confirm", "Leave"))
+        reporter = rng.choice(self.running)
+        node = rng.choice((victim, rng.choice(self.cluster.nodes)))
+        age_s = rng.choice((0, 0, 3, 40, 900)) + (leave_age_s if (kind, node) == ("Leave", victim) else 0)
+        restated = rng.random() < 0.5
+        self.story.append(f"{reporter}: {kind} {node}, {age_s} s old, {restated=}")
+        self.cluster.report(kind, [node], [reporter], age_ms=age_s * 1_000, restated=restated, skew_ms=0)
+
+    def restart_node(self) -> None:
+        node = self._rng.choice(self.running)
+        self.story.append(f"node {node} restarts")
+        self.cluster.close(node)
+        self.cluster.wait(self._rng.choice((0, 0, 20)))
+        self.cluster.start(node)
+        self.cluster.open_shards(node)
+        self._elect()
+
+    def restart_daemon(self, *, has_log: bool) -> None:
+        self.story.append(f"the daemon restarts, {has_log=}")
+        self.cluster.restart_daemon(has_log=has_log)
+        for node in self._rng.sample(self.running, len(self.running)):
+            self.cluster.resume(node)
+            self.cluster.open_shards(node)
+        if not has_log:
+            self._elect()
+
+    def _elect(self) -> None:
+        self.cluster.send(self.cluster.election(self._rng.choice(self.running), 0, term=len(self.story) + 1))
+
+    def work(self, seconds: int) -> None:
+        self.story.append(f"{seconds} s pass")
+        self.cluster.apply(seconds, *self.running)
+
+
+class ArbitraryReportTests(SynchronousTestCase):
+    def test_a_node_that_has_worked_for_2_minutes_and_ends_without_a_leave_pages(self) -> None:
+        for seed in seeds():
+            self.check(seed)
+
+    def check(self, seed: int) -> None:
+        rng = Random(seed)
+        arbitrary = ArbitraryCluster(rng)
+        cluster = arbitrary.cluster
+        victim = rng.choice(cluster.nodes)
+        for _ in range(rng.randint(0, 8)):
+            if rng.random() < 0.4:
+                arbitrary.restart_node()
+            if rng.random() < 0.3:
+                arbitrary.restart_daemon(has_log=rng.random() < 0.5)
+            for _ in range(rng.randint(0, 4)):
+                arbitrary.report(victim)
+            arbitrary.work(rng.choice((0, 1, 10, 70)))
+        arbitrary.work(120)
+
+        earlier_count = len(cluster.received)
+        arbitrary.story.append(f"node {victim} ends")
+        arbitrary.running.remove(victim)
+        rng.choice((cluster.close, cluster.fall_silent))(victim)
+        for _ in range(2):
+            if rng.random() < 0.2:
+                arbitrary.restart_daemon(has_log=True)
+            if rng.random() < 0.5:
+                arbitrary.report(victim, leave_age_s=240)
+            arbitrary.work(65)
+        pages = [message.title for _, message in cluster.received[earlier_count:] if message.kind == "failure"]
+        self.assertIn(str(victim), " ".join(pages), f"seed {seed}: {'; '.join(arbitrary.story)}: {cluster.said()}")
 
 
 class ForgottenReporterTests(SynchronousTestCase):

@@ -274,6 +274,7 @@ class MembershipTests(ScriptedTests):
         self.cluster.report("Confirm", [77], [1], age_ms=21 * DAY_S * 1_000, restated=True)
         self.assertEqual(self.cluster.said(), ALL_UP)
         self.cluster.report("Confirm", [78], [1], age_ms=2 * HOUR_MS, restated=True)
+        self.cluster.wait(12)  # The node first gets the time to connect.
         self.assertEqual(self.cluster.verdicts()[78], "unreachable")
         self.assertEqual(self.cluster.incidents.summary().also, "The problem began 2 h ago.")
 

@@ -17,11 +17,7 @@ class Case(SynchronousTestCase):
 
     def apply(self, seconds: int, *nodes: int) -> None:
         """Let nodes count an applied write in each second."""
-        cluster = self.cluster
-        for _ in range(seconds):
-            counts = {"writes_begun": 1, "writes_ended": 1}
-            cluster.send(*(cluster.event("Lsm.Operations", node, owner=0, node=node, **counts) for node in nodes))
-            cluster.wait(0.95)
+        self.cluster.apply(seconds, *nodes)
 
     def freeze(self, node: int) -> None:
         self.cluster.fall_silent(node)
@@ -268,8 +264,38 @@ class OverruledReportTests(Case):
         self.cluster.close(2)
         self.cluster.wait(6)
         self.cluster.report("Confirm", [2], [1])
+        self.assertEqual(self.cluster.verdicts()[2], "dead")
         self.cluster.wait(12)
-        self.assertIn("node 2 disconnected", self.cluster.titles()[0])
+        self.assertIn("Node 2 died", self.cluster.titles()[0])
+
+
+class ChurnTests(Case):
+    """The shard elects a leader every 4 s, and writes only just after that."""
+
+    def check(self, *, offset_ms: int, is_write_first: bool) -> None:
+        self.setUp()
+        cluster = self.cluster
+        cluster.wait(offset_ms / 1_000)
+        self.apply(12, 1, 2, 3)
+        for term in range(2, 10):
+            cluster.wait(3)
+            leader, follower = (1, 2) if term % 2 else (2, 1)
+            messages = [
+                [cluster.election(leader, 0, term), cluster.applied(leader)],
+                [cluster.applied(follower)],
+            ]
+            for events in reversed(messages) if is_write_first else messages:
+                cluster.send(*events)
+            cluster.wait(0.9)
+        self.assertEqual((self.verdict(), cluster.kinds()), (("stalled", True), ["failure"]), f"offset {offset_ms} ms")
+
+    def test_it_pages_at_each_offset_between_the_seconds_of_the_nodes_and_of_the_daemon(self) -> None:
+        for offset_ms in range(0, 1_000, 50):
+            self.check(offset_ms=offset_ms, is_write_first=False)
+
+    def test_also_if_the_former_leader_reports_the_write_before_the_election_arrives(self) -> None:
+        for offset_ms in range(0, 1_000, 50):
+            self.check(offset_ms=offset_ms, is_write_first=True)
 
 
 class ProxyReloadTests(Case):

@@ -209,8 +209,7 @@ class RecordingTests(SynchronousTestCase):
         )
         self.assertEqual(
             summary_at("raft/no-line-to-daemon", 35),
-            "Node 2 disconnected. The other nodes still reach it."
-            " 4 shards that the daemon can't see probably take writes.",
+            "Node 2 disconnected. No node reports it missing. It is not known whether 4 shards take writes.",
         )
 
     def test_a_killed_node_that_swim_does_not_probe_any_more_is_not_said_to_be_reached(self) -> None:

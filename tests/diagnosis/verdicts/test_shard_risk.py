@@ -148,14 +148,14 @@ class WholeClusterTests(ScriptedTests):
 class MajorityTests(ScriptedTests):
     """Two of the three nodes are in doubt, and one still sends data."""
 
-    def test_a_majority_that_the_others_still_reach_is_only_unseen(self) -> None:
+    def test_a_majority_that_no_node_misses_is_only_unseen(self) -> None:
         cluster = with_swim(self.cluster)
         cluster.fall_silent(2, 3)
         cluster.wait(60)
         self.assertEqual(
             cluster.said(),
-            "[warning] Nodes 2 and 3 send no data. The other nodes still reach them."
-            " 12 shards that the daemon can't see probably take writes.",
+            "[warning] Nodes 2 and 3 send no data. No node reports them missing."
+            " It is not known whether 12 shards take writes.",
         )
 
     def test_a_majority_that_the_others_miss_is_at_risk_from_its_last_message(self) -> None:

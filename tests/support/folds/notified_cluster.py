@@ -22,6 +22,12 @@ class NotifiedCluster(ScriptedCluster):
         if self._messages is not None:
             self._messages.deliver(self.now_ms)
 
+    def restart_daemon(self, *, has_log: bool, after_s: float = 6) -> None:
+        super().restart_daemon(has_log=has_log, after_s=after_s)
+        assert self._messages is not None
+        self._messages = Messages(self.folds, self._messages.stored() if has_log else b"")
+        self._messages.received = self.received
+
     def revive(self, *nodes: int) -> None:
         """Start nodes, which join the cluster and open all shards."""
         self.start(*nodes)

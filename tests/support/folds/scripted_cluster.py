@@ -12,7 +12,7 @@ from tests.support.events.decoded import WindowEvent, window_event
 from tests.support.folds.windows import Windows, mark
 from vizd.diagnosis.findings.thresholds import Thresholds
 from vizd.diagnosis.incidents.incident import Incident
-from vizd.eventlog.marks import CLOSED, FORGOTTEN, SILENT, PublisherMark
+from vizd.eventlog.marks import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, PublisherMark
 from vizd.eventlog.window import Window
 from vizd.folds import Folds, Settings
 
@@ -44,10 +44,9 @@ class ScriptedCluster:
         """
         :param leaders: default: all nodes. If there is none, no election is reported.
         """
-        self.folds = Folds(Settings(HOUR_MS, thresholds=thresholds or Thresholds()))
-        self.incidents, self.statuses = self.folds.incidents, self.folds.cluster.statuses
+        self._settings = Settings(HOUR_MS, thresholds=thresholds or Thresholds())
         self.told: list[tuple[str, Incident]] = []
-        self.incidents.listen(lambda incident, word: self.told.append((word, incident)))
+        self._start_daemon()
         self.windows: list[Window] = []
         self.now_ms = START_MS
         self.nodes, self.shards = range(1, nodes + 1), range(shards)
@@ -59,6 +58,24 @@ class ScriptedCluster:
             self.open_shards(*self.nodes)
         leaders = list(self.nodes if leaders is None else leaders)
         self.send(*(self.election(leaders[shard % len(leaders)], shard, 1) for shard in self.shards if leaders))
+
+    def _start_daemon(self) -> None:
+        self.folds = Folds(self._settings)
+        self.incidents, self.statuses = self.folds.incidents, self.folds.cluster.statuses
+        self.incidents.listen(lambda incident, word: self.told.append((word, incident)))
+
+    def restart_daemon(self, *, has_log: bool, after_s: float = 6) -> None:
+        """Replace the daemon by one that starts from a keyframe, or with an empty log. No node is connected then."""
+        self.close(*self.talking(), end=INTERRUPTED)
+        parts: dict[str, list[bytes]] = {}
+        for name, piece in self.folds.keyframe_parts(whole=True):
+            parts.setdefault(name, []).append(piece)
+        self._start_daemon()
+        if has_log:
+            self.folds.restore(self.windows[-1].position, parts.__getitem__, lambda name: iter([parts[name]]))
+        else:
+            self._made = Windows()
+        self.pause_daemon(after_s)
 
     # What nodes do.
 
@@ -72,6 +89,10 @@ class ScriptedCluster:
 
     def election(self, leader: int, shard: int, term: int, age_ms: int = 0) -> tuple[int, WindowEvent]:
         return self.event("Raft.LeaderElected", leader, age_ms, shard=shard, term=term, node=leader)
+
+    def applied(self, node: int, shard: int = 0, age_ms: int = 0) -> tuple[int, WindowEvent]:
+        """Return the event with which a replica counts an applied write."""
+        return self.event("Lsm.Operations", node, age_ms, owner=shard, node=node, writes_begun=1, writes_ended=1)
 
     def send(self, *events: tuple[int, WindowEvent], marks: Iterable[PublisherMark] = (), **fields: Any) -> None:
         """Fold a window with some marks, and then these events.
@@ -108,6 +129,10 @@ class ScriptedCluster:
     def reconnect(self, *nodes: int) -> None:
         self.send(marks=[self.mark(node, connected=True) for node in nodes])
 
+    def resume(self, node: int) -> None:
+        """Connect a process that has published to an earlier daemon."""
+        self.send(marks=[self.mark(node, connected=True, last_seq=500)])
+
     def close(self, *nodes: int, end: str = CLOSED) -> None:
         self.send(marks=[self.mark(node, connected=False, end=end) for node in nodes])
 
@@ -128,6 +153,12 @@ class ScriptedCluster:
         shards = list(self.shards if shards is None else shards)
         for _ in range(seconds):
             self.send(*(self.event("Wal.Fsync", n, owner=s, node=n, ms=ms) for n in nodes for s in shards))
+            self.wait(0.95)
+
+    def apply(self, seconds: int, *nodes: int) -> None:
+        """Count an applied write of each shard in each second."""
+        for _ in range(seconds):
+            self.send(*(self.applied(node, shard) for node in nodes for shard in self.shards))
             self.wait(0.95)
 
     def report(self, kind: str, nodes: Iterable[int], by: Iterable[int], age_ms: int = 0, **fields: Any) -> None:

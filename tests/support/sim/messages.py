@@ -22,12 +22,18 @@ class Messages:
     :ivar received: each message, with its time in milliseconds since the start.
     """
 
-    def __init__(self, folds: Folds) -> None:
+    def __init__(self, folds: Folds, stored: bytes = b"") -> None:
         self.received: list[tuple[int, Message]] = []
         self._folds = folds
         self._receiver = _Receiver()
-        self._schedule = Schedule(Settings(), [self._receiver], b"", (), 0)
+        self._schedule = Schedule(
+            Settings(), [self._receiver], stored, folds.incidents.changed_since(0) if stored else (), 0
+        )
         folds.incidents.listen(lambda incident, _: self._schedule.observe(incident))
+
+    def stored(self) -> bytes:
+        """Return what the next daemon needs to continue."""
+        return self._schedule.encode()
 
     def deliver(self, at_ms: int) -> None:
         """Send what is due. The daemon does this twice a second."""

@@ -26,7 +26,7 @@ from vizd.diagnosis.incidents.text.descriptions import Descriptions
 from vizd.diagnosis.incidents.text.topics import HeldTopics
 from vizd.diagnosis.incidents.tracking.absences import Absences, current_links
 from vizd.diagnosis.incidents.tracking.grouping import Groups
-from vizd.diagnosis.incidents.tracking.impact import count_outages
+from vizd.diagnosis.incidents.tracking.impact import count_outages, drop_disproved_risks
 from vizd.diagnosis.incidents.tracking.measurements import Measurements
 from vizd.diagnosis.incidents.tracking.observation import Observer
 from vizd.diagnosis.incidents.tracking.rebuild import rebuild_from_findings
@@ -140,7 +140,7 @@ class Incidents:
         self._end_incidents_that_are_over(now_ms)
         self._measure_due(now_ms)
         for record in self._groups.records.values():
-            if condense(record, now_ms):
+            if condense(record, now_ms) or drop_disproved_risks(record, self._cluster.shards.evidence):
                 self._descriptions.note_change([record])
         self._writer.write_changes(self._groups.records.values())
         self.update_count += 1

@@ -142,6 +142,7 @@ class Headline:
     :ivar away_nodes: these, and those that may turn out to be; ``None`` if an older daemon has stored the incident.
     :ivar cut_nodes: the nodes that ``clause`` is about, if all of them are partitioned.
     :ivar past_clause: replaces a held ``clause`` when one of ``cut_nodes`` is back.
+    :ivar looping_nodes: the nodes that are in a restart loop, whether or not they run now.
     """
 
     clause: str = ""
@@ -162,6 +163,7 @@ class Headline:
     away_nodes: tuple[int, ...] | None = None
     cut_nodes: tuple[int, ...] = ()
     past_clause: str = ""
+    looping_nodes: tuple[int, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,7 +19,9 @@ __all__ = ["Knowledge", "Notice"]
 _EARLIER_PROBLEM_MS = 30_000
 """An incident that is so much older than the problem in its title began with another problem."""
 _BACK_S = 60
-"""A node that fails again within this time of its return has the same fault, such as a crash loop."""
+"""A node that fails again within this time of its return has the same fault."""
+_BACK_FROM_LOOP_S = 115
+"""The same in a restart loop. The end of a node that has worked for 2 minutes always pages."""
 
 
 class Knowledge(msgspec.Struct):
@@ -143,24 +145,26 @@ class Notice(msgspec.Struct):
         headline = incident.headline
         lasted_s = max(0, log_ms - headline.stop_ms) / 1_000 if headline.stop_ms else 0
         self.outage.observe(shards, now_s, lasted_s=lasted_s, is_recurring=headline.is_recurring)
-        # The text has to agree with the stake, which is lowered only after a wait.
-        waits_for_lower_stake = incident.open and self.outage.has_halved
-        if waits_for_lower_stake:
-            # Outdated advice can do harm.
-            self.advice = _advice_lines(incident)
-        else:
-            self.describe(incident)
+        self.title = incident.title
+        self.lines = [*_impact_lines(incident), _time_line(incident)]
+        self.advice = _advice_lines(incident)
 
     def follow_nodes(self, incident: Incident, now_s: float, silenced: Set[int]) -> None:
         """Raise the stake if a node is down that no message has named, unless an operator has silenced it."""
         away = incident.headline.away_nodes
         if away is None or self.level != CRITICAL:
             return
+        looping = incident.headline.looping_nodes
+        named = (*away, *looping)
         # The first critical message names these nodes. An older daemon may have sent it.
-        before = dict.fromkeys(away) if self.reported_nodes is None else self.reported_nodes
+        before = dict.fromkeys(named) if self.reported_nodes is None else self.reported_nodes
         returns_s = {node: None if node in away else back_s or now_s for node, back_s in before.items()}
-        reported = {node: back_s for node, back_s in returns_s.items() if back_s is None or now_s - back_s < _BACK_S}
-        unreported = set(away) - reported.keys() - silenced
+        reported = {}
+        for node, back_s in returns_s.items():
+            same_fault_s = _BACK_FROM_LOOP_S if node in looping else _BACK_S
+            if back_s is None or now_s - back_s < same_fault_s:
+                reported[node] = back_s
+        unreported = set(named) - reported.keys() - silenced
         if unreported.intersection(incident.headline.down_nodes):
             self.deaths += 1
             self.held_s = self.held_s or now_s
@@ -169,14 +173,7 @@ class Notice(msgspec.Struct):
         # The next message names all that are away, so nodes that fail together page once.
         if unreported and self.held_s is not None:
             reported |= dict.fromkeys(unreported)
-            self.describe(incident)
         self.reported_nodes = reported
-
-    def describe(self, incident: Incident) -> None:
-        """Take the sentences of a version of the incident."""
-        self.title = incident.title
-        self.lines = [*_impact_lines(incident), _time_line(incident)]
-        self.advice = _advice_lines(incident)
 
     def end_as_lost(self, now_s: float) -> None:
         """End it, because the log does not have the incident any more."""

@@ -192,7 +192,8 @@ class Outbox:
             return None
         if notice.stake.is_worse_than(known):
             return News.NEW if known == NOTHING else News.WORSE
-        if notice.stake != known:
+        # Good news that has waited for its quota can be outdated. The stake is then about to be lowered again.
+        if notice.stake != known and not notice.outage.has_halved:
             return News.BETTER
         repeat_s = self._settings.repeat_s
         is_still_critical = notice.level == CRITICAL and not notice.is_ending

@@ -226,7 +226,6 @@ class Schedule:
         if is_worse:
             self._hold(notice)
         if is_worse or is_better:
-            notice.describe(incident)
             self._note_change()
 
     def _advance_nodes(self, notice: Notice, incident: Incident) -> None:

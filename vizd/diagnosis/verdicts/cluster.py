@@ -161,6 +161,8 @@ class Cluster:
     def settle(self) -> None:
         """Judge the nodes whose evidence has changed, and then the shards, whose verdicts depend on the nodes."""
         if self.time.is_new_second:
+            awaited = self.members.end_waits()
+            self.shards.process_earlier_wins(awaited)
             self._node_timeouts.process_second()
             update_load(self.time, self.members.evidence.values())
         node_changes = self.members.settle()

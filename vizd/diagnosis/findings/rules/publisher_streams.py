@@ -17,6 +17,7 @@ from vizd.eventlog.marks import CLOSED, SILENT, PublisherMark
 
 __all__ = ["NodeSilent", "NodeMissing", "ClusterSilent", "NodeLossy", "ClockSkew", "DaemonLate"]
 
+_NO_STREAM = (CLOSED, SILENT, ENDED)
 _FIRST_ANSWER_MS = 50_000
 """Watched nodes that have never answered get this further time, because they may be starting with the daemon."""
 _LOSS_TEXT = "some events of {node} were lost"
@@ -56,7 +57,7 @@ class NodeSilent(Rule):
     def process_node_status(self, status: NodeStatus) -> None:
         subject = {"node": status.node}
         is_expected = status.verdict != LEFT and status.state != FORGOTTEN
-        if is_expected and status.stream in (CLOSED, SILENT, ENDED):
+        if is_expected and status.stream in _NO_STREAM:
             text = "has disconnected" if status.stream == CLOSED else "sends no data"
             self.cases.report_condition(subject, f"{self.cluster.node_text(status.node)} {text}.")
         elif status.stream == TALKING:
@@ -67,42 +68,85 @@ class NodeSilent(Rule):
 
 
 class NodeMissing(Rule):
-    """A node sends no data, and nothing shows that it works. Swim need not report a failure."""
+    """A node sends no data. That always pages, and the evidence decides only how soon."""
 
     name = "node-missing"
     severity = "critical"
     symbol = "nodata"
     traits = Traits(precedence=16, is_absence=True, explains_shards=True)
-    wording = Wording(title="{node} [has|have] not come back", ended="{node} [was|were] missing")
+    wording = Wording(title="{node} [sends|send] no data", ended="{node} [was|were] missing")
     advice = Guidance(
-        action="Start {node} if [it does|they do] not run. If [it is|they are] gone for good, use vizctl forget.",
+        action=(
+            "Start {node} if [it does|they do] not run, and let [it|them] send data to the daemon."
+            " If [it is|they are] gone for good, use vizctl forget."
+        ),
         check="Look at the [log|logs] of {node} around {since}.",
     )
     opens_when = (
-        "A node that has not left sends no data for `after_s`, unless Swim would notice its failure and reports none."
+        "A member that has not left sends no data for `always_after_s`; or for `after_s`, unless it"
+        " [may still work](verdicts.md#a-node-that-sends-no-data)."
         f" Or all nodes had left, and it is not back {duration_text(PLANNED_START_MS)} after the first one."
     )
     closes_when = "It sends data again, is dead or unreachable (`node-dead`), leaves, or is forgotten."
     limitations = "The node may be running, and only be unable to reach the daemon."
     inputs = ("Hello",)
-    thresholds = (after_s(15),)
+    thresholds = (
+        after_s(15),
+        Threshold(
+            "always_after_s",
+            default=120,
+            minimum=1,
+            maximum=86_400,
+            meaning="seconds without data after which a finding opens in any case, but not before `after_s`",
+        ),
+    )
+
+    def prepare_subjects(self) -> None:
+        self._waits_ms: Subjects[int, tuple[int, int]] = self.create_subjects("waits_ms", tuple[int, tuple[int, int]])
+        """For each node that sends no data: what is left of ``always_after_s``, and as of which time."""
 
     def process_node_status(self, status: NodeStatus) -> None:
         subject = {"node": status.node}
-        if status.state != FORGOTTEN and self._is_missing(status):
-            now_ms = self.cluster.time.now_ms
-            away_ms = self.cluster.members[status.node].away_ms or now_ms
-            # If Swim has vouched for the node until now, its witness may be away for only a moment. So the wait begins.
-            is_recent = now_ms - away_ms < self.threshold_values["after_s"] * 1_000
-            detail = f"{self.cluster.node_text(status.node)} sends no data, and nothing shows that it works."
-            self.cases.report_condition(subject, detail, since_ms=away_ms if is_recent else now_ms)
-        else:
+        is_overdue = self._count_down(status)
+        if status.state in (FORGOTTEN, "dead") or not (is_overdue or self._is_missing(status)):
             self.cases.close_case(subject)
+            return
+        now_ms = self.cluster.time.now_ms
+        member = self.cluster.members[status.node]
+        since_ms = member.away_ms or member.stream_ms
+        if is_overdue and not self.cases.is_problem(subject):
+            # A wait that has begun later must not delay the finding.
+            self.cases.close_case(subject)
+        elif now_ms - since_ms >= self.threshold_values["after_s"] * 1_000:
+            # The evidence that the node works may be away for only a moment. So the wait begins now.
+            since_ms = now_ms
+        detail = f"{self.cluster.node_text(status.node)} has sent no data for too long."
+        self.cases.report_condition(subject, detail, since_ms=since_ms)
 
     def process_second(self) -> None:
-        # What Swim would notice depends on other nodes, so it changes without a new status of this one.
+        # The evidence comes from other nodes, so it changes without a new status of this one.
         for status in self.cluster.statuses.nodes.values():
             self.process_node_status(status)
+
+    def _count_down(self, status: NodeStatus) -> bool:
+        """Update the wait for a node. Return whether it is over, so that no evidence excuses the absence any more."""
+        node = status.node
+        if status.stream == TALKING or status.state in (FORGOTTEN, LEFT):
+            self._waits_ms.pop(node, None)
+            return False
+        time = self.cluster.time
+        member = self.cluster.members[node]
+        whole_ms = self.threshold_values["always_after_s"] * 1_000
+        # Of a node that has never connected, ``away_ms`` is the time of a report, which can be of any age.
+        began_ms = member.away_ms if member.stream in _NO_STREAM else None
+        remaining_ms, as_of_ms = self._waits_ms.get(node) or (whole_ms, began_ms or time.now_ms)
+        remaining_ms -= time.now_ms - max(as_of_ms, time.listening_ms)
+        # An absence that has paged stays critical. Otherwise it would end, and page again.
+        has_paged = status.state == "dead" or self.cases.is_problem({"node": node})
+        if has_paged or (member.is_deposed and member.stream in _NO_STREAM):
+            remaining_ms = 0
+        self._waits_ms.set_newest(node, (remaining_ms, time.now_ms))
+        return remaining_ms <= 0
 
     def _is_missing(self, status: NodeStatus) -> bool:
         members = self.cluster.members
@@ -110,8 +154,8 @@ class NodeMissing(Rule):
             ends_ms = members.planned_start_ends_ms(members.evidence)
             is_overdue = ends_ms is not None and self.cluster.time.now_ms >= ends_ms
             return is_overdue and self.cluster.shards.has_replicas(status.node)
-        has_no_stream = status.stream in (CLOSED, SILENT, ENDED)
-        return has_no_stream and status.state != "dead" and not members.absent.is_probed_without_report(status.node)
+        may_work = members[status.node].followed_ms > 0 or members.absent.is_probed_without_report(status.node)
+        return status.stream in _NO_STREAM and not may_work
 
 
 class ClusterSilent(Rule):

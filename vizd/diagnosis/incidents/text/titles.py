@@ -183,8 +183,11 @@ def _nodes_clause(cluster: Cluster, absences: Sequence[Absence], affected: Affec
         return "" if is_any_silent else _doubt_clause(absences)
     if _are_unwatched(cluster, absences):
         return inflected("check that --watch has [its address|their addresses]", len(absences))
-    if _are_still_reached(cluster, absences):
+    if _are_followed(cluster, absences):
         return inflected("the other nodes still reach [it|them]", len(absences))
+    # The silence of Swim does not show that a node is reached.
+    if all(cluster.members.is_still_reached(absence.node) for absence in absences):
+        return inflected("no node reports [it|them] missing", len(absences))
     return _doubt_clause(absences)
 
 
@@ -194,7 +197,7 @@ def _shards_clause(
     """Return what it means for the shards that nodes are away; an empty string if nothing can be said yet."""
     if affected.stopped or affected.at_risk:
         return affected.clause()
-    if affected.unseen and _are_still_reached(cluster, absences) and not _are_unwatched(cluster, absences):
+    if affected.unseen and _are_followed(cluster, absences) and not _are_unwatched(cluster, absences):
         return shard_count("{shards} that the daemon can't see probably [takes|take] writes", len(affected.unseen))
     clause = affected.clause() or _new_leaders_clause(cluster, absences, is_past=False)
     # Nodes that only seem partitioned may be frozen, and their shards about to notice it.
@@ -209,8 +212,9 @@ def _are_unwatched(cluster: Cluster, absences: Sequence[Absence]) -> bool:
     return all(absence.kind == SILENT and absence.node in unwatched for absence in absences)
 
 
-def _are_still_reached(cluster: Cluster, absences: Sequence[Absence]) -> bool:
-    return all(cluster.members.is_still_reached(absence.node) for absence in absences)
+def _are_followed(cluster: Cluster, absences: Sequence[Absence]) -> bool:
+    members = cluster.members
+    return all(members.is_still_reached(absence.node) and members[absence.node].followed_ms for absence in absences)
 
 
 def _do_all_shards_work(cluster: Cluster) -> bool:

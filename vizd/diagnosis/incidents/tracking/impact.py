@@ -5,16 +5,18 @@ up both times in the record of the incident, ``impact_of`` reads them, and ``imp
 template, ``[a|b]`` has the forms for one shard and for several.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from vizd.diagnosis.incidents.incident import Impact
-from vizd.diagnosis.incidents.spans import join_spans
+from vizd.diagnosis.incidents.spans import Stopwatch, join_spans
+from vizd.diagnosis.incidents.tracking.absence import BACK
 from vizd.diagnosis.incidents.tracking.problem import CRITICAL, RULES_BY_NAME, Problem
 from vizd.diagnosis.incidents.tracking.record import Record
 from vizd.diagnosis.verdicts.phrases import duration_text, inflected, shard_count
+from vizd.diagnosis.verdicts.shards.shard_evidence import Shard
 from vizd.diagnosis.verdicts.status import ShardStatus, Statuses
 
-__all__ = ["count_outages", "impact_clauses", "impact_of", "impact_sentences"]
+__all__ = ["count_outages", "drop_disproved_risks", "impact_clauses", "impact_of", "impact_sentences"]
 
 
 def count_outages(record: Record, statuses: Statuses, now_ms: int) -> None:
@@ -70,6 +72,26 @@ def _update_spans(record: Record, lasting: Sequence[Problem], now_ms: int) -> No
         from_ms, to_ms = record.outages[-1]
         if to_ms is None:
             record.outages[-1] = (from_ms, now_ms)
+
+
+def drop_disproved_risks(record: Record, shards: Mapping[int, Shard]) -> bool:
+    """Drop the risks of shards whose nodes had only sent no data, and now show writes. Return whether any were."""
+    if record.quiet_ms is None or not (record.risk_shards and record.outages) or record.stopped_shards:
+        return False
+    were_unseen = any(problem.traits.is_absence for problem in record.problems)
+    have_only_paused = all(each.has_ended_as(BACK) and not each.links for each in record.absences)
+    if not (were_unseen and have_only_paused) or any(problem.harms_writes_of_node for problem in record.problems):
+        return False
+    from_ms, _ = record.outages[0]
+    known = record.risk_shards & shards.keys()
+    disproved = {number for number in known if shards[number].has_written_throughout(from_ms, record.quiet_ms)}
+    record.risk_shards -= disproved
+    record.drop({problem for problem in record.problems if problem.traits.is_outage and problem.shard in disproved})
+    if not record.risk_shards:
+        record.time_at_risk = Stopwatch(total_ms=0, running_since_ms=None, paused_ms=0)
+        record.outages = []
+        record.most_stops = 0
+    return bool(disproved)
 
 
 def impact_of(record: Record, statuses: Statuses) -> Impact:

@@ -4,7 +4,7 @@ The daemon sees the same in both cases, but the other nodes do not. They probe e
 suspect a node that fails. So an absent node is probably alive if nobody suspects it. This conclusion needs a *witness*:
 another node that probes the absent one, and that would tell the daemon of a failure.
 
-The result changes no verdict about a node. It decides whether its absence pages, and whether the shards that need
+The result changes no verdict about a node. It decides how soon its absence pages, and whether the shards that need
 the node are at risk.
 """
 
@@ -77,7 +77,7 @@ class AbsentNodes:
         self.probably_down = set()
         self._probed_since_ms = {}
         for node, member in self._members.items():
-            if member.stream == TALKING:
+            if member.stream == TALKING or member.awaited_until_ms:
                 continue
             status = self._statuses.nodes.get(node)
             if status is not None and status.state in _REPORTED_STATES:
@@ -118,7 +118,12 @@ class AbsentNodes:
         return (member.vouched_ms or 0) >= voucher.process_ms
 
     def _is_still_reached(self, node: int) -> bool:
-        """Return whether Swim has had the time to notice a failure of an absent node, and reports nothing."""
+        """Return whether nothing speaks against an absent node, and it is followed or Swim would have missed it."""
+        member = self._members[node]
+        if member.is_deposed:
+            return False
+        if member.followed_ms:
+            return not self._reports.about(node)
         if not self.is_probed_without_report(node):
             return False
         observed_ms = self._time.now_ms - max(self._probed_since_ms[node], self._time.listening_ms)

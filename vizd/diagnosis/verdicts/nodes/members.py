@@ -35,6 +35,8 @@ GONE = "gone"
 
 SILENCE_MS = 5_000
 """A stream is marked as silent after this time without a message. It must equal ``SILENT_AFTER_S`` of the ingest."""
+_APPLYING_MS = 3_000
+"""A follower applies and reports a write within this time, unless its events come from a backlog."""
 PLANNED_START_MS = 300_000
 """After an orderly stop of all nodes, the others have this long to follow the first. A host needs minutes to boot."""
 
@@ -144,9 +146,13 @@ class Members:
         return member is not None and member.is_watched
 
     def is_still_reached(self, node: int) -> bool:
-        """Return whether a node sends no data, but Swim reports nothing, although it would have noticed a failure."""
+        """Return whether a node sends no data, but the others seem to reach it. See ``Member``."""
         member = self.evidence.get(node)
         return member is not None and member.is_still_reached
+
+    def is_awaited(self, node: int) -> bool:
+        """Return whether the reports about a node do not count yet, because they may be history."""
+        return node in self.evidence and self.evidence[node].awaited_until_ms > 0
 
     def has_open(self, node: int, seen_s: int) -> bool:
         """Return whether a node still has a shard open that it once reported. Only a restart closes a shard.
@@ -246,6 +252,7 @@ class Members:
         member.may_reconnect = stream == CLOSED and not member.is_watched
         if stream == TALKING:
             member.away_ms = None
+            member.followed_ms = 0
         elif stream == SILENT:
             # The node went away with its last message, and the silence is noticed only now.
             member.away_ms = now_ms - SILENCE_MS
@@ -254,6 +261,33 @@ class Members:
         self._to_judge.add(node)
         # Its reports about others count only while it is talking.
         self._to_judge.update(self.reports.by(node))
+
+    def note_write(self, node: int, leader: int | None, at_ms: int) -> None:
+        """Record that a replica has applied a write. If its leader sends no data, this shows that the leader works."""
+        if node in self.evidence:
+            self.evidence[node].written_ms = at_ms
+        if leader not in self.evidence or self._time.now_ms - at_ms > _APPLYING_MS:
+            return
+        followed = self.evidence[leader]
+        if followed.away_ms is not None and at_ms > followed.away_ms + _APPLYING_MS:
+            if not followed.followed_ms:
+                self.reconsider_node(leader)
+            followed.followed_ms = at_ms
+
+    def end_waits(self) -> list[int]:
+        """If all awaited nodes have had their time, let the reports count that are no history. Return these nodes."""
+        awaited = {node: member for node, member in self.evidence.items() if member.awaited_until_ms}
+        # A part of the reports would show the wrong sides of a partition.
+        if any(member.awaited_until_ms > self._time.now_ms for member in awaited.values()):
+            return []
+        for node, member in awaited.items():
+            member.awaited_until_ms = 0
+            self.reconsider_node(node)
+            # In a partition that lasts, both nodes restate a report. A process that has started since has none.
+            older = [report for report in self.reports.about(node).values() if report.since_ms < member.process_ms]
+            one_sided = [report for report in older if report.reporter not in self.reports.by(node)]
+            self.reports.end(one_sided, self._time.now_ms)
+        return list(awaited)
 
     def end_reports(self, node: int) -> None:
         """End the reports about a node, and its own reports."""
@@ -268,9 +302,10 @@ class Members:
         The Swim of NoriKV may never withdraw them. If one of these nodes is up, the others are not isolated any more,
         so their reports with all other nodes that are up end, too.
         """
-        is_with_majority = any(map(self.is_up, nodes))
+        is_with_majority = any(self.is_up(node) and not self.is_awaited(node) for node in nodes)
         for node in sorted(nodes):
-            if self.is_up(node) or not self.is_talking(node):
+            is_in_doubt = self.is_awaited(node) or not self.is_up(node)
+            if not is_in_doubt or not self.is_talking(node):
                 continue
             reached = nodes | set(filter(self.is_up, self.evidence)) if is_with_majority else nodes
             self.overrule_links(node, reached, before_ms)

@@ -10,8 +10,16 @@ from vizd.diagnosis.verdicts.status import NEVER_OPENED
 from vizd.eventlog.marks import CLOSED, INTERRUPTED
 from vizd.events.watchers import is_stand_in
 
-__all__ = ["FormerMember", "Member", "is_reload"]
+__all__ = ["RECONNECT_MS", "RESTATING_MS", "FormerMember", "Member", "is_reload"]
 
+RECONNECT_MS = 10_000
+"""The time for a node to connect again after the daemon has ended its stream: twice the longest delay of publishers."""
+RESTATING_MS = 3_000
+"""The time for a node that has connected to restate its reports, and to count a write."""
+_LEAVING_MS = 115_000
+"""A process that writes for 2 minutes after a Leave has not left. Its last write in them can be some seconds early."""
+_DEPOSING_MS = 1_000
+"""The election that replaces a leader can be dated this long before the end of its stream."""
 _MAX_CONFIRMATIONS = 8
 """A member remembers at most this many nodes that have confirmed it. By then, gossip has told all others."""
 _RELOAD_MS = 1_000
@@ -72,7 +80,15 @@ class Member(msgspec.Struct, array_like=True):
     :ivar missed_by: the nodes that had confirmed an earlier process as dead. This process may still be cut off from
         them, because a node that restarts in a partition is not reported again. An entry is removed when one of the two
         nodes reports the other as alive.
-    :ivar is_still_reached: it sends no data, but the others seem to reach it: Swim would have suspected it by now.
+    :ivar is_still_reached: it sends no data, but the others seem to reach it: they follow it, or Swim would have
+        suspected it by now.
+    :ivar awaited_until_ms: the reports about it may be history, and do not count before this time; else 0.
+
+    What its shards show:
+
+    :ivar written_ms: when it last applied a write; or had an fsync, in a shard whose writes it does not count.
+    :ivar followed_ms: when a follower last applied one of its writes, if that is recent and it sends no data; else 0.
+    :ivar deposed_ms: when another node was last elected in its place.
 
     What it publishes:
 
@@ -124,6 +140,10 @@ class Member(msgspec.Struct, array_like=True):
     overruled_ms: int = 0
     has_won: bool = False
     voucher: int | None = None
+    awaited_until_ms: int = 0
+    written_ms: int = 0
+    followed_ms: int = 0
+    deposed_ms: int = 0
 
     @property
     def is_watched(self) -> bool:
@@ -143,7 +163,18 @@ class Member(msgspec.Struct, array_like=True):
     @property
     def has_left(self) -> bool:
         """Whether Swim has reported that it leaves."""
-        return self.left_ms is not None
+        return self.left_ms is not None and not self.awaited_until_ms
+
+    @property
+    def is_deposed(self) -> bool:
+        """Whether another node was elected in its place since it went away."""
+        return self.away_ms is not None and self.deposed_ms >= self.away_ms - _DEPOSING_MS
+
+    def has_outlived(self, leave_ms: int) -> bool:
+        """Return whether it has worked for too long after a Leave to have left."""
+        # A watcher sees few writes. But a node that leaves closes its ports at once, so each answer counts.
+        worked_ms = self.heard_ms if self.is_watched else self.written_ms
+        return worked_ms - leave_ms >= _LEAVING_MS
 
     @property
     def lag_ms(self) -> int:

@@ -8,14 +8,14 @@ from collections.abc import Callable
 
 from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.nodes.members import Members
-from vizd.diagnosis.verdicts.nodes.node_evidence import Member, is_reload
+from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS, Member, is_reload
 from vizd.diagnosis.verdicts.status import TALKING
 from vizd.eventlog.marks import INTERRUPTED, SILENT
 
 __all__ = ["NodeTimeouts"]
 
-_RECONNECT_MS = 10_000
-"""The time for a node to connect again after the daemon has ended its stream: twice the longest delay of publishers."""
+_FOLLOWED_MS = 10_000
+"""A write that a follower applies shows for this time that its leader works."""
 _HEALING_MS = 6_000
 """When a confirmed node is back, the reports of Swim contradict each other for up to this time."""
 _BEHIND_MS = 2_000
@@ -58,7 +58,7 @@ class NodeTimeouts:
         members.expire_former()
 
     def _apply_deadlines(self, node: int, member: Member) -> None:
-        """End the healing and the catching up of a member in time, and declare it dead if its port stays closed."""
+        """End what holds for a member only for some time, and declare it dead if its port stays closed."""
         now_ms = self._time.now_ms
         if member.healed_ms is not None and now_ms - member.healed_ms >= _HEALING_MS:
             member.healed_ms = None
@@ -75,6 +75,12 @@ class NodeTimeouts:
             self._members.reconsider_node(node)
         if member.may_reconnect and not is_reload(member.stream_ms, now_ms):
             member.may_reconnect = False
+            self._members.reconsider_node(node)
+        if member.followed_ms and now_ms - member.followed_ms >= _FOLLOWED_MS:
+            member.followed_ms = 0
+            self._members.reconsider_node(node)
+        if member.left_ms is not None and member.has_outlived(member.left_ms):
+            member.left_ms = None
             self._members.reconsider_node(node)
         # If no other node is left, as in a cluster of one, no confirmation is to be expected.
         if not member.is_dead and member.keeps_refusing(now_ms, self._time.listening_ms):
@@ -98,7 +104,7 @@ class NodeTimeouts:
     def _await_reconnect(self, node: int, member: Member) -> None:
         """Count a node as silent if it does not connect again after the daemon has ended its stream."""
         expected_since_ms = max(member.stream_ms, self._time.listening_ms)
-        if self._time.now_ms - expected_since_ms >= _RECONNECT_MS:
+        if self._time.now_ms - expected_since_ms >= RECONNECT_MS:
             self._members.set_stream(node, SILENT)
             member.away_ms = expected_since_ms
 

@@ -98,7 +98,7 @@ class NodeJudge:
 
     def _cut_off_from(self, node: int) -> Iterable[int]:
         """Return the nodes whose reports about a talking node show a broken link."""
-        if self._members[node].is_starting(self._time.now_ms):
+        if self._members[node].is_starting(self._time.now_ms) or self._members[node].awaited_until_ms:
             return ()
         reporters = self._reports.about(node)
         if not self._members[node].is_behind or node in self._isolated:
@@ -129,7 +129,7 @@ class NodeJudge:
         """Return the current status of a member. If the member has turned out dead, also set its ``is_dead``."""
         member = self._members[node]
         # The reports about a talking node count only through ``update_isolated``.
-        reported = set() if member.stream == TALKING else self._reported_states(node)
+        reported = set() if member.stream == TALKING or member.awaited_until_ms else self._reported_states(node)
         # The death is stored, so that the node stays dead even if the nodes that have confirmed it go away.
         if member.stream in (CLOSED, ENDED) and CONFIRMED in reported:
             member.is_dead = True
@@ -150,17 +150,25 @@ class NodeJudge:
     def _reported_states(self, node: int) -> set[str]:
         """Return ``SUSPECT``, ``CONFIRMED``, both or none, from the reports about a node that count."""
         member = self._members[node]
+        is_missed_by_all = member.stream == CLOSED and bool(self._isolated) and self._is_missed_by_all(node)
         # Its own reports show that the node ran while it was missed. So a proxy may have closed its stream.
         may_be_cut_off = member.may_reconnect and bool(self._reports.by(node))
         states = set()
         for report in self._reports.about(node).values():
             reporter = self._members.get(report.reporter)
             is_talking = reporter is not None and reporter.stream == TALKING
-            # An isolated node suspects all others, so its reports do not show that one of them is down.
-            if is_talking and report.reporter not in self._isolated:
+            # An isolated node suspects all others, so its reports do not show that one of them is down. A new one does
+            # if the stream has closed, and no side reaches the node.
+            is_shared = is_missed_by_all and report.since_ms > member.stream_ms
+            if is_talking and (is_shared or report.reporter not in self._isolated):
                 is_in_doubt = may_be_cut_off and report.since_ms < member.stream_ms
                 states.add(SUSPECT if is_in_doubt else report.state)
         return states
+
+    def _is_missed_by_all(self, node: int) -> bool:
+        """Return whether each talking node reports a node, or has confirmed it before and so no longer probes it."""
+        talking = {other for other, member in self._members.items() if member.stream == TALKING and member.reports_swim}
+        return talking <= {*self._reports.about(node), *self._members[node].confirmed_ms}
 
     def _verdict(self, node: int, member: Member, reported: set[str]) -> str:
         """Return the first verdict that applies to a member. ``reported`` is the result of ``_reported_states``."""
@@ -184,7 +192,9 @@ class NodeJudge:
             since_ms = before.since_ms
         else:
             reported_ms = [report.since_ms for report in self._reports.about(node).values() if report.state == state]
-            since_ms = min(reported_ms, default=self._time.now_ms)
+            # While a node is awaited, its first state must not keep the next one from dating from the report.
+            unseen_ms = self._members[node].away_ms if before is None else None
+            since_ms = min(reported_ms, default=unseen_ms or self._time.now_ms)
         # A report can arrive late, but a state does not start before the previous one.
         earliest_ms = before.since_ms if before else 0
         return max(since_ms, earliest_ms)

@@ -8,7 +8,7 @@ from typing import Literal
 
 from vizd.diagnosis.verdicts.event import LogTime
 from vizd.diagnosis.verdicts.nodes.members import Members
-from vizd.diagnosis.verdicts.nodes.node_evidence import Member
+from vizd.diagnosis.verdicts.nodes.node_evidence import RESTATING_MS, Member
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED
 from vizd.diagnosis.verdicts.status import ENDED, NEVER_OPENED, TALKING
 from vizd.eventlog.marks import CLOSED, FORGOTTEN, SILENT, PublisherMark
@@ -111,6 +111,8 @@ class StreamMarks:
         if member.is_restart or member.is_new:
             self._inherit_doubts(node, member, before)
             members.end_reports(node)
+        elif before.incarnation is None and members.reports.about(node):
+            member.awaited_until_ms = member.process_ms + RESTATING_MS
         return member
 
     def _inherit_doubts(self, node: int, member: Member, before: Member) -> None:

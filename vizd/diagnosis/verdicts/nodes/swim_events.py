@@ -12,9 +12,10 @@ about a node:
 from vizd.diagnosis.verdicts.event import Event, LogTime
 from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.nodes.members import Members
-from vizd.diagnosis.verdicts.nodes.node_evidence import Member
+from vizd.diagnosis.verdicts.nodes.node_evidence import RECONNECT_MS, RESTATING_MS, Member
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Report
 from vizd.diagnosis.verdicts.status import NEVER_OPENED, SUSPECT, TALKING
+from vizd.eventlog.marks import INTERRUPTED
 
 __all__ = ["SwimEvents"]
 
@@ -55,11 +56,14 @@ class SwimEvents:
         member = members.get_or_add(node)
         members.reconsider_reported(node)
         before = self._facts_for_all_shards(node, member)
+        if event.kind != "Alive" and not member.has_left:
+            member.awaited_until_ms = self._awaited_until_ms(event, member, at_ms)
         if event.kind == "Alive":
             self._process_alive(node, member, reporter, at_ms)
         elif event.kind == "Leave":
             member.is_alive = False
-            if member.left_ms is None:
+            # The node itself knows best: an earlier Leave may have been wrong.
+            if member.left_ms is None or (reporter == node and at_ms > member.left_ms):
                 member.left_ms = at_ms
         elif reporter != node:
             state = CONFIRMED if event.kind == "Confirm" else SUSPECT
@@ -95,7 +99,20 @@ class SwimEvents:
     def _facts_for_all_shards(self, node: int, member: Member) -> tuple[object, ...]:
         """Return what an event can change for all shards of a node, even if the status of the node stays the same."""
         is_reported = bool(self._members.reports.about(node))
-        return is_reported, member.is_unproven, member.away_ms
+        return is_reported, member.is_unproven, member.away_ms, member.awaited_until_ms
+
+    def _awaited_until_ms(self, event: Event, member: Member, at_ms: int) -> int:
+        """Return until when the node of a Suspect, Confirm or Leave may show that this is history; 0 if it can't."""
+        now_ms = self._time.now_ms
+        if member.stream == TALKING:
+            return now_ms + RESTATING_MS if at_ms < member.process_ms and event.kind != "Leave" else 0
+        # An event that no daemon has acked is not restated, however long it has been in its buffer.
+        is_old = event.restated or now_ms - at_ms > _CONFIRMING_MS
+        due_ms = member.stream_ms + RECONNECT_MS
+        if member.stream == INTERRUPTED:
+            due_ms = max(due_ms, self._time.listening_ms + RECONNECT_MS)
+        is_expected = member.stream in (NEVER_OPENED, INTERRUPTED) and now_ms < due_ms
+        return due_ms if is_old and is_expected else 0
 
     def _is_outdated(self, event: Event, at_ms: int) -> bool:
         """Return whether a Suspect, Confirm or Leave is no longer true of its node. An Alive is never outdated.
@@ -108,6 +125,12 @@ class SwimEvents:
         reporter = event.node
         node = event.data["node"]
         member = members.get(node)
+        if event.kind == "Leave" and member is not None:
+            is_back = event.restated and at_ms < (member.vouched_ms or 0)
+            # A process that connects while it leaves says so itself.
+            is_of_earlier_process = reporter != node and at_ms < member.process_ms
+            if is_back or is_of_earlier_process or member.has_outlived(at_ms):
+                return True
         # An old, restated event must not bring back a node that would be forgotten by now.
         if member is None or member.incarnation is None:
             return at_ms < self._time.now_ms - members.forget_after_ms
@@ -121,8 +144,9 @@ class SwimEvents:
             if event.kind == "Suspect" and not member.awaits_contact:
                 return at_ms < member.process_ms + _OLD_SUSPICION_MS
             return at_ms < member.process_ms
-        # A restated event may be about an earlier process that the daemon has never seen.
-        return member.is_new and event.restated and at_ms < member.process_ms
+        # A restated event may be about an earlier process that the daemon has never seen. Nor does it explain why a
+        # node has gone away since.
+        return (member.is_new or member.is_away) and event.restated and at_ms < member.process_ms
 
     def _process_report(self, member: Member, report: Report) -> None:
         """Process a suspicion or a confirmation of a member."""
@@ -144,7 +168,8 @@ class SwimEvents:
         # A reporter that has restarted may list a dead node as alive. So the report has further effects only if the
         # stream of the node does not contradict it.
         if member.stream in (TALKING, NEVER_OPENED):
-            member.left_ms = None
+            if at_ms >= (member.left_ms or 0):
+                member.left_ms = None
             # A node refutes all suspicions at once, so those of other reporters end, too.
             suspicions = [report for report in reports.values() if report.state == SUSPECT]
             ended.update(report for report in suspicions if report.since_ms <= at_ms)

@@ -22,6 +22,8 @@ _OVERDUE_MS = 1_000
 """If other evidence makes an outage probable, writes have ended when the next one is late by this time."""
 _RESUMING_MS = 10_000
 """After an election, the writes that had ended before it are expected back for this time."""
+_OVERTAKING_MS = 2_000
+"""The events of one node can arrive this much earlier than those that another node had at the same time."""
 _BEFORE_MS = 10_000
 """Trouble of a replica that began up to this long before the last write can explain their end."""
 _AFTER_MS = 3_000
@@ -49,6 +51,7 @@ class Progress(msgspec.Struct, array_like=True):
     :ivar first_trouble_ms: when the shard was first at risk or known to take no writes, since ``written_ms``; else 0.
     :ivar churn: the number of unplanned elections in a row, whether or not it has written between them.
     :ivar resumed_ms: when it last wrote after a short pause in which a write was overdue.
+    :ivar earlier_gap_ms: ``gap_ms`` before that pause.
     """
 
     written_ms: int = 0
@@ -62,6 +65,7 @@ class Progress(msgspec.Struct, array_like=True):
     first_trouble_ms: int = 0
     churn: int = 0
     resumed_ms: int = 0
+    earlier_gap_ms: int = _MAX_GAP_MS
 
     def note_write(self, now_ms: int) -> None:
         """Record that the shard has written."""
@@ -73,6 +77,7 @@ class Progress(msgspec.Struct, array_like=True):
         # The end of a long stop counts at once, so that its length is right.
         if self.overdue_after_ms < pause_ms <= _USED_GAP_MS:
             self.resumed_ms = now_ms
+            self.earlier_gap_ms = self.gap_ms
         if not was_outage and now_ms // 1_000 != self.written_ms // 1_000:
             self.gap_ms = max(pause_ms, int(self.gap_ms * _GAP_DECAY))
         self.written_ms = now_ms
@@ -90,6 +95,9 @@ class Progress(msgspec.Struct, array_like=True):
         """
         if term == self.term:
             return
+        # The former leader can report the new one's first write before this. The pause was then not due to the clients.
+        if now_ms - self.resumed_ms <= _OVERTAKING_MS:
+            self.gap_ms = min(self.gap_ms, self.earlier_gap_ms)
         # Terms start again after a restart of all nodes.
         allowed_ms = min(max(1, term - self.term) * _TERM_MS, _MAX_TERMS_MS)
         is_idle = not self.is_used or at_ms - self.written_ms > _MAX_GAP_MS

@@ -39,7 +39,8 @@ class ReplicaEvidence(msgspec.Struct, array_like=True):
     :ivar fsync_s: the second of the replica's last fsync; 0 if it has reported none.
     :ivar missed: in how many seconds since then the leader has had an fsync.
     :ivar counts_writes: the replica reports the writes that it applies.
-    :ivar applied_ms: when it last reported some while Swim had any report, by the clock of the log; else 0.
+    :ivar applied_ms: when it last reported some, by the clock of the log; else 0.
+    :ivar steady_since_ms: since when it has reported them without an unusual pause, up to ``applied_ms``.
     """
 
     first_s: int
@@ -48,6 +49,7 @@ class ReplicaEvidence(msgspec.Struct, array_like=True):
     missed: int = 0
     counts_writes: bool = False
     applied_ms: int = 0
+    steady_since_ms: int = 0
 
 
 class Group(msgspec.Struct, array_like=True):

@@ -129,13 +129,17 @@ class ShardEvents:
             return
         replica = shard.group.replicas[node]
         replica.counts_writes = True
+        at_ms = event_time_ms(event, self._members, self._time.now_ms)
+        if at_ms - replica.applied_ms > shard.progress.longest_pause_ms:
+            replica.steady_since_ms = at_ms
+        replica.applied_ms = at_ms
+        self._members.note_write(node, shard.leadership.winner, at_ms)
         # A follower may be catching up on old writes.
         if node == shard.leadership.winner:
             self._process_commit(number, shard, node)
         self._members.end_start(node)
         if self._members.reports:
-            replica.applied_ms = event_time_ms(event, self._members, self._time.now_ms)
-            self._note_contact(shard, replica.applied_ms)
+            self._note_contact(shard, at_ms)
 
     def _note_contact(self, shard: Shard, at_ms: int) -> None:
         """Process that the replicas which apply writes together with their leader reach each other."""
@@ -190,6 +194,7 @@ class ShardEvents:
         shard.leadership.add_election(election)
         if shard.leadership.election is election:
             self._store.elected.add(number)
+            self._note_deposed(known, election)
             # A restated election can have happened at any earlier time.
             if not election.is_step_down and not event.restated:
                 is_expected = self._has_gone(known)
@@ -200,6 +205,14 @@ class ShardEvents:
             self._note_watched_leader(number, shard, known)
         elif is_new:
             self.new_leaders.append(NewLeader(number, election, is_first=known is None))
+
+    def _note_deposed(self, before: Election | None, election: Election) -> None:
+        """Record if the election that now counts has replaced the leader by another node."""
+        if before is None or before.is_step_down or election.is_step_down:
+            return
+        deposed = self._members.get(before.node)
+        if deposed is not None and before.node != election.node:
+            deposed.deposed_ms = max(election.at_ms, deposed.deposed_ms)
 
     def _has_gone(self, election: Election | None) -> bool:
         """Return whether the node of an election has left or restarted since."""
@@ -232,6 +245,7 @@ class ShardEvents:
         self._store.to_judge.add(number)
         if shard.leadership.election is claim:
             self._store.elected.add(number)
+            self._note_deposed(known, claim)
         self._note_watched_leader(number, shard, known)
 
     def _note_watched_leader(self, number: int, shard: Shard, before: Election | None) -> None:

@@ -82,6 +82,12 @@ class Shard(msgspec.Struct, array_like=True):
         # A short recovery may end before the verdict can follow, and show only as a write.
         return max(trouble_ms, progress.written_ms)
 
+    def has_written_throughout(self, from_ms: int, to_ms: int) -> bool:
+        """Return whether it has kept its leader in this time, and a replica has applied writes as steadily as usual."""
+        last_due_ms = max(from_ms, to_ms - self.progress.longest_pause_ms)
+        steady = (replica for replica in self.group.replicas.values() if replica.steady_since_ms <= from_ms)
+        return self.progress.elected_ms < from_ms and any(replica.applied_ms > last_due_ms for replica in steady)
+
     def judge_again(self, at_ms: int) -> None:
         """Ask for a new verdict at this time, unless one is already due earlier."""
         if self.due_ms is None or at_ms < self.due_ms:

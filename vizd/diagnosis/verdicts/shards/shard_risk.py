@@ -92,7 +92,7 @@ class RiskJudge:
         # The shard is at risk if all replicas that send data have stopped storing writes.
         if quorum.stalled and not self._storing_voters(quorum):
             return True
-        if quorum.probable >= quorum.needed:
+        if quorum.probable >= quorum.needed or any(map(members.is_awaited, quorum.voters)):
             return False
         # The probable majority is lost. A report of Swim about a replica settles the matter.
         if any(members.reports.about(node) for node in quorum.voters):

@@ -164,12 +164,20 @@ class Shards:
 
     # Evidence about nodes.
 
+    def process_earlier_wins(self, nodes: Iterable[int]) -> None:
+        """Compare the elections of nodes that were awaited with the reports. The two are restated in any order."""
+        for node in nodes:
+            for number in self.led_by(node):
+                election = self.evidence[number].leadership.election
+                if election is not None and not election.is_step_down:
+                    self.process_win(NewLeader(number, election, is_first=False))
+
     def process_win(self, leader: NewLeader) -> None:
         """Process that the winner of an election has reached a majority of its shard. That outranks older reports."""
         members = self._members
         election = leader.election
         winner = election.node
-        if election.is_process_absent(members):
+        if election.is_process_absent(members) or members.is_awaited(winner):
             return
         members.end_start(winner)
         members[winner].has_contact = True

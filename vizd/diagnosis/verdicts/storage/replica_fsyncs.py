@@ -52,6 +52,8 @@ class ReplicaFsyncs:
         replica.missed = 0
         if shard.progress.written_ms // 1_000 != self._time.now_ms // 1_000 and self._shows_write(shard):
             shard.progress.note_write(self._time.now_ms)
+        if not replica.counts_writes and node in self._members.evidence:
+            self._members.evidence[node].written_ms = self._time.now_ms
         was_disk_doubted = self._disks.count_fsync(node)
         if was_disk_doubted:
             self._store.to_judge |= self._store.index.of_node(node)

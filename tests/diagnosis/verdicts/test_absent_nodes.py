@@ -1,0 +1,146 @@
+"""Each absence pages once. The evidence decides only how soon."""
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.folds.notified_cluster import NotifiedCluster
+from tests.support.folds.windows import mark
+from vizd.diagnosis.findings.thresholds import Thresholds
+from vizd.eventlog.marks import SILENT
+from vizd.events.watchers import STAND_IN
+
+DISCONNECTED = "CRITICAL: Node 3 disconnected."
+
+
+class Case(SynchronousTestCase):
+    """Node 3 leads the only shard. Swim has reported all nodes as alive, and reports no failure."""
+
+    def setUp(self) -> None:
+        self.cluster = NotifiedCluster(shards=1, leaders=[3])
+        self.cluster.wait(20)
+
+    def assert_pages_after(self, seconds: int, title: str = DISCONNECTED) -> None:
+        self.cluster.wait(seconds - 2)
+        self.assertEqual(self.cluster.titles(), [])
+        self.cluster.wait(5)
+        self.assertEqual(self.cluster.titles(), [title])
+
+
+class TwoMinutesTests(Case):
+    def test_a_node_that_no_other_one_misses_pages_after_2_minutes(self) -> None:
+        self.cluster.close(3)
+        self.assert_pages_after(120)
+
+    def test_the_time_is_a_threshold(self) -> None:
+        thresholds = Thresholds(values_by_rule={"node-missing": {"always_after_s": 40}})
+        self.cluster = NotifiedCluster(shards=1, thresholds=thresholds)
+        self.cluster.close(3)
+        self.assert_pages_after(40)
+
+    def test_only_the_time_counts_in_which_a_daemon_listens(self) -> None:
+        self.cluster.close(3)
+        self.cluster.wait(70)
+        self.cluster.restart_daemon(has_log=True, after_s=600)
+        self.cluster.reconnect(1, 2)
+        self.assert_pages_after(50)
+
+    def test_a_return_starts_the_time_again(self) -> None:
+        self.cluster.close(3)
+        self.cluster.wait(100)
+        self.cluster.reconnect(3)
+        self.cluster.close(3)
+        self.assert_pages_after(120)
+
+    def test_a_watched_node_pages(self) -> None:
+        self.cluster.send(marks=[mark(4, STAND_IN, connected=True)])
+        self.cluster.report("Alive", [4], [1])
+        self.cluster.wait(5)
+        self.cluster.send(marks=[mark(4, STAND_IN, connected=False, end=SILENT)])
+        self.assert_pages_after(115, "CRITICAL: Node 4 sends no data.")
+
+    def test_so_does_a_member_that_is_known_only_from_an_old_report(self) -> None:
+        self.cluster.report("Alive", [4], [1], age_ms=600_000, restated=True)
+        self.assert_pages_after(120, "CRITICAL: Node 4 sends no data.")
+
+    def test_a_node_that_has_left_or_is_forgotten_does_not(self) -> None:
+        cluster = NotifiedCluster(5, shards=1)
+        cluster.leave(4)
+        cluster.close(5)
+        cluster.forget(5)
+        cluster.wait(300)
+        self.assertEqual(cluster.titles(), [])
+
+    def test_a_confirmation_that_is_withdrawn_neither_ends_the_alert_nor_pages_again(self) -> None:
+        self.cluster.kill(2)
+        self.cluster.wait(20)
+        self.cluster.report("Alive", [2], [1, 3])
+        self.cluster.wait(300)
+        self.assertEqual(self.cluster.titles(), ["CRITICAL: Node 2 died."])
+
+    def test_a_node_that_has_worked_for_2_minutes_after_a_restart_loop_pages_again(self) -> None:
+        cluster = self.cluster
+        for seconds in (80, 80, 120):
+            cluster.kill(2)
+            cluster.wait(5)
+            cluster.revive(2)
+            cluster.wait(seconds)
+        earlier_count = len(cluster.received)
+        cluster.kill(2)
+        cluster.wait(20)
+        self.assertEqual(cluster.kinds()[earlier_count:], ["failure"])
+
+
+class LeaveTests(Case):
+    def test_a_process_that_applies_writes_for_2_minutes_has_not_left(self) -> None:
+        self.cluster.report("Leave", [2], [1, 2, 3])
+        self.cluster.apply(110, 1, 2, 3)
+        self.assertEqual(self.cluster.verdicts()[2], "left")
+        self.cluster.apply(10, 1, 2, 3)
+        self.assertEqual(self.cluster.verdicts()[2], "up")
+
+    def test_one_that_only_takes_long_to_end_has(self) -> None:
+        self.cluster.report("Leave", [2], [1, 2, 3])
+        self.cluster.apply(130, 1, 3)
+        self.cluster.close(2)
+        self.cluster.wait(300)
+        self.assertEqual((self.cluster.verdicts()[2], self.cluster.titles()), ("left", []))
+
+
+class LeaderTests(Case):
+    def test_an_election_in_its_place_pages_after_15_s(self) -> None:
+        self.cluster.close(3)
+        self.cluster.replace_leader(3, 1)
+        self.assert_pages_after(15)
+
+    def test_an_election_before_it_went_away_does_not(self) -> None:
+        self.cluster.replace_leader(3, 1)
+        self.cluster.wait(3)
+        self.cluster.close(3)
+        self.assert_pages_after(120)
+
+    def test_while_its_followers_apply_its_writes_it_is_a_warning_for_2_minutes(self) -> None:
+        self.cluster = NotifiedCluster(shards=1, leaders=[3], has_swim=False)
+        self.cluster.close(3)
+        self.cluster.apply(115, 1, 2)
+        self.assertIn("[warning] Node 3 disconnected. The other nodes still reach it.", self.cluster.said())
+        self.assert_pages_after(5)
+
+    def test_its_last_writes_do_not_delay_the_page(self) -> None:
+        self.cluster = NotifiedCluster(shards=1, leaders=[3], has_swim=False)
+        self.cluster.close(3)
+        self.cluster.apply(3, 1, 2)
+        self.assert_pages_after(12)
+
+
+class BacklogTests(SynchronousTestCase):
+    def test_a_shard_whose_writes_have_paused_keeps_its_outage(self) -> None:
+        cluster = NotifiedCluster(shards=2)
+        cluster.apply(20, 1, 2, 3)
+        cluster.fall_silent(1, 2, 3)
+        cluster.wait(40)
+        cluster.reconnect(1, 2, 3)
+        for age_s in range(45, 0, -1):
+            shards = [0] if 10 < age_s < 30 else [0, 1]
+            age_ms = age_s * 1_000
+            cluster.send(*(cluster.applied(node, shard, age_ms) for node in (1, 2, 3) for shard in shards), skew_ms=0)
+        cluster.apply(40, 1, 2, 3)
+        self.assertEqual((cluster.one().shards, cluster.one().impact.unknown_shards), ((1,), 1))
