@@ -11,6 +11,7 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.released.compatibility import breaking_changes
 from tests.released.log_sources import log_sources
 from tests.released.logs import keyframes_in_redis, load_redis, refuse_windows, sealed_segments
 from tests.released.names import public_names
@@ -85,12 +86,7 @@ class NamesTests(SynchronousTestCase):
         current = public_names()
         for folder in VERSIONS:
             recorded = json.loads((folder / "names.json").read_text())
-            changed = [
-                f"{subject}: {name}: was {detail!r}, is {current[subject].get(name, 'missing')!r}"
-                for subject, names in recorded.items()
-                for name, detail in names.items()
-                if current[subject].get(name) != detail
-            ]
+            changed = list(breaking_changes(folder.name, recorded, current))
             if changed:
                 lines = "\n  ".join([f"public names of {folder.name} are missing or have changed:", *changed])
                 self.fail(f"{lines}\nA public thing that is renamed keeps its old name as an alias.")
