@@ -8,7 +8,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.kinds import VALUES
 from tests.support.web.schemas import Described, references
-from vizd.events.catalogue import KINDS
+from vizd.events.catalogue import KINDS, TYPES
 from vizd.schema.schema import ref
 from vizd.web.routes import openapi
 
@@ -35,6 +35,10 @@ class OpenApiTests(SynchronousTestCase):
                 self.assertLessEqual({"200", "401", "403", "429"}, statuses, path)
             has_query = any(each["in"] == "query" for each in operations["get"]["parameters"])
             self.assertEqual(has_query, "400" in statuses, path)
+
+    def test_the_types_in_the_filter_of_a_client_are_only_names_of_types(self) -> None:
+        lists = self.described.at("#/components/schemas/StatsClient")["properties"]["filter"]["properties"]
+        self.assertEqual(lists["types"]["items"]["enum"], [event_type.name for event_type in TYPES])
 
     def test_all_references_can_be_resolved(self) -> None:
         for reference in references(self.described.document):

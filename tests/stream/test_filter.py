@@ -156,7 +156,10 @@ class FilterTests(SynchronousTestCase):
         told = Filter.of(["swim", "heat", "wal"], [3, 1]).stats_fields()
         self.assertEqual(told, {"types": ["Wal", "Swim", "SlotHeat"], "nodes": [1, 3]})
         told = Filter.of(["-wal.fsync", "wal", "lsm.l0stall"], ["not:3"]).stats_fields()
-        self.assertEqual(told, {"types": ["Wal", "Lsm.L0Stall", "-Wal.Fsync"], "excluded_nodes": [3]})
+        self.assertEqual(
+            told, {"types": ["Wal"], "kinds": ["Lsm.L0Stall"], "excluded_kinds": ["Wal.Fsync"], "excluded_nodes": [3]}
+        )
+        self.assertEqual(Filter.of(["-cache", "-raft"]).stats_fields(), {"excluded_types": ["Raft", "Cache"]})
 
     @given(EVENTS, LIMITS)
     def test_it_lets_the_same_events_pass_as_the_simple_reference(

@@ -12,7 +12,16 @@ from difflib import get_close_matches
 from vizd.events.catalogue import KINDS, TYPES, TYPES_BY_NAME
 from vizd.events.facet import ALL_KINDS, mask_of_kinds
 
-__all__ = ["ID_EXCLUSION", "KIND_EXCLUSION", "MAX_ID", "TYPES_ITEMS", "IdSelection", "KindSelection", "parse_id"]
+__all__ = [
+    "ID_EXCLUSION",
+    "KIND_EXCLUSION",
+    "MAX_ID",
+    "TYPES_ITEMS",
+    "IdSelection",
+    "KindSelection",
+    "names_in_mask",
+    "parse_id",
+]
 
 MAX_ID = 2**32 - 1
 """Ids of nodes and shards are u32."""
@@ -81,19 +90,23 @@ class KindSelection:
 
     def names(self) -> list[str]:
         """Return a list that ``parse`` turns into this selection."""
-        return _names_of(self.included) + [KIND_EXCLUSION + name for name in _names_of(self.excluded)]
+        included_types, included_kinds = names_in_mask(self.included)
+        excluded_types, excluded_kinds = names_in_mask(self.excluded)
+        exclusions = [KIND_EXCLUSION + name for name in excluded_types + excluded_kinds]
+        return included_types + included_kinds + exclusions
 
 
-def _names_of(mask: int) -> list[str]:
-    """Return the name of each type whose kinds are all in ``mask``, and the names of its other kinds."""
-    names = []
+def names_in_mask(mask: int) -> tuple[list[str], list[str]]:
+    """Return the names of the types whose kinds are all in ``mask``, and the names of its other kinds."""
+    type_names = []
+    kind_names: list[str] = []
     for event_type in TYPES:
         kinds = [kind for kind in event_type.kinds if mask & mask_of_kinds([kind])]
         if len(kinds) == len(event_type.kinds):
-            names.append(event_type.name)
+            type_names.append(event_type.name)
         else:
-            names += map(str, kinds)
-    return names
+            kind_names += map(str, kinds)
+    return type_names, kind_names
 
 
 def _unknown_name_text(item: str) -> str:

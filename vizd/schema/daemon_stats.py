@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from vizd import __version__
-from vizd.events.selection import TYPES_ITEMS
+from vizd.events.catalogue import TYPES
 from vizd.schema.schema import (
     BOOLEAN,
     COUNT,
@@ -103,9 +103,13 @@ PUBLISHER_FIELDS = (
 """The fields of each item of ``publishers``. Their source is a ``Stream`` of ``vizd/ingest/registry.py``."""
 
 _FILTER_LISTS = {
-    "types": array(string_enum(TYPES_ITEMS)),
+    "types": array(string_enum([event_type.name for event_type in TYPES])),
+    # The other names are no enums: a generated client would refuse the answer of a daemon that knows a further one.
+    "kinds": array(STRING),
     "nodes": array(U32),
     "shards": array(U32),
+    "excluded_types": array(STRING),
+    "excluded_kinds": array(STRING),
     "excluded_nodes": array(U32),
     "excluded_shards": array(U32),
 }
@@ -114,7 +118,10 @@ CLIENT_SCHEMA = object_with(
         "peer": with_description(STRING, "address of the client"),
         "encoding": with_description(string_enum(("json", "messagepack")), "`json` or `messagepack`"),
         "filter": object_with(
-            {}, _FILTER_LISTS, "`types`, `nodes`, `shards`, `excluded_nodes` and `excluded_shards`, without empty lists"
+            {},
+            _FILTER_LISTS,
+            "whole `types`, single `kinds`, `nodes` and `shards`; and `excluded_types`, `excluded_kinds`,"
+            " `excluded_nodes` and `excluded_shards`. Empty lists are left out",
         ),
         "paused": with_description(BOOLEAN, "whether the client has paused the stream"),
         "lag_windows": with_description(COUNT, "windows of the log that the client has not received yet"),

@@ -13,7 +13,7 @@ from weakref import WeakValueDictionary
 from vizd.eventlog.window import WindowContents
 from vizd.events.catalogue import KINDS, EventClass
 from vizd.events.facet import ALL_KINDS, Facet, FacetMatches, kind_mask_of_types, kind_table, mask_of_kinds
-from vizd.events.selection import IdSelection, KindSelection
+from vizd.events.selection import IdSelection, KindSelection, names_in_mask
 from vizd.state.newest.entries import MatchingRows
 
 __all__ = ["Filter"]
@@ -125,10 +125,15 @@ class Filter:
 
     def stats_fields(self) -> dict[str, list[str] | list[int]]:
         """Return the lists for ``/api/stats``; empty ones are left out."""
+        types, kinds = names_in_mask(self.kinds.included)
+        excluded_types, excluded_kinds = names_in_mask(self.kinds.excluded)
         lists: dict[str, list[str] | list[int]] = {
-            "types": self.kinds.names(),
+            "types": types,
+            "kinds": kinds,
             "nodes": sorted(self.nodes.included),
             "shards": sorted(self.shards.included),
+            "excluded_types": excluded_types,
+            "excluded_kinds": excluded_kinds,
             "excluded_nodes": sorted(self.nodes.excluded),
             "excluded_shards": sorted(self.shards.excluded),
         }
