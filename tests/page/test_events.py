@@ -113,7 +113,7 @@ class KnownLogTests(PageTestCase):
         self.assertIn(f"The log begins at {begin}.", table.page.shown(".event-edge.above").text)
         self.assertEqual(number_of(table.visible_rows[0]), 0)
 
-    def test_a_click_filters_and_show_in_context_keeps_the_row_in_its_place(self) -> None:
+    def test_a_click_filters_and_show_in_context_centres_the_row_until_back_is_pressed(self) -> None:
         table = self.open_table(second=250)
         row = table.visible_rows[5]
         table.cell(row, "node").click()
@@ -127,8 +127,14 @@ class KnownLogTests(PageTestCase):
         table.cell(row, "time").click()
         table.click("Show in context")
         rows = table.loaded_rows()
-        self.assertIn(row, rows)
-        self.assertEqual(({each.kind for each in rows}, len({each.node for each in rows})), (KINDS, 3))
+        page = table.page
+        self.assertEqual(({each.kind for each in rows}, len({each.node for each in rows})), ({"Lsm.L0Stall"}, 3))
+        self.assertEqual(page.shown("[data-marked=row]:not([data-open])").get_attribute("data-id"), row.id)
+        visible = [each.id for each in table.visible_rows]
+        self.assertAlmostEqual(visible.index(row.id), len(visible) / 2, delta=1)
+        page.driver.back()
+        self.assertEqual(page.shown(".event-row[data-open]").get_attribute("data-id"), row.id)
+        self.assertEqual({each.node for each in table.loaded_rows()}, {row.node})
 
     def test_the_link_of_a_row_opens_it_among_equal_events_and_with_any_filter(self) -> None:
         table = self.open_table("&filter=fsync", second=250)

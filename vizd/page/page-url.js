@@ -26,9 +26,15 @@ export class PageUrl {
     this.#addressBar.writeNow(this.#currentSearch());
   }
 
+  /** Call `change`, and make its view a new entry in the browser's history. Back returns to the view before it. */
+  addEntry(change) {
+    this.updateNow();
+    change();
+    this.#addressBar.writeNow(this.#currentSearch(), { isNewEntry: true });
+  }
+
   #currentSearch() {
     const { page } = this;
-    const { opened } = page.events;
     return writeUrl({
       ...page.selection,
       at: page.time.instant,
@@ -36,8 +42,7 @@ export class PageUrl {
       measure: page.measure,
       shardView: page.shardView,
       ...page.events.filter,
-      // A row of the stream has no id that lasts.
-      eventId: opened?.isStreamed ? undefined : opened?.id,
+      eventId: page.selection.hasEvents ? page.events.place.linkedId : undefined,
       isUtc: zone.isUtc,
       isWall: page.isWall,
     });

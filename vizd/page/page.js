@@ -8,7 +8,7 @@
 import { endOf, lasts, neighbour } from "./data/incidents.js";
 import { sortedBy } from "./data/lists.js";
 import { subjectText } from "./events/subject.js";
-import { EventTable } from "./events/table.js";
+import { TableState } from "./events/table-state.js";
 import { openArchived } from "./frame/archive.js";
 import { Fetches } from "./net/fetches.js";
 import { LiveStream } from "./net/live-stream.js";
@@ -29,7 +29,7 @@ export class Page extends PageState {
     this.url = new PageUrl(this);
     this.fetches = new Fetches(this);
     this.liveStream = new LiveStream(this);
-    this.events = new EventTable(this);
+    this.events = new TableState(this);
     this.scene = new Scene(this);
     this.url.restore();
     window.addEventListener("popstate", () => this.#followHistory());
@@ -102,15 +102,19 @@ export class Page extends PageState {
     const { node, secondNode, shard, hasEvents } = this.selection;
     const text = hasEvents ? undefined : subjectText(this);
     const ofSubject = text === undefined ? this.events.filter : { text, hasGauges: false };
-    this.events.setFilter(filter ?? ofSubject);
-    this.#open({ node, secondNode, shard, hasEvents: true });
-    this.events.focus();
+    const open = () => {
+      this.events.setFilter(filter ?? ofSubject);
+      this.#open({ node, secondNode, shard, hasEvents: true });
+    };
+    if (hasEvents) open();
+    else this.url.addEntry(open);
+    this.scene.table.focus();
   }
 
   /** Open the table of events with the cursor in its filter. */
   filterEvents() {
     this.openEvents();
-    this.events.focus({ onFilter: true });
+    this.scene.table.focus({ onFilter: true });
   }
 
   /** Open the list of all incidents, or close it. */
@@ -273,7 +277,7 @@ export class Page extends PageState {
 
   /** Esc: close what is open in the story. If nothing is, go back to the present. */
   close() {
-    if (this.selection.hasEvents) this.#open({ ...this.selection, hasEvents: undefined });
+    if (this.selection.hasEvents) this.url.addEntry(() => this.#open({ ...this.selection, hasEvents: undefined }));
     else if (this.hasPanel) this.#open({});
     else this.goLive();
   }

@@ -4,6 +4,7 @@
  * one frame later, because they and the rest of the page together take longer than a frame.
  */
 import { modelAt, nodesAt } from "./data/model.js";
+import { EventTable } from "./events/table.js";
 import { Controls } from "./frame/controls.js";
 import { Empty } from "./frame/empty.js";
 import { Header } from "./frame/header.js";
@@ -49,6 +50,7 @@ export class Scene {
     this.nodes = new Nodes(page);
     this.shards = new Shards(page);
     this.story = new Story(page);
+    this.table = new EventTable(page);
     this.share = new Share(page);
     this.timeline = new Timeline(page);
     this.controls = new Controls(page);
@@ -113,6 +115,8 @@ export class Scene {
       this.invalidate();
     }
     this.#drawnAt = now;
+    page.nodeLabels.update(page.store.clusterHistory.names);
+    if (isFullFrame && !this.table.isHeld) page.events.update();
     const model = this.#updateModel();
     this.#model = model;
     if (isFullFrame) this.#drawAll(model);
@@ -126,12 +130,11 @@ export class Scene {
     this.shards.drawPicture(this.#model);
   }
 
-  /** Return the cluster at the shown time. Also update the labels of the nodes, and their values at the pointer. */
+  /** Return the cluster at the shown time. Also update the values of the nodes at the pointer. */
   #updateModel() {
     const { page } = this;
-    const { time, store, nodeLabels, oldestAt } = page;
+    const { time, oldestAt } = page;
     time.oldest = oldestAt;
-    nodeLabels.update(store.clusterHistory.names);
     const at = time.isLive ? page.knownUntil() : time.at;
     const model = modelAt(page, at, {
       incidents: page.incidentsThen,
@@ -168,7 +171,7 @@ export class Scene {
     this.timeline.draw();
     this.controls.draw();
     this.story.draw(model);
-    page.events.draw(model);
+    this.table.draw(model);
   }
 
   /** Write the state of the page into attributes, which styles and tests read, and show the page or the wall. */

@@ -68,6 +68,27 @@ type Choice = { field: string; value?: string | number; isExcluded?: boolean };
 /** Where the table of events can go: a time, or a row. `start` and `end` are those of its window, batch or gap. */
 type Place = { at: number; id?: string; hash?: string; start?: number; end?: number; isStreamed?: boolean };
 type Row = Place & { id: string; start: number; end: number; event?: VizEvent; gap?: Gap };
+/** Rows that follow each other, and whether the log, which begins at `logFrom`, has no older or no newer ones. */
+type Stretch = { rows: Row[]; isAtStart?: boolean; isAtEnd?: boolean; logFrom?: number };
+/** The `row` at a place. It takes the position of another, or the very middle; or all its JSON has to be in view. */
+type Arrival = { row?: Row; replacedId?: string; isCentred: boolean; isWhole: boolean };
+/** Loads the rows of one query. */
+interface RowSource {
+  query: EventQuery;
+  request: import("./net/requests.js").Latest;
+  isLive: boolean;
+  isReady: boolean;
+  /** Whether events between the rows are left out. */
+  isIncomplete: boolean;
+  /** Undefined until there is something to show. */
+  stretch?: Stretch;
+  /** Whether another source has to load this place. */
+  misses(place: Place): boolean;
+  readAround(shown?: Row): void;
+  close(): void;
+}
+type TableState = import("./events/table-state.js").TableState;
+type TablePlace = import("./events/place.js").TablePlace;
 type RowView = import("./events/row-view.js").RowView;
 
 // The fields of the daemon's answers that the page reads.
@@ -79,7 +100,7 @@ type HistoryPage = {
   gaps: Gap[];
   next_from: number | null;
   next_to?: number | null;
-  log_from_ms: number | null;
+  log_from_ms: number;
 };
 type NodeSeries = { node: number; fsync_p99: number[]; pressure: number[] };
 type Timeline = { from: number; step_ms: number; counts: Record<string, number[]>; nodes: NodeSeries[] };

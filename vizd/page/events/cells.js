@@ -65,9 +65,3 @@ export function gapText(/** @type {Row} */ { gap, end }) {
   const count = isKnown(gap.events) ? ` They had ${formatCount(gap.events)} ${plural(gap.events, "event")}.` : "";
   return `Gap: the windows of the log up to ${formatMillis(end)} ${reason}.${count}`;
 }
-
-/** The line above the oldest row of the log. */
-export function startText(logFrom) {
-  if (!isKnown(logFrom)) return "The log is empty.";
-  return `The log begins at ${formatMillis(logFrom)}. It knows nothing before this time.`;
-}

@@ -8,6 +8,8 @@ export class ChoiceMenu {
     this.root = add(parent, "dialog.event-menu", undefined, { "aria-label": "Filter the events" });
     // A click beside a modal dialog is one on the dialog.
     this.root.addEventListener("click", () => this.root.close());
+    // Back leaves the row that the menu is about.
+    addEventListener("popstate", () => this.root.close());
     this.root.addEventListener("keydown", ({ key }) => {
       const sibling = { ArrowUp: "previousElementSibling", ArrowDown: "nextElementSibling" }[key];
       if (sibling) document.activeElement[sibling]?.focus();

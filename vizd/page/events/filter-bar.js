@@ -15,7 +15,7 @@ const option = (value, text) => element("option", text, { value });
 export class FilterBar {
   #typingTimer;
 
-  constructor(/** @type {import("./table.js").EventTable} */ table, parent) {
+  constructor(/** @type {TableState} */ table, parent) {
     this.table = table;
     const root = add(parent, "div.event-filter", undefined, { role: "search", "aria-label": "Events" });
     this.menus = Object.keys(NOUNS).map((field) => this.#addMenu(root, field));
@@ -35,6 +35,7 @@ export class FilterBar {
     this.gauges.addEventListener("change", () => table.setFilter({ ...table.filter, hasGauges: this.gauges.checked }));
     add(root, "label", [this.gauges, "Gauges"], { title: "Measured values, such as fsyncs, heat and caches" });
     this.reset = onClick(add(root, "button.button", "Reset"), () => table.setFilter(DEFAULT_FILTER));
+    table.onFilter = (filter) => this.#show(filter);
   }
 
   #addMenu(parent, field) {
@@ -47,7 +48,7 @@ export class FilterBar {
   }
 
   /** Put a filter into the controls, in place of what the user is typing. */
-  show(/** @type {EventFilter} */ { text, hasGauges }) {
+  #show(/** @type {EventFilter} */ { text, hasGauges }) {
     clearTimeout(this.#typingTimer);
     if (this.input.value !== text) this.input.value = text;
     this.gauges.checked = hasGauges;

@@ -11,7 +11,9 @@ const MAX_KBPS = "100";
 /** The wait after a temporary error, and between the requests that replace a blocked stream. */
 const REPEAT_MS = 2_000;
 
+/** @implements {RowSource} */
 export class LiveFeed {
+  isLive = true;
   data = new LiveRows();
   request = new Latest();
   /** Whether an answer has arrived. */
@@ -30,6 +32,23 @@ export class LiveFeed {
     this.#connection = new Connection(parameters, { message: (message) => this.#receive(message), status: () => {} });
     this.#connection.open();
   }
+
+  get stretch() {
+    const { rows, isAtStart, logFrom } = this.data;
+    // The stream can be ahead of the first answer.
+    return this.isReady || rows.length ? { rows, isAtStart, logFrom } : undefined;
+  }
+
+  get isIncomplete() {
+    return this.data.isIncomplete;
+  }
+
+  /** The newest rows arrive by themselves, so the feed misses no place and has nothing to read. */
+  misses() {
+    return false;
+  }
+
+  readAround() {}
 
   close() {
     this.#connection?.close();

@@ -10,7 +10,7 @@ export class LiveRows {
   rows = [];
   /** Whether the log has no older rows. */
   isAtStart = false;
-  /** @type {?number} the log knows nothing before this time; null: it is empty */
+  /** @type {number} the log knows nothing before this time */
   logFrom;
   /** The newest rows of the last answer, the hashes of all its events, and its end. */
   #answered = { rows: [], hashes: new Set(), end: 0 };
@@ -36,7 +36,9 @@ export class LiveRows {
   /** Take a batch of the stream. It says how many events were `sent`, `of` how many. */
   receive({ data, sent = 0, of = 0 }) {
     const newest = rowsOfBatch(data).slice(-LIVE_ROWS);
-    const rows = newest.map((row) => ({ ...row, id: `streamed-${this.#streamedCount++}`, isStreamed: true }));
+    // Each feed counts from 0. With the id of its event, a row cannot be taken for one of another feed.
+    const idOf = (row) => `streamed-${this.#streamedCount++}-${row.id}`;
+    const rows = newest.map((row) => ({ ...row, id: idOf(row), isStreamed: true }));
     this.#batches.push({ rows, end: data.window_end, omitted: of - sent });
     this.logFrom ??= data.window_start;
     this.#update();

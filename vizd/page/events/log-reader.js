@@ -7,12 +7,15 @@ import { findRow } from "./rows.js";
 const PAGE_EVENTS = 500;
 /** The next page is requested when the shown row is this near to an end of the rows. */
 const NEAR_ROWS = 250;
-/** An event of the stream is looked for in this many pages after its time. Beyond them, its time has to do. */
+/** An event can be in a later window than its time says. It is looked for in this many pages. */
 const MAX_SEARCHED_PAGES = 8;
 /** The wait after a temporary error, and before the end of the log is read again. */
 const REPEAT_MS = 2_000;
 
+/** @implements {RowSource} */
 export class LogReader {
+  isLive = false;
+  isIncomplete = false;
   request = new Latest();
   /** Whether the rows on both sides of the place have arrived. */
   isReady = false;
@@ -37,11 +40,19 @@ export class LogReader {
     Object.values(this.#waits).forEach(clearTimeout);
   }
 
-  /** Whether the rows around a time are there. */
-  covers(at) {
-    const { olderTo, newerFrom, isAtEnd } = this.data;
+  get stretch() {
+    const { rows, isAtStart, isAtEnd, logFrom } = this.data;
+    return this.isReady ? { rows, isAtStart, isAtEnd, logFrom } : undefined;
+  }
+
+  misses(/** @type {Place} */ place) {
+    if (place === this.place) return false;
+    // While the time line is dragged or played, one reader ends before the next one begins. Otherwise none might end.
+    if (!this.isReady) return Boolean(this.request.failureText);
+    const { rows, olderTo, newerFrom, isAtEnd } = this.data;
+    if (place.id) return !findRow(rows, place);
     const end = isAtEnd ? this.#readAt : newerFrom;
-    return this.isReady && at >= (olderTo ?? -Infinity) && at <= end;
+    return place.at < (olderTo ?? -Infinity) || place.at > end;
   }
 
   /** Request what is missing around the place, and later around the `shown` row. */
@@ -82,8 +93,9 @@ export class LogReader {
 
   #mayFindPlaceLater() {
     const { data, place } = this;
-    if (!place.isStreamed || findRow(data.rows, place)) return false;
-    return !data.isAtEnd && data.newerFrom < place.end && this.#newerPages < MAX_SEARCHED_PAGES;
+    if (data.isAtEnd || this.#newerPages >= MAX_SEARCHED_PAGES) return false;
+    if (place.isStreamed) return !findRow(data.rows, place) && data.newerFrom < place.end;
+    return data.rows.every((row) => row.at < place.at);
   }
 
   #wait(direction) {

@@ -9,7 +9,7 @@ export class LogRows {
   rows = [];
   /** Whether the log had no newer rows at the last answer. */
   isAtEnd = false;
-  /** @type {?number} the log knows nothing before this time; null: it is empty */
+  /** @type {number} the log knows nothing before this time */
   logFrom;
 
   /** @param {number} at ms; the rows grow from this time */

@@ -31,8 +31,8 @@ export class RowView {
     this.root.querySelector("[tabindex]").focus({ preventScroll: true });
   }
 
-  /** @param {{isOpen: boolean, isMarked: boolean}} state the marked row is the first one from the chosen time on */
-  draw({ isOpen, isMarked }) {
+  /** @param {{isOpen: boolean, mark: string | false}} state `mark` is the style of the mark of `TablePlace` */
+  draw({ isOpen, mark }) {
     const { nodes } = this.table.page.nodeLabels;
     if (nodes !== this.#nodes || zone.isUtc !== this.#isUtc) {
       this.#nodes = nodes;
@@ -40,7 +40,7 @@ export class RowView {
       this.#details = undefined;
       this.root.replaceChildren(...(this.row.gap ? this.#gapCells() : this.#eventCells()));
     }
-    setAttributes(this.root, { "data-open": isOpen, "data-marked": isMarked });
+    setAttributes(this.root, { "data-open": isOpen, "data-marked": mark });
     if (this.row.gap) return;
     setAttribute(this.root.querySelector("button"), "aria-expanded", isOpen);
     if (isOpen) {
@@ -88,10 +88,10 @@ export class RowView {
     const json = JSON.stringify(row.event);
     const button = (text, act, disabled = false) => onClick(element("button.button", text, { disabled }), act);
     const buttons = element("div", [
-      button("Show in context", () => table.showInContext(row)),
+      button("Show in context", () => table.state.showInContext(row)),
       button("Copy JSON", () => table.page.scene.share.copy(json, "The JSON")),
       // A row of the stream has no link. It is about to be replaced by that of the log.
-      button("Copy link", () => table.page.scene.share.copyLink(), Boolean(row.isStreamed)),
+      button("Copy link", () => table.copyLink(row), Boolean(row.isStreamed)),
     ]);
     const code = element("pre", JSON.stringify(row.event, undefined, 2));
     return add(this.root, "div.event-details", [buttons, code], { role: "cell" });

@@ -6,6 +6,7 @@
  */
 import { clamp } from "../data/lists.js";
 import { add, element, setStyles, setText } from "../ui/dom.js";
+import { nearestRow } from "./rows.js";
 
 /** The rows in the document: three screens of the highest kind. */
 const DRAWN_ROWS = 200;
@@ -13,21 +14,26 @@ const DRAWN_ROWS = 200;
 const STEP_ROWS = 25;
 /** Browsers round the position, so a smaller difference is no movement. */
 const ROUNDING_PX = 1.5;
+/** An open row needs this height for its cells, its buttons, and the first line of its JSON. */
+const OPEN_ROW_PX = 90;
 /** By key, how many rows the focus moves. */
 const MOVES = { ArrowUp: -1, ArrowDown: 1, PageUp: -20, PageDown: 20 };
 
 export class Scroller {
+  /** Whether the pointer is down on a row or on the scrollbar. */
+  isPressed = false;
   /** @type {Map<string, RowView>} by id, in the order of the document */
   #views = new Map();
   /** The position after the last change by this class. Another one is the user's. */
   #ownTop = 0;
-  /** The `anchor` of the last drawing, its `top`, and the `width` of the view then. */
+  /** The `anchor` of the last drawing, its `top`, the `width` of the view then, and the `arrival` that it showed. */
   #lastPlace;
 
   /**
    * @param {string[]} headings of the columns
-   * @param {{create: (row: Row) => RowView, scrolled: () => void, moved: (row: Row) => void}} on `scrolled` is called
-   *   when the user has scrolled, and `moved` when a key has moved the focus to a row
+   * @param {{create: (row: Row) => RowView, scrolled: () => void, moved: (row: Row) => void, released: () => void}} on
+   *   `scrolled` is called when the user has scrolled, `moved` when a key has moved the focus to a row, and `released`
+   *   when `isPressed` ends
    */
   constructor(parent, headings, on) {
     this.on = on;
@@ -41,6 +47,12 @@ export class Scroller {
     this.below = add(this.root, "p.event-edge.below");
     this.root.addEventListener("scroll", () => this.#onScroll());
     this.root.addEventListener("keydown", (event) => this.#onKey(event));
+    this.root.addEventListener("pointerdown", () => (this.isPressed = true));
+    for (const name of ["pointerup", "pointercancel", "contextmenu"]) addEventListener(name, () => this.#release());
+    // A browser need not report the release of its scrollbar.
+    addEventListener("pointermove", ({ buttons }) => {
+      if (!buttons) this.#release();
+    });
   }
 
   get views() {
@@ -58,10 +70,10 @@ export class Scroller {
     return this.views.filter(isVisible).map((view) => view.row);
   }
 
-  /** The row in the middle of the view. */
-  get middleRow() {
+  /** The row with this id if it is in view, or else the one in the middle. */
+  rowInView(id = undefined) {
     const rows = this.visibleRows;
-    return rows[Math.floor(rows.length / 2)];
+    return rows.find((row) => row.id === id) ?? rows[Math.floor(rows.length / 2)];
   }
 
   get focusedRow() {
@@ -87,12 +99,13 @@ export class Scroller {
   }
 
   /**
-   * Draw the rows around `anchor`, or the last ones if there is none.
+   * Draw the rows around a place. The texts are for the ends of `rows`.
    * @param {Row[]} rows
-   * @param {{anchor?: Row, top?: number, above: string, below: string, update: (view: RowView) => void}} options
-   *   `top` is where the anchor has to be; default: in the middle. The texts are for the ends of `rows`.
+   * @param {{place: TablePlace, above: string, below: string, update: (view: RowView) => void}} options
    */
-  draw(rows, { anchor, top, above, below, update }) {
+  draw(rows, { place, above, below, update }) {
+    const { anchor, top, isWhole } = this.#positionOf(place, rows);
+    const { focusedRow } = this;
     const hadFocus = this.root.contains(document.activeElement);
     const index = anchor ? rows.findIndex((row) => row.id === anchor.id) : rows.length;
     const centred = Math.round(index / STEP_ROWS) * STEP_ROWS - DRAWN_ROWS / 2;
@@ -101,17 +114,39 @@ export class Scroller {
     this.#views.forEach(update);
     setText(this.above, first === 0 ? above : "");
     setText(this.below, first + DRAWN_ROWS >= rows.length ? below : "");
-    if (anchor && index >= 0) this.#place(anchor.id, top);
+    if (anchor) this.#place(anchor.id, top);
     else this.#scrollToBottom();
+    if (isWhole) this.reveal(anchor.id);
     this.#ownTop = this.root.scrollTop;
-    this.#lastPlace = { anchor, top: this.topOf(anchor?.id), width: this.root.clientWidth };
+    this.#lastPlace = { anchor, top: this.topOf(anchor?.id), width: this.root.clientWidth, arrival: place.arrival };
     const hasLostFocus = hadFocus && !this.root.contains(document.activeElement);
-    if (hasLostFocus) this.root.focus({ preventScroll: true });
+    if (!hasLostFocus) return;
+    // The row with the focus has been closed or replaced, or has not passed the filter.
+    const successor = focusedRow && this.#views.get(nearestRow(rows, focusedRow)?.id);
+    if (successor) successor.focus();
+    else this.root.focus({ preventScroll: true });
   }
 
-  /** If the table itself has the focus, move it to a row. */
-  passFocusTo(id) {
-    if (document.activeElement === this.root) this.#views.get(id)?.focus();
+  /**
+   * The `anchor` among `rows`, and the `top` that it has to get. Without an anchor, the newest rows are shown. Without
+   * a top, it is as near to the middle as the rows allow.
+   * @returns {{anchor?: Row, top?: number, isWhole?: boolean}}
+   */
+  #positionOf(/** @type {TablePlace} */ { isLive, target, arrival }, rows) {
+    if (isLive) return {};
+    if (arrival && arrival !== this.#lastPlace?.arrival) {
+      const top = arrival.isCentred ? this.root.clientHeight / 2 : this.topOf(arrival.replacedId);
+      return { anchor: arrival.row, top, isWhole: arrival.isWhole };
+    }
+    const inView = this.rowInView(target.id);
+    const present = this.placeBeforeResize ?? { anchor: inView, top: this.topOf(inView?.id) };
+    const canStay = rows.some((row) => row.id === present.anchor?.id);
+    return canStay ? present : { anchor: nearestRow(rows, target) };
+  }
+
+  /** A row that was opened stays under the pointer, unless its JSON would be out of view. */
+  revealIfCramped(id) {
+    if (this.root.clientHeight - this.topOf(id) < OPEN_ROW_PX) this.reveal(id);
   }
 
   /** Scroll as little as needed to show the whole row. */
@@ -155,6 +190,11 @@ export class Scroller {
     this.root.scrollTop = this.root.scrollHeight;
   }
 
+  #release() {
+    if (this.isPressed) this.on.released();
+    this.isPressed = false;
+  }
+
   #onScroll() {
     const isOwn = Math.abs(this.root.scrollTop - this.#ownTop) < ROUNDING_PX;
     if (!isOwn && !this.placeBeforeResize) this.on.scrolled();
@@ -166,7 +206,7 @@ export class Scroller {
     if (!move || !views.length) return;
     event.preventDefault();
     const focused = views.findIndex((view) => view.root.contains(document.activeElement));
-    const first = this.isAtBottom ? views.at(-1).row : this.middleRow;
+    const first = this.isAtBottom ? views.at(-1).row : this.rowInView();
     const view = focused < 0 ? this.#views.get(first.id) : views[clamp(focused + move, 0, views.length - 1)];
     view.focus();
     this.reveal(view.row.id);

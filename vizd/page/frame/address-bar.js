@@ -1,4 +1,4 @@
-/** Writes the query of the page's URL, without a new entry in the browser's history. */
+/** Writes the query of the page's URL. */
 
 /** Browsers limit the rate of URL changes, so the URL is written only after this time without a change. */
 const WAIT_MS = 200;
@@ -16,10 +16,13 @@ export class AddressBar {
     this.#timer = setTimeout(() => this.writeNow(search), WAIT_MS);
   }
 
-  writeNow(search) {
+  /** Write `search` into the current entry of the browser's history, or into a new one. */
+  writeNow(search, { isNewEntry = false } = {}) {
     this.#search = search;
     clearTimeout(this.#timer);
     // An empty URL would keep the old query.
-    history.replaceState(null, "", search || location.pathname);
+    const url = search || location.pathname;
+    if (isNewEntry) history.pushState(null, "", url);
+    else history.replaceState(null, "", url);
   }
 }

@@ -24,7 +24,7 @@ export class LiveStream {
     this.connection = new Connection(query, { message: this.#receive.bind(this), status: () => this.#onStatus() });
     this.connection.open();
     page.fetches.start(() => this.#onRefused());
-    // The table of events starts again when it is drawn, with the current token.
+    // The table of events starts again with the next frame, with the current token.
     page.events.stop();
   }
 

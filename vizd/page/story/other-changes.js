@@ -6,7 +6,7 @@ import { atBeginning } from "../text/names.js";
 import { HOUR_MS, formatDuration, formatShards } from "../text/numbers.js";
 import { add, element, part, setHidden, setTexts, showEach } from "../ui/dom.js";
 
-/** The list of events has the older ones. */
+/** The table of events has the older ones. */
 const MAX_ROWS = 6;
 /** Changes of one kind within this time are one row. A change this near to an incident belongs to that. */
 const TOGETHER_MS = 2_000;

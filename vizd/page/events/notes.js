@@ -1,0 +1,36 @@
+/** The lines around the rows of the table: its status, and what lies beyond the oldest and the newest row. Pure. */
+import { formatMillis } from "../text/clocks.js";
+
+export const LOADING = "Loading.";
+
+/**
+ * The line above the table, and whether it is a warning.
+ * @returns {[string, boolean?]}
+ */
+export function statusOf(/** @type {TableState} */ { page, source, place, unknownWord, isLoading }) {
+  const knowsNodes = page.hasHistory || page.isEmpty;
+  if (unknownWord && knowsNodes) return [`“${unknownWord}” is no node, shard, type or kind.`, true];
+  if (source?.request.failureText) return [source.request.failureText, true];
+  if (source?.isIncomplete) return ["The live stream has left out some events. Scroll or pause to see all.", true];
+  if (isLoading) return [LOADING];
+  if (place.state === "lost") return ["The log does not have the event of this link.", true];
+  if (!place.isLive || page.time.file) return ["Complete: the table reads the log as you scroll."];
+  return ["Following new events. Scroll or pause to stop."];
+}
+
+/** The line above the oldest row that is loaded. It stays as long as its rows, or they would move. */
+export function textAbove(/** @type {TableState} */ { stretch }) {
+  if (stretch.isAtStart)
+    return `The log begins at ${formatMillis(stretch.logFrom)}. It knows nothing before this time.`;
+  return stretch.rows.length ? LOADING : "";
+}
+
+/** The line below the newest row that is loaded. */
+export function textBelow(/** @type {TableState} */ state) {
+  const { page, source, stretch } = state;
+  if (!source?.isReady) return "";
+  if (!stretch.rows.length) return "No event matches.";
+  if (source.isLive) return "";
+  if (!stretch.isAtEnd) return LOADING;
+  return page.time.file ? "The file ends here." : "The log has no newer event that matches.";
+}
