@@ -80,12 +80,13 @@ export class Header {
   }
 
   #drawButton() {
-    const { time, isDisconnected } = this.page;
+    const { time, isDisconnected, hasPanel } = this.page;
     const button = byId("header-button");
     setHidden(button, time.isLive && !isDisconnected);
+    // Esc first closes what is open.
+    const key = !hasPanel && ["kbd", "Esc"];
     if (time.isLive) setPieces(button, "Try now");
-    else if (time.file) setPieces(button, "End", ["kbd", "Esc"]);
-    else setPieces(button, "Live", ["kbd", "Esc"]);
+    else setPieces(button, time.file ? "End" : "Live", key);
   }
 }
 
