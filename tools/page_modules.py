@@ -20,7 +20,8 @@ _HEADER = """\
  *
  * Of a kind: `text`, and after a `separator` the most important `value`, are lists of strings and fields. A field is
  * the name of its format in `describe.js`, followed by the names of one or two values. `subject` is the field with the
- * node that filters select the event by; without one, it is the publisher. False flags are left out.
+ * node that filters select the event by; without one, it is the publisher. `topic` is a further word that finds
+ * the kind. False flags are left out.
  */
 """
 _TITLES = {
@@ -66,6 +67,7 @@ def _kind_entry(kind: Kind) -> str:
         "text": [_part(each) for each in template.text],
         "separator": template.separator,
         "value": [_part(each) for each in template.value],
+        "topic": kind.topic,
         "subject": kind.subject or kind.type.subject,
         "isOfEngine": kind.type.shard == OWNER_SHARD,
         "isGauge": kind.event_class is EventClass.GAUGE,

@@ -41,6 +41,7 @@ def _kind(
     lifecycle: str = "",
     text: str,
     page_text: str = "",
+    topic: str = "",
     subject: str = "",
     matches_publisher: bool = False,
     expires_after_ms: int | None = None,
@@ -63,6 +64,7 @@ def _kind(
         matches_publisher=matches_publisher,
         expires_after_ms=expires_after_ms,
         page_text=page_text,
+        topic=topic,
     )
 
 
@@ -249,6 +251,7 @@ _RAFT = EventType(
             fields="from u32 = from_node",
             subject="from",
             text="{from:node} asks for votes, [term {term}]",
+            topic="election",
         ),
         _kind(
             "VoteGranted",
@@ -256,6 +259,7 @@ _RAFT = EventType(
             fields="from u32 = from_node",
             subject="from",
             text="{from:node} votes for {publisher:node}, [term {term}]",
+            topic="election",
         ),
         _kind(
             "LeaderElected",
@@ -266,6 +270,7 @@ _RAFT = EventType(
             subject="node",
             matches_publisher=True,
             text="{node,publisher:node} elected, [term {term}]",
+            topic="election",
         ),
         _kind(
             "StepDown",

@@ -2,7 +2,7 @@
 import { formatDate, formatMillis } from "../text/clocks.js";
 import { describe, fieldsOf } from "../text/describe.js";
 import { formatBytes, formatCount, formatMs, isKnown, plural } from "../text/numbers.js";
-import { kindName } from "./filter.js";
+import { kindName } from "./kinds.js";
 
 /** Why a part of the log is missing, by the `reason` of its gap. */
 const GAP_REASONS = { corrupt: "are damaged", trimmed: "were deleted" };

@@ -1,7 +1,8 @@
 /** The controls above the table: a menu each for node, shard and kind, the text of the filter, and the gauges. */
 import { EVENT_TYPES } from "../text/event-texts.js";
 import { add, element, onClick, rebuild, setAttribute } from "../ui/dom.js";
-import { DEFAULT_FILTER, KINDS, valuesOf } from "./filter.js";
+import { DEFAULT_FILTER, valuesOf } from "./filter.js";
+import { KINDS } from "./kinds.js";
 
 /** A text is applied when the user has stopped typing for this long. */
 const TYPING_MS = 200;

@@ -1,22 +1,17 @@
 /**
  * The filter of the table of events: a text such as `node 3, s7, -Wal`, and whether gauges are shown. Pure.
  *
- * Each word of the text is a term. Its `field` is the parameter of the daemon that gets its `values`.
+ * A term is a word of the text, or neighbouring words that fit one kind. Its `field` is the parameter of the daemon that
+ * gets its `values`.
  */
+import { fieldsOf } from "../text/describe.js";
 import { EVENT_TYPES } from "../text/event-texts.js";
+import { KINDS, kindName, kindsOf, kindsWithPair, kindsWithWord } from "./kinds.js";
 
 /** @type {EventFilter} */
 export const DEFAULT_FILTER = { text: "", hasGauges: false };
 /** @type {EventFilter} */
 export const NO_FILTER = { text: "", hasGauges: true };
-
-/** `Lsm.L0Stall`. A type without kinds has only its own name. */
-export const kindName = (type, kind) => (kind ? `${type}.${kind}` : type);
-
-/** All kinds of the catalogue, each with its `type` and its whole `name`. */
-export const KINDS = Object.entries(EVENT_TYPES).flatMap(([type, { kinds }]) =>
-  Object.entries(kinds).map(([kind, facts]) => ({ ...facts, type, name: kindName(type, kind) })),
-);
 
 /** `node 3` and `shard 7` count as one word. */
 const WORD = /-?\b(?:node|shard) \d+\b|[^\s,]+/gi;
@@ -31,13 +26,36 @@ const NODE = /^(?:n|node )?(\d{1,10})$/;
  * @returns {{word: string, isExcluded: boolean, field?: string, values?: any[]}[]}
  */
 export function parseTerms(text, nodes) {
-  return (text.match(WORD) ?? []).map((word) => {
-    const lower = word.toLowerCase();
-    // The name of a node can begin with a minus.
-    const isExcluded = lower.startsWith("-") && findNode(lower, nodes) === undefined;
-    const name = isExcluded ? lower.slice(1) : lower;
-    return { word, isExcluded, ...meaningOf(name, nodes) };
+  return text.split(",").flatMap((part) => {
+    const terms = [];
+    for (const word of part.match(WORD) ?? []) {
+      const term = termOf(word, nodes);
+      const phrase = joined(terms.at(-1), term);
+      if (phrase) terms.pop();
+      terms.push(phrase ?? term);
+    }
+    return terms;
   });
+}
+
+function termOf(word, nodes) {
+  const lower = word.toLowerCase();
+  // The name of a node can begin with a minus.
+  const isExcluded = lower.startsWith("-") && findNode(lower, nodes) === undefined;
+  const name = isExcluded ? lower.slice(1) : lower;
+  return { word, lastName: name, isExcluded, ...meaningOf(name, nodes) };
+}
+
+/** One term for the kinds that fit both `term` and the `next` word; undefined if there are none. */
+function joined(term, next) {
+  if (term?.field !== "types" || next.isExcluded) return undefined;
+  // `writes 5` and `-fsync Wal` are two terms. `after 5` and `-L0 stall` are one, because a row reads so.
+  const isAmbiguous = term.isExcluded || next.field !== "types";
+  const ofNext = isAmbiguous ? kindsWithPair(term.lastName, next.lastName) : next.values.flatMap(kindsOf);
+  const common = term.values.flatMap(kindsOf).filter((kind) => ofNext.includes(kind));
+  if (!common.length) return undefined;
+  const values = common.map((kind) => kind.name);
+  return { ...term, word: `${term.word} ${next.word}`, lastName: next.lastName, values };
 }
 
 function meaningOf(name, nodes) {
@@ -50,9 +68,8 @@ function meaningOf(name, nodes) {
   if (node !== undefined) return { field: "nodes", values: [node] };
   const shard = SHARD.exec(name);
   if (shard) return { field: "shards", values: [Number(shard[1])] };
-  // A part of a name is enough, also in the plural: `votes` means `Raft.VoteReq` and `Raft.VoteGranted`.
-  const part = name.replace(/s$/, "");
-  const similar = KINDS.filter((kind) => part && kind.name.toLowerCase().includes(part));
+  // A word that is copied from a row can have a colon.
+  const similar = kindsWithWord(name.replace(/:$/, ""));
   return similar.length ? { field: "types", values: similar.map((kind) => kind.name) } : {};
 }
 
@@ -115,7 +132,19 @@ export function queryOf(terms, hasGauges) {
   return { types: listOf("types", hiddenKinds(terms, hasGauges)), nodes: listOf("nodes"), shards: listOf("shards") };
 }
 
-const kindsOf = (name) => KINDS.filter((kind) => kind.name === name || kind.type === name);
+/** Return `filter`, changed as little as needed so that it does not hide the kind of `event`. */
+export function withKindOf(/** @type {VizEvent} */ event, /** @type {EventFilter} */ filter, nodes) {
+  const { type } = event.event;
+  const name = kindName(type, fieldsOf(event).kind);
+  const terms = parseTerms(filter.text, nodes);
+  const isHidden = (hasGauges) => hiddenKinds(terms, hasGauges).some((each) => each === name || each === type);
+  if (!isHidden(filter.hasGauges)) return filter;
+  if (!isHidden(true)) return { ...filter, hasGauges: true };
+  return { ...filter, text: `${filter.text}, ${name}` };
+}
+
+/** Whether selecting `Gauges` would let further kinds pass. */
+export const hidesGauges = (terms, hasGauges) => hiddenKinds(terms, hasGauges).length > hiddenKinds(terms, true).length;
 
 /** The names of the kinds that are left out although no term says so. A whole type has one name. */
 function hiddenKinds(terms, hasGauges) {

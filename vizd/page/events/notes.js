@@ -1,7 +1,9 @@
 /** The lines around the rows of the table: its status, and what lies beyond the oldest and the newest row. Pure. */
 import { formatMillis } from "../text/clocks.js";
+import { hidesGauges } from "./filter.js";
 
 export const LOADING = "Loading.";
+const NO_VALUES = "The table does not search values.";
 
 /**
  * The line above the table, and whether it is a warning.
@@ -9,7 +11,7 @@ export const LOADING = "Loading.";
  */
 export function statusOf(/** @type {TableState} */ { page, source, place, unknownWord, isLoading }) {
   const knowsNodes = page.hasHistory || page.isEmpty;
-  if (unknownWord && knowsNodes) return [`“${unknownWord}” is no node, shard, type or kind.`, true];
+  if (unknownWord && knowsNodes) return [`“${unknownWord}” is no node, shard, type or kind. ${NO_VALUES}`, true];
   if (source?.request.failureText) return [source.request.failureText, true];
   if (source?.isIncomplete) return ["The live stream has left out some events. Scroll or pause to see all.", true];
   if (isLoading) return [LOADING];
@@ -29,8 +31,16 @@ export function textAbove(/** @type {TableState} */ { stretch }) {
 export function textBelow(/** @type {TableState} */ state) {
   const { page, source, stretch } = state;
   if (!source?.isReady) return "";
-  if (!stretch.rows.length) return "No event matches.";
+  if (!stretch.rows.length) return emptyText(state);
   if (source.isLive) return "";
   if (!stretch.isAtEnd) return LOADING;
   return page.time.file ? "The file ends here." : "The log has no newer event that matches.";
+}
+
+function emptyText(/** @type {TableState} */ { terms, filter }) {
+  const sentences = ["No event matches."];
+  if (hidesGauges(terms, filter.hasGauges)) sentences.push("Gauges, such as fsyncs, are hidden.");
+  const number = terms.find((term) => term.field === "nodes" && /^\d+$/.test(term.word));
+  if (number) sentences.push(`“${number.word}” selects a node.`, NO_VALUES);
+  return sentences.join(" ");
 }

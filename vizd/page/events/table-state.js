@@ -6,7 +6,7 @@
  */
 import { Memo } from "../data/lists.js";
 import { fieldsOf } from "../text/describe.js";
-import { DEFAULT_FILTER, NO_FILTER, parseTerms, queryOf, withChoice } from "./filter.js";
+import { DEFAULT_FILTER, NO_FILTER, parseTerms, queryOf, withChoice, withKindOf } from "./filter.js";
 import { LiveFeed } from "./live-feed.js";
 import { LogReader } from "./log-reader.js";
 import { TablePlace } from "./place.js";
@@ -77,7 +77,8 @@ export class TableState {
     const { nodes } = this.page.nodeLabels;
     const chosen = { ...this.filter, text: withChoice(this.filter.text, choice, nodes) };
     if (row && !this.place.isLive) this.stopAt(row);
-    this.setFilter(chosen);
+    const keepsRow = row && !choice.isExcluded;
+    this.setFilter(keepsRow ? withKindOf(row.event, chosen, nodes) : chosen);
   }
 
   /** Show a row among all others. Back returns to the filter, at this row. */

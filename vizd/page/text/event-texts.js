@@ -6,7 +6,8 @@
  *
  * Of a kind: `text`, and after a `separator` the most important `value`, are lists of strings and fields. A field is
  * the name of its format in `describe.js`, followed by the names of one or two values. `subject` is the field with the
- * node that filters select the event by; without one, it is the publisher. False flags are left out.
+ * node that filters select the event by; without one, it is the publisher. `topic` is a further word that finds
+ * the kind. False flags are left out.
  */
 export const EVENT_TYPES = {
   Wal: { label: "Wal", title: "Write-ahead log", countName: "wal", subjectShard: "", kinds: {
@@ -40,9 +41,9 @@ export const EVENT_TYPES = {
     "WritesOverdue": { text: ["writes not ended after 5 s"], separator: ": ", value: [["plain", "count"]], subject: "node", isOfEngine: true },
   } },
   Raft: { label: "Raft", title: "Raft", countName: "raft", subjectShard: "shard", kinds: {
-    "VoteReq": { text: [["node", "from"], " asks for votes"], separator: ", ", value: ["term ", ["plain", "term"]], subject: "from" },
-    "VoteGranted": { text: [["node", "from"], " votes for ", ["node", "publisher"]], separator: ", ", value: ["term ", ["plain", "term"]], subject: "from" },
-    "LeaderElected": { text: [["node", "node", "publisher"], " elected"], separator: ", ", value: ["term ", ["plain", "term"]], subject: "node" },
+    "VoteReq": { text: [["node", "from"], " asks for votes"], separator: ", ", value: ["term ", ["plain", "term"]], topic: "election", subject: "from" },
+    "VoteGranted": { text: [["node", "from"], " votes for ", ["node", "publisher"]], separator: ", ", value: ["term ", ["plain", "term"]], topic: "election", subject: "from" },
+    "LeaderElected": { text: [["node", "node", "publisher"], " elected"], separator: ", ", value: ["term ", ["plain", "term"]], topic: "election", subject: "node" },
     "StepDown": { text: [["node", "publisher"], " steps down"], separator: ", ", value: ["term ", ["plain", "term"]] },
   } },
   Swim: { label: "Swim", title: "Membership", countName: "swim", subjectShard: "", kinds: {
