@@ -42,6 +42,7 @@ def _kind(
     text: str,
     page_text: str = "",
     topic: str = "",
+    is_warning: bool = False,
     subject: str = "",
     matches_publisher: bool = False,
     expires_after_ms: int | None = None,
@@ -65,6 +66,7 @@ def _kind(
         expires_after_ms=expires_after_ms,
         page_text=page_text,
         topic=topic,
+        is_warning=is_warning,
     )
 
 
@@ -84,6 +86,7 @@ _WAL = EventType(
             expires_after_ms=LOG_AGE,
             text="corrupt tail truncated",
             page_text="tail cut after a crash",
+            is_warning=True,
         ),
         _kind("SegmentGc", LOG, text="segment removed"),
     ),
@@ -170,6 +173,7 @@ _LSM = EventType(
             key="node shard",
             expires_after_ms=5_000,
             text="L0 stall, {file_count} files",
+            is_warning=True,
         ),
         _kind("L0AdmissionStart", LOG, fields="file_number u64", text="L0 admission started"),
         _kind(
@@ -290,9 +294,15 @@ _SWIM = EventType(
     has_enum_kind=True,
     kinds=(
         _kind("Alive", TRANSITION, key="node", lifecycle="membership", text="alive"),
-        _kind("Suspect", TRANSITION, key="node", lifecycle="membership", text="suspect"),
+        _kind("Suspect", TRANSITION, key="node", lifecycle="membership", text="suspect", is_warning=True),
         _kind(
-            "Confirm", TRANSITION, key="node", lifecycle="membership", expires_after_ms=LOG_AGE, text="confirmed dead"
+            "Confirm",
+            TRANSITION,
+            key="node",
+            lifecycle="membership",
+            expires_after_ms=LOG_AGE,
+            text="confirmed dead",
+            is_warning=True,
         ),
         _kind("Leave", TRANSITION, key="node", lifecycle="membership", expires_after_ms=LOG_AGE, text="left"),
     ),

@@ -95,6 +95,7 @@ class Kind:
         it; ``LOG_AGE``: as long as the log contains it.
     :ivar page_text: replaces ``text`` on the page, if the two differ.
     :ivar topic: a word that finds the kind in the page's table, besides those of its name and its text.
+    :ivar is_warning: the page's table marks its events as a sign of trouble.
     :ivar type: the type that it belongs to. ``EventType`` sets it.
     """
 
@@ -109,6 +110,7 @@ class Kind:
     expires_after_ms: int | None = None
     page_text: str = ""
     topic: str = ""
+    is_warning: bool = False
     type: "EventType" = dataclasses.field(init=False, repr=False)
 
     @property

@@ -8,8 +8,8 @@ import { kindName } from "./kinds.js";
 const GAP_REASONS = { corrupt: "are damaged", trimmed: "were deleted" };
 
 /**
- * `{node, shard, type, kind, sentence, others}` of the row of an event. `node` is the one that filters select it by.
- * `others` are the values that the sentence does not have, each as `[name, text]`.
+ * `{node, shard, type, kind, sentence, others, isWarning}` of the row of an event. `node` is the one that filters select
+ * it by. `others` are the values that the sentence does not have, each as `[name, text]`.
  * @param {Row} row
  * @param {(node: number, publisher?: number) => string} nameOf
  */
@@ -26,7 +26,8 @@ export function cellsOf({ event, at }, nameOf) {
   if (node !== event.node && !namesPublisher) others.push(["reported by", nameOf(event.node)]);
   if (at !== event.ts) others.push(["time on the node", dateAndTime(event.ts)]);
   const sentence = value ? `${text}${facts.separator}${value}` : text;
-  return { node, shard: values.shard ?? event.shard, type, kind: kindName(type, kind), sentence, others };
+  const shard = values.shard ?? event.shard;
+  return { node, shard, type, kind: kindName(type, kind), sentence, others, isWarning: facts.isWarning };
 }
 
 /** The node that an event is about: its `subject`, or else its publisher. */

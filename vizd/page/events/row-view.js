@@ -1,6 +1,6 @@
 /** One row of the table in the document: its cells, and the JSON of its event while it is open. */
 import { formatMillis, zone } from "../text/clocks.js";
-import { add, element, onClick, setAttribute, setAttributes } from "../ui/dom.js";
+import { add, element, glyph, onClick, setAttribute, setAttributes } from "../ui/dom.js";
 import { cellsOf, gapText } from "./cells.js";
 
 export const HEADINGS = ["Time", "Node", "Shard", "Kind", "Values"];
@@ -60,9 +60,9 @@ export class RowView {
   #eventCells() {
     const { nodeLabels } = this.table.page;
     const nameOf = (id, publisher) => nodeLabels.nameOf(id, publisher);
-    const { node, shard, type, kind, sentence, others } = cellsOf(this.row, nameOf);
+    const { node, shard, type, kind, sentence, others, isWarning } = cellsOf(this.row, nameOf);
     const shardName = shard === undefined ? "" : `shard ${shard}`;
-    const summary = [nameOf(node), shardName, kind, sentence].filter(Boolean).join(", ");
+    const summary = [isWarning && "Warning", nameOf(node), shardName, kind, sentence].filter(Boolean).join(", ");
     const time = element("button", formatMillis(this.row.at), { tabindex: -1, "aria-description": summary });
     const kindChoices = [...new Set([kind, type])].map((value) => ({ field: "types", value, name: value }));
     const shardButton = shardName && this.#filterButton(shard, [{ field: "shards", value: shard, name: shardName }]);
@@ -72,7 +72,7 @@ export class RowView {
       cell("node", [this.#filterButton(nameOf(node), [{ field: "nodes", value: node, name: nameOf(node) }])]),
       cell("shard", [shardButton]),
       cell("kind", [this.#filterButton(kind, kindChoices)]),
-      cell("values", [element("bdi", sentence), ...otherValues]),
+      cell("values", [isWarning && glyph("suspect"), element("bdi", sentence), ...otherValues]),
     ];
   }
 

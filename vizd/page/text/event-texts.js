@@ -13,7 +13,7 @@ export const EVENT_TYPES = {
   Wal: { label: "Wal", title: "Write-ahead log", countName: "wal", subjectShard: "", kinds: {
     "SegmentRoll": { text: ["segment rolled"], separator: ", ", value: [["bytes", "bytes"]], subject: "node", isOfEngine: true },
     "Fsync": { text: ["fsync"], separator: " ", value: [["ms", "ms"]], subject: "node", isOfEngine: true, isGauge: true },
-    "CorruptionTruncated": { text: ["tail cut after a crash"], subject: "node", isOfEngine: true },
+    "CorruptionTruncated": { text: ["tail cut after a crash"], subject: "node", isOfEngine: true, isWarning: true },
     "SegmentGc": { text: ["segment removed"], subject: "node", isOfEngine: true },
   } },
   Compaction: { label: "Comp", title: "Compaction", countName: "compaction", subjectShard: "", kinds: {
@@ -29,7 +29,7 @@ export const EVENT_TYPES = {
     "FlushTriggered": { text: ["flush requested"], separator: ": ", value: [["reason", "reason"]], subject: "node", isOfEngine: true },
     "FlushStart": { text: ["flush started"], subject: "node", isOfEngine: true },
     "FlushComplete": { text: ["flush done"], separator: ", ", value: [["bytes", "bytes"]], subject: "node", isOfEngine: true },
-    "L0Stall": { text: ["L0 stall, ", ["plain", "file_count"], " files"], subject: "node", isOfEngine: true },
+    "L0Stall": { text: ["L0 stall, ", ["plain", "file_count"], " files"], subject: "node", isOfEngine: true, isWarning: true },
     "L0AdmissionStart": { text: ["L0 admission started"], subject: "node", isOfEngine: true },
     "L0AdmissionComplete": { text: ["L0 file in slot ", ["plain", "target_slot"]], subject: "node", isOfEngine: true },
     "GuardAdjustment": { text: ["L", ["plain", "level"], " has ", ["plain", "new_guard_count"], " guards"], subject: "node", isOfEngine: true },
@@ -48,8 +48,8 @@ export const EVENT_TYPES = {
   } },
   Swim: { label: "Swim", title: "Membership", countName: "swim", subjectShard: "", kinds: {
     "Alive": { text: ["alive"], subject: "node", hasNoShard: true },
-    "Suspect": { text: ["suspect"], subject: "node", hasNoShard: true },
-    "Confirm": { text: ["confirmed dead"], subject: "node", hasNoShard: true },
+    "Suspect": { text: ["suspect"], subject: "node", isWarning: true, hasNoShard: true },
+    "Confirm": { text: ["confirmed dead"], subject: "node", isWarning: true, hasNoShard: true },
     "Leave": { text: ["left"], subject: "node", hasNoShard: true },
   } },
   Shard: { label: "Shard", title: "Shard moves", countName: "shard", subjectShard: "shard", kinds: {

@@ -85,7 +85,7 @@ export function setStyles(node, styles) {
 export const setTexts = (node, ...texts) => texts.forEach((text, index) => setText(node.children[index], text));
 
 /** One of the symbols of index.html, as a small picture; decoration beside a word. */
-function glyph(name) {
+export function glyph(name) {
   const picture = document.createElementNS(SVG, "svg");
   setAttributes(picture, { class: `glyph ${name}`, viewBox: "0 0 12 12", ...DECORATION });
   picture.appendChild(document.createElementNS(SVG, "use")).setAttribute("href", `#g-${name}`);
