@@ -28,6 +28,11 @@ class AsyncApiTests(SynchronousTestCase):
             self.assertEqual(set(operation), {"action", "summary", "channel", "messages"})
             self.assertIn(operation["action"], ("send", "receive"))
 
+    def test_a_time_with_a_fraction_is_a_double(self) -> None:
+        fields = self.document["components"]["schemas"]["HistoryMessage"]["properties"]
+        for name in ("from_ms", "to_ms"):
+            self.assertEqual(fields[name]["anyOf"], [{"type": "integer"}, {"type": "number", "format": "double"}])
+
     def test_all_references_can_be_resolved(self) -> None:
         for reference in references(self.document):
             self.described.at(reference)

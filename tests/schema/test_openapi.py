@@ -40,6 +40,12 @@ class OpenApiTests(SynchronousTestCase):
         lists = self.described.at("#/components/schemas/StatsClient")["properties"]["filter"]["properties"]
         self.assertEqual(lists["types"]["items"]["enum"], [event_type.name for event_type in TYPES])
 
+    def test_each_parameter_with_a_fraction_is_a_double(self) -> None:
+        paths = self.described.document["paths"].values()
+        parameters = [parameter for path in paths for parameter in path["get"]["parameters"]]
+        formats = {each["schema"].get("format") for each in parameters if each["schema"]["type"] == "number"}
+        self.assertEqual(formats, {"double"})
+
     def test_all_references_can_be_resolved(self) -> None:
         for reference in references(self.described.document):
             self.described.at(reference)

@@ -28,6 +28,8 @@ __all__ = [
 
 _Id = Annotated[int, msgspec.Meta(ge=0, le=MAX_ID)] | Annotated[str, msgspec.Meta(pattern=f"^{ID_EXCLUSION}[0-9]+$")]
 """A node or a shard: ``3``, or ``"not:3"`` to leave it out."""
+_Double = Annotated[float, msgspec.Meta(extra_json_schema={"format": "double"})]
+"""Without the format, a generated client may use a float32, which is too coarse for a time."""
 
 _MAX_MS = 2**64 - 1
 """Times are u64."""
@@ -77,8 +79,8 @@ class HistoryMessage(_Message, tag="history"):
     """Send the windows that start at or after from_ms and before to_ms."""
 
     # Times such as ``time.time() * 1000`` have a fraction.
-    from_ms: int | float
-    to_ms: int | float
+    from_ms: int | _Double
+    to_ms: int | _Double
     speed: float | None = None
     state: bool | None = None
 

@@ -95,7 +95,8 @@ def instant(name: str, remark: str = "") -> Parameter[int | None]:
             raise invalid_value(name, text, "milliseconds since the Unix epoch, such as 1765000000000")
         return unix_time_ms(given)
 
-    return Parameter(name, NUMBER | {"minimum": 0, "maximum": MAX_U64}, description, parse)
+    # Without the format, a generated client may use a float32, which rounds today's times to 131 s.
+    return Parameter(name, NUMBER | {"format": "double", "minimum": 0, "maximum": MAX_U64}, description, parse)
 
 
 def flag(name: str, description: str) -> Parameter[bool]:
