@@ -473,7 +473,8 @@ class BaseLog:
         before = start
         for header in reversed(headers):
             before = max(header.before, start, key=_seq_of)
-            if wanted(header.everything):
+            # A block that needs a conversion is left to ``read_page``, which converts only one at a time.
+            if header.needs_conversion or wanted(header.everything):
                 return before, min(header.after, position, key=_seq_of)
             if before is start:
                 break

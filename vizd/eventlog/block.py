@@ -123,6 +123,11 @@ class BlockHeader:
         return len(self.starts)
 
     @property
+    def needs_conversion(self) -> bool:
+        """Whether checking or reading it can take many milliseconds. A reader has to yield after one such block."""
+        return False
+
+    @property
     def _counts_per_window(self) -> int:
         return len(self.counts_by_type) // len(self.starts)
 

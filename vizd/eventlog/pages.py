@@ -225,6 +225,8 @@ class PageBuilder:
     def enter_block(self, header: BlockHeader) -> bool:
         """Return whether the reader wants anything of the next block. If not, move ``position`` past it."""
         self._room_scanned -= SCANNED_PER_BLOCK
+        if header.needs_conversion:
+            self._room_scanned = 0
         if self._wanted(header.everything):
             return True
         self.position = header.position(self._end_index(header) - 1)

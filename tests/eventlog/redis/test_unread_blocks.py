@@ -1,6 +1,7 @@
 """A daemon that starts late has the same history as a daemon that has read it live."""
 
 import random
+from itertools import pairwise
 from typing import Any
 
 import msgspec
@@ -23,6 +24,8 @@ from vizd.eventlog.redis.url import parse_address
 from vizd.eventlog.window import START, Position, WindowDraft
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facets
+from vizd.stream.backward_search import BackwardSearch
+from vizd.stream.filter import Filter
 
 FILTERS = (
     Wanted(empty=True),
@@ -37,6 +40,10 @@ UNREADABLE_STATES = (
     msgspec.msgpack.encode({"state": [b"not compressed"]}),
     msgspec.msgpack.encode({"another part": []}),
 )
+
+
+def count_unconverted(log: RedisLog) -> int:
+    return sum(header.needs_conversion for header in log._headers)
 
 
 class UnreadTests(Logs):
@@ -189,6 +196,32 @@ class UnreadTests(Logs):
         late_windows, late_gaps = await self.history(late, with_events)
         windows, gaps = await self.history(log, with_events)
         self.assertEqual((late_windows[-200:], late_gaps), (windows[-200:], gaps))
+
+    async def test_a_page_converts_at_most_one_block(self) -> None:
+        url = self.redis().url
+        await self.write_history(url)
+        for event_filter in (Filter.of(nodes=[99]), Filter.of(["Wal.CorruptionTruncated"]), Filter.of(["Swim"])):
+            late = await self.opened(url, nodes=())
+            position = late.oldest
+            unconverted = [count_unconverted(late)]
+            while position != late.head:
+                page = await late.read_page(position, late.head, event_filter.may_match)
+                position = page.position
+                unconverted.append(count_unconverted(late))
+            self.assertGreater(unconverted[0], 10)
+            self.assertEqual(max(before - after for before, after in pairwise(unconverted)), 1)
+
+    async def test_a_step_of_a_search_that_finds_nothing_converts_at_most_one_block(self) -> None:
+        url = self.redis().url
+        await self.write_history(url)
+        late = await self.opened(url, nodes=())
+        search = BackwardSearch(late, late.oldest, late.head, Filter.of(nodes=[99]), event_count=1)
+        unconverted = [count_unconverted(late)]
+        while not search.is_done:
+            await search.step()
+            unconverted.append(count_unconverted(late))
+        self.assertGreater(unconverted[0], 10)
+        self.assertEqual(max(before - after for before, after in pairwise(unconverted)), 1)
 
     async def test_its_size_is_limited(self) -> None:
         url = self.redis().url

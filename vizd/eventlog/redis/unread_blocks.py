@@ -45,6 +45,10 @@ class _LazyBlock:
         self._table = table
         self._decoder = decoder
 
+    @property
+    def is_converted(self) -> bool:
+        return not self._packed
+
     @cached_property
     def block(self) -> Block:
         windows: list[Window] = []
@@ -112,6 +116,10 @@ class UnreadBlock(BlockHeader):
             common=contents,
             memory_bytes=sum(len(entry.packed) + _WINDOW_BYTES for entry in entries),
         )
+
+    @property
+    def needs_conversion(self) -> bool:
+        return not self._lazy_block.is_converted
 
     @property
     def block(self) -> Block:
