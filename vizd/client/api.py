@@ -240,7 +240,8 @@ class Api:
         (``{"gap": {...}}``), or as the last item the totals (``{"total_events": .., "next_from": ..}``). An answer
         without totals is incomplete and raises ``DaemonError``.
 
-        :param limit: stop after the window that reaches this number of events. ``next_from`` then tells where to go on.
+        :param limit: whole windows with at most this number of events, but at least one window. ``next_from`` then
+            tells where to go on; with ``last``, ``next_to`` does.
         :param last: only the newest windows that together have this number of events. The totals then have ``next_to``:
             the ``to_ms`` for older events, or ``None``. A daemon before 1.4 ignores this, and sends the whole range.
         """

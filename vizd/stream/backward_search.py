@@ -19,15 +19,26 @@ class BackwardSearch:
         answer is the whole range.
     """
 
-    def __init__(self, log: ILog, start: Position, end: Position, event_filter: Filter, event_count: int) -> None:
+    def __init__(
+        self,
+        log: ILog,
+        start: Position,
+        end: Position,
+        event_filter: Filter,
+        event_count: int,
+        limit: int | None = None,
+    ) -> None:
         """
         :param start: the position before the range; ``end`` is the one after it.
         :param event_count: at least 1.
+        :param limit: the maximum number of events, unless the newest window has more.
         """
         self._log = log
         self._start = start
         self._filter = event_filter
-        self._missing_events = event_count
+        self._wanted_events = event_count
+        self._limit = limit
+        self._taken_events = 0
         self._oldest_taken_ms: int | None = None
         self.from_ms: int | None = None
         # The range is searched in stretches, the newest first. A log reads the pages of each stretch forwards.
@@ -72,8 +83,11 @@ class BackwardSearch:
         """Take the windows of the stretch, the newest first, until they have enough events and another one follows."""
         while self._stretch_counts:
             start_ms, event_count = self._stretch_counts.pop()
-            if self._missing_events <= 0:
+            has_enough = self._taken_events >= self._wanted_events
+            exceeds_limit = self._limit is not None and self._taken_events + event_count > self._limit
+            # The newest window is always taken. Otherwise a client that follows ``next_to`` would never get past it.
+            if has_enough or (exceeds_limit and self._taken_events > 0):
                 self.from_ms = self._oldest_taken_ms
                 return
-            self._missing_events -= event_count
+            self._taken_events += event_count
             self._oldest_taken_ms = start_ms

@@ -135,6 +135,22 @@ class HistoryEndpointTests(SynchronousTestCase):
         self.assertEqual((said["total_events"], said["next_to"], said["next_from"]), (4, 1_700, None))
         self.assertEqual(self.starts("last=2&to=1700"), [1_600])
 
+    def test_with_last_a_limit_leaves_the_oldest_windows_to_the_next_request(self) -> None:
+        self.fill()
+        for limit, total_events, next_to in ((1, 2, 1_900), (3, 2, 1_900), (4, 4, 1_700), (99, 4, 1_700)):
+            said = self.get(f"last=3&limit={limit}").json
+            self.assertEqual((said["total_events"], said["next_to"], said["next_from"]), (total_events, next_to, None))
+
+    def test_paging_backwards_with_a_limit_gives_each_event_once(self) -> None:
+        self.fill()
+        for query in ("last=3&limit=3", "last=99&limit=5", "last=5&limit=1", "last=1&limit=99"):
+            said = self.get(query).json
+            batches = said["batches"]
+            while said["next_to"] is not None:
+                said = self.get(f"{query}&to={said['next_to']}").json
+                batches = said["batches"] + batches
+            self.assertEqual(batches, self.get("").json["batches"], query)
+
     def test_next_to_is_null_if_no_older_event_passes(self) -> None:
         self.fill()
         said = self.get("last=1&nodes=3").json

@@ -166,7 +166,7 @@ class _Answer:
 
     def create_search(self, event_count: int) -> BackwardSearch:
         """Return the search for the newest events of the answer."""
-        return BackwardSearch(self._log, self._position, self._end, self._filter, event_count)
+        return BackwardSearch(self._log, self._position, self._end, self._filter, event_count, self._limit)
 
     def leave_out_before(self, from_ms: int | None) -> None:
         """Leave the windows before this time to the client's next request; for ``None``, leave out nothing."""
