@@ -7,6 +7,7 @@ object. Each facet is tested once, and a further event costs one lookup in a dic
 """
 
 from collections.abc import Callable, Iterable
+from hashlib import sha256
 from typing import TypeVar
 from weakref import WeakValueDictionary
 
@@ -66,6 +67,8 @@ class Filter:
 
     Create it with ``of``: equal filters are then one object, so their readers share what it has learned about facets.
 
+    :ivar cache_key: is equal for equal filters. A cache uses it in place of the filter, whose tables can take megabytes
+        and must not outlive its clients. It is a hash, because the lists can be long too.
     :ivar shards: events without a shard always pass.
     :ivar matches_all: whether all events pass.
     :ivar passing_kinds: a ``kind_table`` with 1 for the kinds that pass.
@@ -77,6 +80,7 @@ class Filter:
         self.kinds = kinds
         self.nodes = nodes
         self.shards = shards
+        self.cache_key = sha256(repr(self.stats_fields()).encode()).digest()
         kind_mask = kinds.passing
         passing = [kind for kind in KINDS if kind_mask & mask_of_kinds([kind])]
         self._kind_mask = kind_mask

@@ -209,16 +209,16 @@ class FrameCache:
         self._epoch = epoch
         # By filter and request: the first ``Snapshot`` of the newest client, for as long as that needs it.
         self.first_states: WeakValueDictionary[tuple[Filter, Any], Any] = WeakValueDictionary()
-        self._parts = BoundedCache[tuple[Filter, int], SelectedEvents | None](self.MAX_KEPT, self.MAX_KEPT_BYTES)
+        self._parts = BoundedCache[tuple[bytes, int], SelectedEvents | None](self.MAX_KEPT, self.MAX_KEPT_BYTES)
         self._batches = BoundedCache[tuple[Any, ...], Frame](self.MAX_KEPT, self.MAX_KEPT_BYTES)
-        self._pages = BoundedCache[tuple[Filter, str, int, bool], EncodedPage](self.MAX_KEPT, self.MAX_PAST_BYTES)
+        self._pages = BoundedCache[tuple[bytes, str, int, bool], EncodedPage](self.MAX_KEPT, self.MAX_PAST_BYTES)
         self._states = BoundedCache[tuple[Any, ...], Frame](self.MAX_KEPT, self.MAX_PAST_BYTES)
         # By the seq of a window: the MessagePack of its events, by their JSON.
         self._encoded = BoundedCache[int, dict[bytes, bytes]](self.MAX_WINDOWS, self.MAX_KEPT_BYTES)
 
     def selected_events(self, window: Window, event_filter: Filter) -> SelectedEvents | None:
         """Return ``select_events(window, event_filter)``, from a cache."""
-        key = (event_filter, window.seq)
+        key = (event_filter.cache_key, window.seq)
         if key in self._parts:
             return self._parts[key]
         part = select_events(window, event_filter)
@@ -240,7 +240,7 @@ class FrameCache:
 
         :param parts: all events that pass ``event_filter``, from the window of the first part up to ``position``.
         """
-        key = (event_filter, encoder.name, parts[0].seq, position.seq, is_before_state)
+        key = (event_filter.cache_key, encoder.name, parts[0].seq, position.seq, is_before_state)
         text = self.position_text(position, is_before_state=is_before_state)
         return self._cached_batch(key, parts, encoder, {"position": text})
 
@@ -251,7 +251,7 @@ class FrameCache:
 
         :param through_seq: the seq of the last window that was read, even if none of its events passes the filter.
         """
-        key = (event_filter, encoder.name, parts[0].seq, through_seq, "provisional")
+        key = (event_filter.cache_key, encoder.name, parts[0].seq, through_seq, "provisional")
         return self._cached_batch(key, parts, encoder, {"provisional": True})
 
     def _cached_batch(
@@ -278,7 +278,7 @@ class FrameCache:
         :param start: the position before the page.
         :param end: the position after the page.
         """
-        key = event_filter, encoder.name, start.seq, is_before_state
+        key = event_filter.cache_key, encoder.name, start.seq, is_before_state
         parts = []
         size_bytes = 0
         after_last_part = start
@@ -303,7 +303,7 @@ class FrameCache:
         self, start: Position, event_filter: Filter, encoder: IEncoder, *, is_before_state: bool = False
     ) -> EncodedPage | None:
         """Return the page that starts at ``start``; ``None``: it is not in the cache."""
-        return self._pages.get((event_filter, encoder.name, start.seq, is_before_state))
+        return self._pages.get((event_filter.cache_key, encoder.name, start.seq, is_before_state))
 
     def state_batch(
         self,

@@ -72,15 +72,14 @@ class ClientGroup:
     :ivar sent: what was sent to each member since the group was made.
     """
 
-    def __init__(self, reader: IReader) -> None:
+    def __init__(self, reader: IReader, on_empty: Callable[[], object]) -> None:
+        """:param on_empty: is called when the last member has left."""
         self.reader = reader.copy()
         self.sent = SentCounts()
+        self._on_empty = on_empty
         self._members: dict[GroupMembership, _Send] = {}
         # A copy of the values of ``_members``; ``None``: they have changed since the last frame.
         self._senders: tuple[_Send, ...] | None = None
-
-    def __len__(self) -> int:
-        return len(self._members)
 
     def add_member(self, reader: IReader, sent: SentCounts, send: _Send, client: GroupClient) -> GroupMembership:
         """Add a client whose reader is at the position of the group. The parameters are those of ``join_group``."""
@@ -94,6 +93,8 @@ class ClientGroup:
         """Remove a member that leaves."""
         del self._members[membership]
         self._senders = None
+        if not self._members:
+            self._on_empty()
 
     def send_frames(self, now_ms: float) -> None:
         """Send the available frames to all members. Dissolve the group if they are too many, or it lags too far."""
@@ -138,7 +139,7 @@ class ClientGroup:
 
 
 class ClientGroups:
-    """All groups of one daemon, one for each key of a reader. Empty groups are removed when another one is made."""
+    """All groups of one daemon, one for each key of a reader. A group is removed when its last member leaves."""
 
     def __init__(self) -> None:
         self._groups: dict[Hashable, ClientGroup] = {}
@@ -153,17 +154,14 @@ class ClientGroups:
         :param send: sends a frame to the client.
         :return: the membership; ``None``: the group is at another position, so the client has to try again later.
         """
-        group = self._groups.get(reader.key)
-        if group is None or not len(group):
-            self._remove_empty_groups()
-            group = ClientGroup(reader)
-            self._groups[reader.key] = group
+        key = reader.key
+        group = self._groups.get(key)
+        if group is None:
+            group = ClientGroup(reader, on_empty=lambda: self._groups.pop(key))
+            self._groups[key] = group
         elif not group.reader.is_at_position_of(reader):
             return None
         return group.add_member(reader, sent, send, client)
-
-    def _remove_empty_groups(self) -> None:
-        self._groups = {key: group for key, group in self._groups.items() if len(group)}
 
     def wake(self) -> None:
         """Make all groups due: the log has grown, or a budget or an interval may allow more.
@@ -184,5 +182,5 @@ class ClientGroups:
 
     def due_in_ms(self, now_ms: float) -> float | None:
         """Return in how many milliseconds to call ``wake`` if the log does not grow; ``None``: no group needs it."""
-        delays_ms = [group.reader.due_in_ms(now_ms) for group in self._groups.values() if len(group)]
+        delays_ms = [group.reader.due_in_ms(now_ms) for group in self._groups.values()]
         return min((delay_ms for delay_ms in delays_ms if delay_ms is not None), default=None)

@@ -175,7 +175,7 @@ class Snapshot:
     def _batch_key(self) -> tuple[Any, ...]:
         """Return all that the next batch depends on, so that equal clients share it."""
         return (
-            self._filter,
+            self._filter.cache_key,
             self._encoder.name,
             self._position.seq,
             self._state_request,

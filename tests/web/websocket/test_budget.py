@@ -1,11 +1,14 @@
 """Tests of budgets and findings over real sockets, with a fake clock."""
 
+import gc
 import json
 import socket
+import weakref
 from contextlib import ExitStack
 from typing import Any
 
 from twisted.internet import reactor as installed_reactor
+from twisted.internet.task import deferLater
 from twisted.internet.threads import blockingCallFromThread, deferToThread
 from websockets.exceptions import InvalidStatus
 from websockets.sync.client import ClientConnection
@@ -16,6 +19,9 @@ from tests.support.processes.daemon import TIMEOUT_S, hear
 from tests.support.stream.budget_case import events_of, heats, slots_of, swims
 from tests.support.web.port_case import UPGRADE, PortCase, read_frame
 from vizd.stream.budget.conflated_stream import KEPT_BATCHES
+from vizd.stream.filter import Filter
+from vizd.stream.head_reader import NEAR_WINDOWS
+from vizd.stream.position import position_to_text
 from vizd.web.websocket import liveness
 
 reactor: Any = installed_reactor
@@ -307,3 +313,25 @@ class FindingMessageTests(BudgetCase):
             self.assertEqual(raised.exception.response.status_code, 400)
             message = json.loads(raised.exception.response.body)["error"]["message"]
             self.assertEqual(message, f"{name}: 'maybe' is wrong: use true or false")
+
+
+class GoneClientTests(BudgetCase):
+    async def test_nothing_keeps_the_filter_of_a_client_that_has_gone(self) -> None:
+        def catch_up_and_follow(ws: ClientConnection) -> None:
+            self.until(ws, "batch")
+            self.happen(window_event("Swim.Alive", node=1), pass_ms=1_000)
+            self.all_now(ws)
+
+        start = position_to_text(self.log.epoch, self.log.head)
+        for _ in range(2 * NEAR_WINDOWS):
+            await deferToThread(self.happen, window_event("Swim.Alive", node=1))
+        for options in ("", "&max_kbps=100", f"&position={start}", f"&max_kbps=100&position={start}"):
+            event_filter = Filter.of(nodes=[1, 4_711])
+            await self.talk(catch_up_and_follow, f"?json=true&state=true&nodes=1,4711{options}")
+            while self.clients.stats_fields():
+                await deferLater(reactor, 0)
+            self.assertTrue(event_filter.matches, "the client has used this object")
+            reference = weakref.ref(event_filter)
+            del event_filter
+            gc.collect()  # The objects of a connection refer to each other.
+            self.assertIsNone(reference(), options)

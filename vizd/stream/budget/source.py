@@ -91,15 +91,15 @@ class ConflationSource:
         self._keys = Keys()
         # By the seq of the window.
         self._classes = BoundedCache[int, WindowClasses](_MAX_CLASSIFIED_WINDOWS, _MAX_CLASSIFIED_BYTES)
-        self._digests = BoundedCache[tuple[Filter, int], WindowDigest | None](_MAX_DIGESTS, _MAX_DIGEST_BYTES)
+        self._digests = BoundedCache[tuple[bytes, int], WindowDigest | None](_MAX_DIGESTS, _MAX_DIGEST_BYTES)
         # By the seq of the position before the step.
-        self._steps = BoundedCache[tuple[Filter, int], CatchUpStep](_MAX_STEPS, _MAX_STEP_BYTES)
-        self._live_steps = BoundedCache[tuple[Filter, int], CatchUpStep](_MAX_LIVE_STEPS, _MAX_STEP_BYTES)
+        self._steps = BoundedCache[tuple[bytes, int], CatchUpStep](_MAX_STEPS, _MAX_STEP_BYTES)
+        self._live_steps = BoundedCache[tuple[bytes, int], CatchUpStep](_MAX_LIVE_STEPS, _MAX_STEP_BYTES)
         self._keep_longer_until_seq = 0
 
     def get_digest(self, window: Window, event_filter: Filter) -> WindowDigest | None:
         """Return the events of ``window`` that pass ``event_filter``, from a cache; ``None``: there are none."""
-        key = event_filter, window.seq
+        key = event_filter.cache_key, window.seq
         if key in self._digests:
             return self._digests[key]
         digest = self._make_digest(window, event_filter)
@@ -122,7 +122,7 @@ class ConflationSource:
         Clients that connect at the same time catch up over the same windows. If each had to read them, the log of a
         busy cluster would grow faster than they advance.
         """
-        key = event_filter, start.seq
+        key = event_filter.cache_key, start.seq
         return self._steps.get(key) or self._live_steps.get(key)
 
     def has_steps_at_hand(self, start: Position, event_filter: Filter) -> bool:
@@ -170,7 +170,7 @@ class ConflationSource:
         size_bytes = sum(map(len, step.transitions))
         start_seq = window.seq - 1
         cache = self._steps if window.seq <= self._keep_longer_until_seq else self._live_steps
-        cache.store((event_filter, start_seq), step, size_bytes)
+        cache.store((event_filter.cache_key, start_seq), step, size_bytes)
 
     def make_steps(self, start: Position, page: Page, event_filter: Filter) -> list[CatchUpStep]:
         """Return the steps from ``start`` to the end of a page, and cache them."""
@@ -189,4 +189,4 @@ class ConflationSource:
 
     def _store_step(self, start: Position, event_filter: Filter, step: CatchUpStep) -> CatchUpStep:
         size_bytes = sum(map(len, step.transitions))
-        return self._steps.store((event_filter, start.seq), step, size_bytes)
+        return self._steps.store((event_filter.cache_key, start.seq), step, size_bytes)
