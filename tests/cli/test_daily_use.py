@@ -136,6 +136,21 @@ class DaemonTests(VizctlCase):
                 "the time to 2020-09-13T12:26:40.000Z is outside the daemon's history, which is from", messages
             )
 
+    def test_a_limit_ends_before_the_window_that_would_exceed_it(self) -> None:
+        self.send(1, "db-1", 1)
+        self.send(2, "db-2", 2, 3, 4)
+        self.assertEqual(self.items("history", "--limit", "3")[-1]["total_events"], 1)
+
+    def test_a_mistaken_exclusion_gets_a_hint(self) -> None:
+        self.send(1, "db-1", 1)
+        self.send(2, "db-2", 2)
+        history = ("--url", self.url, "--json", "history")
+        for option in ("--nodes", "--shards"):
+            self.assertIn("to leave out 3, use not:3", self.trouble(*history, option, "-3", status=2))
+            warning = f"vizctl: warning: {option}: this selects only 2; to leave out the whole list, use not:1,not:2\n"
+            self.assertEqual(self.vizctl(*history, option, "not:1,2").stderr, warning)
+        self.assertEqual(self.vizctl(*history, "--nodes", "2,not:1", "--shards", "not:1,not:2").stderr, "")
+
     def test_kinds_exclusions_and_a_range_that_begins_before_the_log(self) -> None:
         self.send(1, "db-1", 1)
         self.send(2, "db-2", 2).send([VizEvent(swim=SwimEvt(node=2, kind=SWIM_KIND_CONFIRM))])

@@ -118,7 +118,8 @@ class OutputTests(VizctlCase):
         self.assertEqual((len(events), rest["truncated"]), (3, False))
         *events, totals = self.items("history")
         self.assertEqual([each["ts"] % 10 for each in events], [1, 2, 3])
-        self.assertEqual(totals, {"total_events": 3, "next_from": None, "log_from_ms": totals["log_from_ms"]})
+        log_from_ms = self.daemon.get("/api/history")[1]["log_from_ms"]
+        self.assertEqual(totals, {"total_events": 3, "next_from": None, "log_from_ms": log_from_ms})
         after = self.vizctl("history", "--json", "--url", self.url)
         self.assertEqual((len(after.stdout.splitlines()), after.stderr), (4, ""))
 
@@ -201,6 +202,16 @@ class OutputTests(VizctlCase):
         self.assertEqual([each % 10 for each in heard], [1, 2, 3, 4])
         self.assertEqual(self.end(process), (0, ""))
 
+    def test_the_newest_events_can_be_followed(self) -> None:
+        publisher = self.publish()
+        processes = [self.start(*command, "--last", "2", "--json") for command in (["tail"], ["history", "--follow"])]
+        for process in processes:
+            self.assertEqual([json.loads(self.line(process))["ts"] % 10 for _ in range(2)], [2, 3])
+        publisher.send([VizEvent(ts_ms=1_700_000_000_004, swim=SwimEvt(node=1, kind=SWIM_KIND_ALIVE))])
+        for process in processes:
+            self.assertEqual(json.loads(self.line(process))["ts"] % 10, 4)
+            self.assertEqual(self.end(process), (0, ""))
+
 
 class EndedIncidentTests(VizctlCase):
     options = ("--incident-end-s", "1")
@@ -274,6 +285,23 @@ class RareAnswerTests(VizctlCase):
         daemon = ScriptedDaemon(self, [BATCH, ERROR], stats=stats, state=[410, STATE])
         self.assertEqual(self.run_with(daemon, "history", "--follow", status=1)[0], [EVENT_LINE])
         self.assertRegex(" ".join(daemon.targets), "at=500.*at=600.*/ws/events.*=here")
+
+    def test_tail_with_last_prints_the_events_that_arrive_during_its_start_once(self) -> None:
+        def window(start_ms: int, *times: int) -> dict[str, Any]:
+            return WINDOW | {"window_start": start_ms, "events": [EVENT | {"ts": ts} for ts in times]}
+
+        newest = [{"gap": GAP}, window(1_050, 2, 3, 4), {"total_events": 3}]
+        overlap = [window(1_000, 1), window(1_050, 2, 3, 4), {"total_events": 4}]
+        stream = [BATCH | {"data": window(1_000, 1, 2, 3, 4, 5)}, BATCH | {"data": window(1_150, 6)}, ERROR]
+        daemon = ScriptedDaemon(self, stream, state=[STATE], history=[newest, overlap])
+        lines, _ = self.run_with(daemon, "tail", "--last", "2", "--json", status=1)
+        self.assertEqual([json.loads(line)["ts"] for line in lines], [3, 4, 5, 6])
+        self.assertRegex(" ".join(daemon.targets), "/api/state.*last=2.*/ws/events.*=here.*from=1000&to=1051$")
+
+    def test_tail_with_last_says_why_it_has_fewer_events(self) -> None:
+        daemon = ScriptedDaemon(self, [ERROR], state=[STATE], history=[HISTORY])
+        lines, _ = self.run_with(daemon, "tail", "--last", "2", "--json", status=1)
+        self.assertEqual([json.loads(line) for line in lines], [{"gap": GAP}, EVENT])
 
     def test_the_attempts_to_get_the_oldest_state_are_limited(self) -> None:
         for command, attempts in ((("history", "--follow"), 3), (("export", self.mktemp()), 5)):

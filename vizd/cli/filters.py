@@ -81,7 +81,8 @@ class _Shards(_List):
     def convert_item(self, text: str) -> int | str:
         shard = _parse_id(_NUMBERED_SHARD, text.removeprefix(ID_EXCLUSION))
         if shard is None:
-            raise ValueError(f"{text!r} is not a shard: use numbers such as 2 or s2, with commas between them")
+            problem = f"{text!r} is not a shard: use numbers such as 2 or s2, with commas between them"
+            raise ValueError(problem + _exclusion_hint(text))
         return _keep_exclusion(text, shard)
 
 
@@ -106,6 +107,12 @@ class _Types(_List):
 def _keep_exclusion(word: str, number: int) -> int | str:
     """Return the number that a word stands for, or its exclusion if the word is one."""
     return f"{ID_EXCLUSION}{number}" if word.startswith(ID_EXCLUSION) else number
+
+
+def _exclusion_hint(word: str) -> str:
+    """Return an addition to the error about a word such as ``-3``, which is how a type is left out; otherwise none."""
+    name = word.removeprefix(KIND_EXCLUSION)
+    return f"; to leave out {name}, use {ID_EXCLUSION}{name}" if name and name != word else ""
 
 
 def _parse_id(pattern: re.Pattern[str], text: str) -> int | None:
@@ -169,10 +176,20 @@ async def resolve_filter(output: Output, api: Api, filter_options: FilterOptions
     nodes: list[int | str] = []
     if filter_options.nodes:
         nodes = await _resolve_nodes(output, api, filter_options.nodes)
+    _warn_about_partial_exclusion(output, "--nodes", filter_options.nodes)
+    _warn_about_partial_exclusion(output, "--shards", [str(shard) for shard in filter_options.shards])
     included_shards = IdSelection.parse(filter_options.shards).included
     if included_shards:
         await _warn_about_unknown_shards(output, api, sorted(included_shards))
     return {"nodes": nodes, "types": filter_options.types, "shards": filter_options.shards}
+
+
+def _warn_about_partial_exclusion(output: Output, option: str, words: Sequence[str]) -> None:
+    """Warn about a list such as ``not:1,2``. It is valid, but reads as if it left out both."""
+    included = ",".join(word for word in words if not word.startswith(ID_EXCLUSION))
+    if included and words[0].startswith(ID_EXCLUSION):
+        exclusions = ",".join(ID_EXCLUSION + word.removeprefix(ID_EXCLUSION) for word in words)
+        output.print_warning(f"{option}: this selects only {included}; to leave out the whole list, use {exclusions}")
 
 
 async def _warn_about_unknown_shards(output: Output, api: Api, shards: Sequence[int]) -> None:
@@ -196,7 +213,7 @@ async def _resolve_nodes(output: Output, api: Api, words: Sequence[str]) -> list
         word = typed.removeprefix(ID_EXCLUSION)
         matches = _matching_nodes(word, names, labels)
         if not matches:
-            raise click.UsageError(_unknown_node_text(word, labels))
+            raise click.UsageError(_unknown_node_text(word, labels) + _exclusion_hint(word))
         # An unknown number is only worth a warning, because its node can connect later.
         if any(node not in labels for node in matches):
             output.print_warning(_unknown_node_text(word, labels))

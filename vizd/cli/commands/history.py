@@ -6,15 +6,14 @@ With ``--follow``, the command reads the live stream as ``tail`` does, but start
 import os
 import stat
 import sys
-from collections import deque
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
-from typing import Any
 
 import click
 
 from vizd.cli.commands.tail import print_stream
 from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
+from vizd.cli.last_events import MAX_LAST, HistoryItem, newest_items
 from vizd.cli.lookup import daemon_now_ms, load_node_names, resolve_span
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
@@ -28,19 +27,15 @@ from vizd.client.subscription import Subscription
 
 __all__ = ["history"]
 
-MAX_LAST = 100_000
-"""The highest value of ``--last``. Its events are kept in memory, and this many take about 100 MB."""
-
-HistoryItem = dict[str, Any]
-"""An item of ``Api.history``: a batch, a gap, or the totals at the end."""
-
 
 @click.command()
 @click.option(
     "--from", "start", type=TIME_TYPE, metavar="TIME", help="start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
 )
 @click.option("--to", "end", type=TIME_TYPE, metavar="TIME", help="end, in the same form  [now]")
-@click.option("--limit", type=click.IntRange(1), metavar="N", help="stop after the window with the Nth event")
+@click.option(
+    "--limit", type=click.IntRange(1), metavar="N", help="at most N events, in whole windows; at least one window"
+)
 @click.option("--last", type=click.IntRange(1, MAX_LAST), metavar="N", help="only the newest N events")
 @click.option("--follow", is_flag=True, help="continue with new events, until Ctrl-C")
 @click.option("--csv", "is_csv", is_flag=True, help="print CSV for a spreadsheet")
@@ -57,18 +52,17 @@ def history(
     filter_options: FilterOptions,
 ) -> None:
     """Show past events."""
-    if follow and (end or limit or last):
-        raise click.UsageError("--follow cannot be used with --to, --limit or --last")
+    if follow and (end or limit):
+        raise click.UsageError("--follow cannot be used with --to or --limit")
     if follow and is_csv:
         raise click.UsageError("--follow cannot be used with --csv")
     if limit and last:
         raise click.UsageError("--last cannot be used with --limit")
     if follow:
-        # 0 means no limit on the lag. With a limit, the daemon would skip the past events as too old.
-        subscription = Subscription(state="none", max_lag_ms=0)
-        # Without --from, the earliest possible time makes the stream start at the oldest window.
-        start = start or Time("fixed", 0)
-        run_to_end(print_stream(options, subscription, filter_options, start), is_endless=True)
+        if start is None and last is None:
+            # The earliest possible time makes the stream start at the oldest window.
+            start = Time("fixed", 0)
+        run_to_end(print_stream(options, Subscription(state="none"), filter_options, start, last), is_endless=True)
     else:
         columns = EVENT_COLUMNS if is_csv else ()
         output = Output(options.is_json, columns)
@@ -87,7 +81,7 @@ async def _print_past(
 ) -> None:
     """Print the events from ``start`` to ``end``, and then their number.
 
-    :param limit: stop after the window that reaches this number of events.
+    :param limit: the maximum number of events, unless the first window has more.
     :param last: print only this many events, the newest ones.
     """
     async with options.api() as api:
@@ -97,7 +91,7 @@ async def _print_past(
         filter_lists = await resolve_filter(output, api, filter_options)
         items = api.history(from_ms=from_ms, to_ms=to_ms, **filter_lists, limit=limit, last=last)
         if last:
-            items = _newest_items(items, last)
+            items = newest_items(items, last)
         async with aclosing(items):
             totals = await _print_items(output, api, items, from_ms, to_ms)
     _print_totals(output, totals, from_ms, to_ms)
@@ -106,36 +100,6 @@ async def _print_past(
     elif totals["total_events"] != last:
         # If --last has found all its events, the start of the range does not matter.
         output.warn_if_before_log(totals, from_ms)
-
-
-async def _newest_items(items: AsyncGenerator[HistoryItem, None], count: int) -> AsyncGenerator[HistoryItem, None]:
-    """Yield the last items of a history, with at most ``count`` events. The totals count only these.
-
-    The daemon sends whole windows, and a daemon before 1.4 sends the whole range.
-    """
-    kept = deque[HistoryItem]()
-    kept_events = 0
-    async with aclosing(items):
-        async for item in items:
-            kept.append(item)
-            kept_events += _event_count(item)
-            # The oldest item is needed only while the others have too few events.
-            while kept_events - _event_count(kept[0]) >= count:
-                kept_events -= _event_count(kept.popleft())
-    totals = kept[-1]
-    totals["total_events"] = min(kept_events, count)
-    excess = kept_events - count
-    if excess > 0:
-        oldest_batch = kept[0]
-        del oldest_batch["events"][:excess]
-    # A request with this time would skip the events that are cut off here.
-    totals.pop("next_to", None)
-    for item in kept:
-        yield item
-
-
-def _event_count(item: HistoryItem) -> int:
-    return len(item.get("events", ()))
 
 
 async def _print_items(

@@ -14,6 +14,7 @@ from http import HTTPStatus
 import click
 
 from vizd.cli.filters import FilterOptions, resolve_filter, with_filter_options
+from vizd.cli.last_events import MAX_LAST, LastEvents
 from vizd.cli.lookup import load_node_names, read_state_without_events, resolve_time
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
@@ -35,36 +36,50 @@ _GAP_FIELDS = ("from_ms", "to_ms", "windows", "events", "reason")
 
 
 @click.command()
+@click.option("--last", type=click.IntRange(1, MAX_LAST), metavar="N", help="first show the newest N past events")
 @with_filter_options
 @with_common_options
-def tail(options: CommonOptions, filter_options: FilterOptions) -> None:
+def tail(options: CommonOptions, last: int | None, filter_options: FilterOptions) -> None:
     """Show new events, until Ctrl-C."""
-    run_to_end(print_stream(options, Subscription(state="none"), filter_options), is_endless=True)
+    run_to_end(print_stream(options, Subscription(state="none"), filter_options, last=last), is_endless=True)
 
 
 async def print_stream(
-    options: CommonOptions, subscription: Subscription, filter_options: FilterOptions, start: Time | None = None
+    options: CommonOptions,
+    subscription: Subscription,
+    filter_options: FilterOptions,
+    start: Time | None = None,
+    last: int | None = None,
 ) -> None:
     """Print the events of the live stream until the task is cancelled.
 
-    :param start: the time of the first events to print; ``None``: only new events.
+    :param start: the time of the first events to print.
+    :param last: print only this many past events, the newest ones. Without it and ``start``, none is printed.
     :raises DaemonError: the daemon can't be reached at first, refuses the stream, or sends an error.
     """
     output = Output(options.is_json)
     async with options.api() as api:
-        printer = _BatchPrinter(output, api)
+        filter_lists = await resolve_filter(output, api, filter_options)
+        last_events = LastEvents(api, filter_lists)
+        printer = _BatchPrinter(output, api, last_events)
         await printer.load_names()
         if start is None and not output.node_names:
             output.print_next_steps(api.address.url)
-        filter_lists = await resolve_filter(output, api, filter_options)
-        subscription = replace(subscription, **filter_lists)
         from_ms = await resolve_time(api, start)
-        if from_ms:
-            # An empty range has only the totals.
-            async for totals in api.history(from_ms=0, to_ms=0):
-                output.warn_if_before_log(totals, from_ms)
-        if from_ms is not None:
-            subscription = replace(subscription, position=await _position_at(api, from_ms))
+        position = None
+        if last is not None:
+            # The position comes first, so that no event is lost between the history and the stream.
+            state = await read_state_without_events(api)
+            position = state["position"]
+            await last_events.print_newest(output, last, from_ms)
+            sys.stdout.flush()
+        elif from_ms is not None:
+            await _warn_if_before_log(output, api, from_ms)
+            position = await _position_at(api, from_ms)
+        subscription = replace(subscription, **filter_lists)
+        if position is not None:
+            # 0 means no limit on the lag. With a limit, the daemon would skip the past events as too old.
+            subscription = replace(subscription, position=position, max_lag_ms=0)
         async with options.subscriber(subscription) as stream:
             async for message in stream:
                 match message:
@@ -81,9 +96,10 @@ async def print_stream(
 class _BatchPrinter:
     """Prints the batches of the live stream, and looks up the names of the nodes that appear in them."""
 
-    def __init__(self, output: Output, api: Api) -> None:
+    def __init__(self, output: Output, api: Api, last_events: LastEvents) -> None:
         self._output = output
         self._api = api
+        self._last_events = last_events
         self._names_loaded_at_s = -math.inf
         """When the names were last requested, by ``time.monotonic``."""
         self._is_stalled = False
@@ -102,11 +118,12 @@ class _BatchPrinter:
         self._is_stalled = batch.provisional
         if batch.provisional:
             return
-        if self._needs_names(batch.data.events):
+        events = await self._last_events.new_events_of(batch)
+        if self._needs_names(events):
             # If this request fails, the new node is shown by its number. A lost connection is reported by the stream.
             with suppress(DaemonError):
                 await self.load_names()
-        for event in batch.data.events:
+        for event in events:
             self._output.print_event(event)
         sys.stdout.flush()
 
@@ -114,6 +131,13 @@ class _BatchPrinter:
         has_new_node = any(event["node"] not in self._output.node_names for event in events)
         may_request = time.monotonic() - self._names_loaded_at_s > NAMES_INTERVAL_S
         return has_new_node and may_request
+
+
+async def _warn_if_before_log(output: Output, api: Api, from_ms: int) -> None:
+    if from_ms:
+        # An empty range has only the totals.
+        async for totals in api.history(from_ms=0, to_ms=0):
+            output.warn_if_before_log(totals, from_ms)
 
 
 async def _position_at(api: Api, from_ms: int) -> str:
