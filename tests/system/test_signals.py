@@ -4,6 +4,7 @@ import os
 import signal
 import socket
 import subprocess
+import sys
 from pathlib import Path
 from unittest import SkipTest
 
@@ -42,6 +43,22 @@ def send_signals(event, arguments):
 sys.addaudithook(send_signals)
 """
 """The daemon first binds a socket while it reads its options, to find out whether the machine has IPv6."""
+SIGNALS_DURING_EXIT = """
+import os, signal, sys
+from twisted.internet import reactor
+from twisted.scripts.twistd import run
+
+class SignalsWhenDeleted:
+    def __del__(self, send=signal.raise_signal, numbers=(signal.SIGINT, signal.SIGTERM), write=os.write):
+        for number in numbers:
+            send(number)
+        write(2, b"survived")
+
+sys.last_value = SignalsWhenDeleted()
+reactor.callWhenRunning(reactor.callLater, 0, signal.raise_signal, signal.SIGINT)
+run()
+"""
+"""At its exit, Python first removes the signal handlers, and then clears ``sys.last_value``."""
 
 
 class HangupTests(SynchronousTestCase):
@@ -109,6 +126,14 @@ class StopTests(SynchronousTestCase):
         self.assertEqual(daemon.wait(), 0)
         self.assertTrue(daemon.has_said("stopped"))
         self.assertFalse(daemon.has_said("Traceback"))
+
+    def test_a_signal_while_python_exits_does_not_change_the_status(self) -> None:
+        # Not ``Daemon``, whose process ends without Python's own cleanup.
+        command = [sys.executable, "-c", SIGNALS_DURING_EXIT, "-n", "vizd", "--port=0", "--grpc-port=0"]
+        done = subprocess.run(
+            command, env=environment(), capture_output=True, text=True, timeout=TIMEOUT_S, check=False
+        )
+        self.assertEqual((done.returncode, done.stderr), (0, "survived"))
 
     def test_a_later_ctrl_c_ends_it(self) -> None:
         daemon, _ = self.draining_daemon(same_signal_s=1e-9)

@@ -3,6 +3,7 @@
 The plugin for ``twistd`` uses this module before the rest of the daemon is loaded, so it imports little.
 """
 
+import atexit
 import os
 import signal
 import threading
@@ -48,6 +49,8 @@ class Signals:
         self._stopping = threading.Lock()
         """Is taken by the first signal that stops the daemon, and never released."""
         self._wakeup_descriptor: int | None = None
+        # The first to register runs last. So a signal can still end the wait for the log output.
+        atexit.register(self._ignore_repetitions)
 
     def handle_log_signals(self) -> None:
         """Keep SIGHUP and SIGUSR1 from ending the process. The handlers of a log file, if any, are still called.
@@ -95,6 +98,12 @@ class Signals:
             if now_s - first_s >= SAME_SIGNAL_S:
                 _exit(number)
             self._stop()
+
+    def _ignore_repetitions(self) -> None:
+        """Keep the exit status of a complete drain. Python removes its handlers some time before the process ends."""
+        if self._stopping.locked():
+            for number in _STOP_SIGNALS:
+                signal.signal(number, signal.SIG_IGN)
 
     def _stop(self) -> None:
         is_first = self._stopping.acquire(blocking=False)
