@@ -43,10 +43,10 @@ def _parsed(arguments: Sequence[str] | None) -> argparse.Namespace:
     return parser.parse_args(arguments)
 
 
-def _measured(name: str, extent: Extent) -> Measured:
+def _measured(name: str, extent: Extent, run: str) -> Measured:
     began_s = time.monotonic()
     today = datetime.now(UTC).date().isoformat()
-    found = Measured(today, machine(), versions(), 0, rounds=extent.rounds)
+    found = Measured(today, machine(), versions(), 0, rounds=extent.rounds, run=run)
     for row in MEASUREMENTS[name](extent, lambda text: print(text, file=sys.stderr, flush=True)):
         found.rows.append(row)
         print(row, flush=True)
@@ -85,9 +85,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
             print(line, flush=True)
         return 0 if all(kept) else 1
     extent = Extent(options.rounds, options.seconds, not options.no_peers, options.day_directory)
+    run = datetime.now(UTC).isoformat(timespec="seconds")
     measured = {}
     for name in options.only:
-        measured[name] = _measured(name, extent)
+        measured[name] = _measured(name, extent, run)
         if not options.dry:
             _write({name: measured[name]})
     return 0

@@ -1,4 +1,4 @@
-"""Writes the results into ``docs/reference/performance.md``, and two of them into the README.
+"""Writes the results into ``docs/reference/performance.md``, and three of them into the README.
 
 The manual has the figures and their ratios, but not the targets. ``python -m bench`` prints those.
 """
@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from statistics import median
 from typing import NamedTuple
 
-from bench.speed.record import Record
+from bench.speed.record import Measured, Record
 from bench.speed.table import TARGETS, Row
 
 __all__ = ["BEGIN", "END", "results_text", "with_figures", "with_generated"]
@@ -79,15 +79,15 @@ _SECTIONS = (
         "*90 s on disk* is a log with 10,000 events/s of the real mix. Its reference, *decompress and search*, unpacks"
         " the JSON of all events with zstd and counts those of one shard. *A day on disk* repeats one minute with"
         " 1,000 events/s of the real mix; its files are in the page cache. The other rows use the simulator."
-        " In the second row, the ratio says how many times as fast a read with a filter by one type is. Below 1,"
-        " the filter costs time: most events pass it, and they have to be picked one by one.",
+        " In the second row, the reference has a filter by one type. With a ratio below 1, that filter costs time:"
+        " most events pass it, and they have to be picked one by one.",
     ),
     _Section(
         "Searching",
         ("search",),
         "The log has two million events of the real mix, and its first event is the only L0 stall. Each row is the time"
-        " for one request to `/api/history` with `last`. The reference is a request for all events, and the ratio says"
-        " how many times as long that takes. After a start with `--data-dir`, the daemon reads in the background"
+        " for one request to `/api/history` with `last`. The reference is a request for all events."
+        " After a start with `--data-dir`, the daemon reads in the background"
         " which kinds each stored block has. Until then, a search for a kind has to read all blocks with its type.",
     ),
     _Section(
@@ -119,6 +119,8 @@ class _Headline(NamedTuple):
 
 _HEADLINES = {"saturated": _Headline(-3, "{:,.0f}", "events/s"), "quiet": _Headline(3, "{:.1%}", "of a core")}
 """By the key of the row. The README has each between ``<!--KEY-->`` and ``<!--end-->``."""
+_SENDING = "frame-websockets-1000"
+"""Of this row, the README has the ratio, between the same marks."""
 
 
 def with_generated(document: str, text: str) -> str:
@@ -138,7 +140,11 @@ def with_figures(readme: str, record: Record) -> str:
     for key, row in _rows_by_key(record).items():
         if key in _HEADLINES:
             text = _headline_text(_HEADLINES[key], row.by_round)
-            readme = re.sub(f"(?<=<!--{key}-->).*?(?=<!--end-->)", text, readme)
+        elif key == _SENDING:
+            text = _ratio_text(row)
+        else:
+            continue
+        readme = re.sub(f"(?<=<!--{key}-->).*?(?=<!--end-->)", text, readme)
     return readme
 
 
@@ -159,12 +165,15 @@ def results_text(record: Record) -> str:
     by_key = _rows_by_key(record)
     machines = dict.fromkeys(measured.machine for measured in record.values())
     paragraphs = [f"Machine: {machine}." for machine in machines if len(machines) == 1]
+    single_run = _single_run(record)
+    if single_run:
+        paragraphs.append(single_run)
     for heading, groups, setup in _SECTIONS:
         rows = [by_key[key] for key, target in TARGETS.items() if key in by_key and target.group.startswith(groups)]
         if not rows:
             continue
         of_section = {name: measured for name, measured in record.items() if name.startswith(groups)}
-        runs = _runs(of_section, with_machine=len(machines) > 1)
+        runs = () if single_run else _runs(of_section, with_machine=len(machines) > 1)
         paragraphs += [f"### {heading}", _wrapped(setup), *_tables(rows), *runs]
     return "\n\n".join(paragraphs) + "\n"
 
@@ -233,12 +242,26 @@ def _cells(row: Row) -> tuple[str, ...]:
     return row.target.what, row.measured, reference, _ratio_text(row), _notes(row)
 
 
+def _named_versions(measured: Measured) -> str:
+    return ", ".join(version for version in measured.versions.split(", ") if version.startswith(_NAMED_VERSIONS))
+
+
+def _single_run(record: Record) -> str | None:
+    """Return a sentence with the command, if all results are from one run."""
+    runs = {measured.run for measured in record.values()}
+    if len(runs) != 1 or "" in runs:
+        return None
+    first, *_ = record.values()
+    command = f"python -m bench --rounds {first.rounds}"
+    return f"All results are from one run of `{command}` on {first.when} ({_named_versions(first)})."
+
+
 def _runs(record: Record, *, with_machine: bool) -> Iterator[str]:
     """Yield a sentence with the command for each combination of date, rounds, machine and versions."""
     together: dict[tuple[str, int, str, str], list[str]] = {}
     for name, measured in record.items():
-        named = [version for version in measured.versions.split(", ") if version.startswith(_NAMED_VERSIONS)]
-        together.setdefault((measured.when, measured.rounds, measured.machine, ", ".join(named)), []).append(name)
+        versions = _named_versions(measured)
+        together.setdefault((measured.when, measured.rounds, measured.machine, versions), []).append(name)
     for (when, rounds, machine, versions), names in together.items():
         command = f"python -m bench --rounds {rounds} --only {' '.join(names)}"
         setting = f"{versions}, {machine}" if with_machine else versions

@@ -122,6 +122,6 @@ def rows(reading: Reading) -> list[Row]:
         Row(
             "one-type", f"{all_s * 1000:.0f} ms", f"{median(reading.types[RARE]) * 1000:.1f} ms",
             reading.times_faster(RARE),
-            f"{reading.found[RARE]:,} events are `Raft`; ratios of other types: {types}",
+            f"{reading.found[RARE]:,} events pass; ratios for the other types: {types}",
         ),
     ]  # fmt: skip

@@ -15,6 +15,7 @@ class Measured(msgspec.Struct):
     :ivar when: the date.
     :ivar seconds: the duration.
     :ivar rounds: the option ``--rounds``.
+    :ivar run: when the command was started, to tell the results of one run from others; empty if it is not known.
     """
 
     when: str
@@ -23,6 +24,7 @@ class Measured(msgspec.Struct):
     seconds: float
     rows: list[Row] = []
     rounds: int = 3
+    run: str = ""
 
 
 Record = dict[str, Measured]

@@ -73,7 +73,7 @@ def _rows(running: Daemon, place: str, rounds: int, tell: Callable[[str], None])
     for key, times in searches_s.items():
         search_s = median(times)
         measured, reference = f"{search_s * 1_000:.1f} ms", f"{reference_s * 1_000:.0f} ms"
-        yield Row(f"search-{key}-{place}", measured, reference, reference_s / search_s)
+        yield Row(f"search-{key}-{place}", measured, reference, search_s / reference_s)
 
 
 def _full_read_s(running: Daemon) -> float:

@@ -54,7 +54,7 @@ class Row:
     :ivar score: the result divided by its limit, if the target does not depend on the reference.
     :ivar points: of the curve that the row summarizes.
     :ivar details: further figures, each after its name. The manual shows each in a line of its own.
-    :ivar by_round: the value of each round, of which ``measured`` is the median. The rows of the README have it.
+    :ivar by_round: the value of each round, of which ``measured`` is the median. Only some rows have it.
     """
 
     key: str
@@ -149,11 +149,11 @@ TARGETS = {
         Target("playback-state", "playback", "90 s on disk: CPU time for an earlier state, the slowest of 8",
                "decompress and search", 3.7),
         *(
-            Target(f"search-{key}-{place}", "search", f"{what}, {where}", "all events", target, is_least=True)
+            Target(f"search-{key}-{place}", "search", f"{what}, {where}", "all events", target)
             for place, where in (("memory", "in memory"), ("disk", "on disk"))
             for key, what, target in (
-                ("last", "the newest 200 events", 20),
-                ("stall", "the only `Lsm.L0Stall`", 10),
+                ("last", "the newest 200 events", 0.05),
+                ("stall", "the only `Lsm.L0Stall`", 0.1),
             )
         ),
         Target("storage-event", "storage", "CPU time to decode, store and process an event, without gRPC",

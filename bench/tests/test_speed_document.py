@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+from msgspec.structs import replace
 from twisted.trial.unittest import SynchronousTestCase
 
 from bench.speed.document import BEGIN, END, results_text, with_figures, with_generated
@@ -62,6 +63,19 @@ class DocumentTests(SynchronousTestCase):
         readme = with_figures((ROOT / "README.md").read_text(), {"any": Measured("", "", "", 0, rows)})
         self.assertIn("about 4,000 events/s (median of 3 runs, from 1,000 to 10,000)", readme)
         self.assertIn("about 99.9% of a core (one round)", readme)
+
+    def test_the_readme_has_the_ratio_of_sending(self) -> None:
+        for ratio, text in ((9.876, "9.88"), (None, "not measured")):
+            record = {"fanout": Measured("", "", "", 0, [Row("frame-websockets-1000", "", "", ratio)])}
+            readme = with_figures((ROOT / "README.md").read_text(), record)
+            self.assertIn(f"<!--frame-websockets-1000-->{text}<!--end-->", readme)
+
+    def test_the_page_says_whether_all_results_are_from_one_run(self) -> None:
+        together = results_text({name: replace(measured, run="same") for name, measured in RECORD.items()})
+        self.assertIn("from one run of `python -m bench --rounds 3` on 2026-01-02 (Python 3.11).", together)
+        self.assertNotIn("--only", together)
+        apart = results_text({name: replace(measured, run=name) for name, measured in RECORD.items()})
+        self.assertNotIn("from one run", apart)
 
     def test_a_row_has_the_range_of_its_rounds(self) -> None:
         row = Row("saturated", "4,400/s", "9,000/s", 0.49, by_round=(1_234.0, 9_876.0, 4_400.0))
