@@ -49,9 +49,9 @@ export class LogReader {
     if (place === this.place) return false;
     // While the time line is dragged or played, one reader ends before the next one begins. Otherwise none might end.
     if (!this.isReady) return Boolean(this.request.failureText);
-    const { rows, olderTo, newerFrom, isAtEnd } = this.data;
+    const { rows, olderTo, isAtEnd } = this.data;
     if (place.id) return !findRow(rows, place);
-    const end = isAtEnd ? this.#readAt : newerFrom;
+    const end = isAtEnd ? this.#readAt : rows.at(-1)?.at;
     return place.at < (olderTo ?? -Infinity) || place.at > end;
   }
 

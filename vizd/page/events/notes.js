@@ -9,12 +9,15 @@ const NO_VALUES = "The table does not search values.";
  * The line above the table, and whether it is a warning.
  * @returns {[string, boolean?]}
  */
-export function statusOf(/** @type {TableState} */ { page, source, place, unknownWord, isLoading }) {
+export function statusOf(/** @type {TableState} */ { page, source, place, unknownWord, isLoading }, isHeld) {
   const knowsNodes = page.hasHistory || page.isEmpty;
   if (unknownWord && knowsNodes) return [`“${unknownWord}” is no node, shard, type or kind. ${NO_VALUES}`, true];
   if (source?.request.failureText) return [source.request.failureText, true];
   if (source?.isIncomplete) return ["The live stream has left out some events. Scroll or pause to see all.", true];
-  if (isLoading) return [LOADING];
+  // Held rows stay as they are, so nothing is loaded for their new place.
+  const isDragged = isHeld && source?.isReady && !place.isLive;
+  if (isDragged && source.isLive) return ["Stopped following new events."];
+  if (isLoading && !isDragged) return [LOADING];
   if (place.state === "lost") return ["The log does not have the event of this link.", true];
   if (!place.isLive || page.time.file) return ["Complete: the table reads the log as you scroll."];
   return ["Following new events. Scroll or pause to stop."];

@@ -24,8 +24,8 @@ export class Scroller {
   isPressed = false;
   /** @type {Map<string, RowView>} by id, in the order of the document */
   #views = new Map();
-  /** The position after the last change by this class. Another one is the user's. */
-  #ownTop = 0;
+  /** The position that this class has last set or reported. Another one means that the user has scrolled. */
+  #knownTop = 0;
   /** The `anchor` of the last drawing, its `top`, the `width` of the view then, and the `arrival` that it showed. */
   #lastPlace;
 
@@ -117,7 +117,7 @@ export class Scroller {
     if (anchor) this.#place(anchor.id, top);
     else this.#scrollToBottom();
     if (isWhole) this.reveal(anchor.id);
-    this.#ownTop = this.root.scrollTop;
+    this.#knownTop = this.root.scrollTop;
     this.#lastPlace = { anchor, top: this.topOf(anchor?.id), width: this.root.clientWidth, arrival: place.arrival };
     const hasLostFocus = hadFocus && !this.root.contains(document.activeElement);
     if (!hasLostFocus) return;
@@ -152,7 +152,7 @@ export class Scroller {
   /** Scroll as little as needed to show the whole row. */
   reveal(id) {
     this.#views.get(id)?.root.scrollIntoView({ block: "nearest" });
-    this.#ownTop = this.root.scrollTop;
+    this.#knownTop = this.root.scrollTop;
   }
 
   /** Rows that stay are not touched, so they keep the focus and selected text. */
@@ -196,8 +196,10 @@ export class Scroller {
   }
 
   #onScroll() {
-    const isOwn = Math.abs(this.root.scrollTop - this.#ownTop) < ROUNDING_PX;
-    if (!isOwn && !this.placeBeforeResize) this.on.scrolled();
+    const hasMoved = Math.abs(this.root.scrollTop - this.#knownTop) >= ROUNDING_PX;
+    if (!hasMoved || this.placeBeforeResize) return;
+    this.#knownTop = this.root.scrollTop;
+    this.on.scrolled();
   }
 
   #onKey(event) {

@@ -132,7 +132,8 @@ export class TableState {
       if (!this.#hasRightSource() || this.source.misses(this.place.target)) this.#startSource();
       this.source.readAround(this.place.arrival?.row);
     }
-    page.url.updateSoon();
+    // The URL waits until the view stops changing, which it never would during playback.
+    if (!page.time.isPlaying) page.url.updateSoon();
   }
 
   /** Move the place if another part of the page has changed the time. */

@@ -83,10 +83,9 @@ export class EventTable {
       return;
     }
     this.bar.draw(state.terms, model);
-    const [status, isWarning = false] = statusOf(state);
+    const [status, isWarning = false] = statusOf(state, isHeld);
     setAttribute(this.scroller.body, "aria-busy", isHeld || status === LOADING);
-    if (isHeld) return;
-    this.#drawRows();
+    if (!isHeld) this.#drawRows();
     setText(this.status, status);
     setAttribute(this.status, "data-warning", isWarning);
     setAttribute(this.root, "data-following", page.time.isLive);
