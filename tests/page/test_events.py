@@ -3,6 +3,7 @@
 import atexit
 import functools
 import json
+import random
 import shlex
 import sqlite3
 import tempfile
@@ -12,12 +13,13 @@ from contextlib import closing
 from itertools import pairwise
 from pathlib import Path
 
-from selenium.webdriver import Keys
+from selenium.webdriver import ActionChains, Keys
 
 from tests.support.events.decoded import WindowEvent, window_event
 from tests.support.page.axe import violations
 from tests.support.page.case import PageTestCase, elected
 from tests.support.page.event_table import EventTable, Row
+from tests.support.page.random_delays import DELAY_AT_RANDOM
 from tests.support.page.recorded_log import write_log
 from tests.support.processes.daemon import Daemon
 from tests.support.processes.vizctl import RunningCommand
@@ -28,6 +30,8 @@ STALLS_PER_SECOND = 12
 """Together, more rows than the table keeps."""
 KINDS = {"Lsm.L0Stall", "Wal.Fsync"}
 _NOTE_COPIES = "navigator.clipboard.writeText = async text => { window.copied = text }"
+_POSITION = "document.querySelector('.event-scroller').scrollTop"
+_KINDS_WITH_WARNING = "return [...document.querySelectorAll('.event-row:has(.glyph) .kind')].map(k => k.textContent)"
 _CUT_OFF = """
 const isCut = each => each.scrollWidth > each.clientWidth || each.getBoundingClientRect().right > innerWidth;
 return [...document.querySelectorAll("#events [role=cell], #events select")].filter(isCut).map(each => each.outerHTML);
@@ -131,7 +135,7 @@ class KnownLogTests(PageTestCase):
         self.assertEqual(({each.kind for each in rows}, len({each.node for each in rows})), ({"Lsm.L0Stall"}, 3))
         self.assertEqual(page.shown("[data-marked=row]:not([data-open])").get_attribute("data-id"), row.id)
         visible = [each.id for each in table.visible_rows]
-        self.assertAlmostEqual(visible.index(row.id), len(visible) / 2, delta=1)
+        self.assertLessEqual(abs(visible.index(row.id) - len(visible) // 2), 1)
         page.driver.back()
         self.assertEqual(page.shown(".event-row[data-open]").get_attribute("data-id"), row.id)
         self.assertEqual({each.node for each in table.loaded_rows()}, {row.node})
@@ -144,12 +148,85 @@ class KnownLogTests(PageTestCase):
         event = json.loads(self.copied(table, "Copy JSON"))
         self.assertEqual(event["event"]["data"]["kind"], {"kind": "Fsync", "ms": 5})
         link = self.copied(table, "Copy link")
-        for url in (link, link.replace("filter=fsync", "filter=Raft")):
+        at = table.parameter("at")
+        # Version 1.4.0 kept the open row in the URL when the user scrolled on.
+        scrolled_link = link.replace(f"at={at}", f"at={int(at) - 60_000}")
+        for url in (link, link.replace("filter=fsync", "filter=Raft"), scrolled_link):
             table.page.visit(url)
             self.assertEqual(table.page.shown(".event-row[data-open]").get_attribute("data-id"), second.id)
             self.assertIn(second.id, [row.id for row in table.visible_rows])
+        table.page.wait_for("the page has the time of the row", lambda: table.parameter("at") == at)
         table.page.visit(link.replace(second.id, f"{second.id}7"))
         table.page.wait_for("it says so", lambda: "does not have the event" in table.status)
+
+    def test_an_empty_table_says_why_and_a_clicked_gauge_stays_and_only_stalls_are_warnings(self) -> None:
+        table = self.open_table("&filter=Wal", second=250)
+        page = table.page
+        self.assertEqual(page.text(".event-edge.below"), "No event matches. Gauges, such as fsyncs, are hidden.")
+        table.type_filter("fsync >50")
+        page.wait_for("it says so", lambda: "does not search values" in table.status)
+        table.type_filter("fsync")
+        table.loaded_rows()
+        row = table.visible_rows[5]
+        table.cell(row, "kind").click()
+        table.click("Only Wal")
+        self.assertIn(row, table.loaded_rows())
+        table.cell(row, "time").click()
+        table.click("Show in context")
+        self.assertEqual({each.kind for each in table.loaded_rows()}, KINDS)
+        self.assertEqual(set(page.run(_KINDS_WITH_WARNING)), {"Lsm.L0Stall"})
+
+    def test_one_position_shows_the_same_rows_while_the_pointer_is_held(self) -> None:
+        table = self.open_table(second=250)
+        page = table.page
+        before = table.visible_rows
+        # This browser hides its scrollbars. A press on the heading reaches the same element.
+        ActionChains(page.driver, duration=0).click_and_hold(page.shown(".event-head")).perform()
+        start = page.run(f"return {_POSITION}")
+        for position in (start - 1_500, start):
+            at = table.parameter("at")
+            page.run(f"{_POSITION} = arguments[0]", position)
+            page.wait_for("the time follows", lambda at=at: table.parameter("at") != at)
+            self.assertEqual(page.run(f"return {_POSITION}"), position)
+        self.assertEqual(table.visible_rows, before)
+        ActionChains(page.driver).release().perform()
+
+    def test_after_random_moves_the_rows_in_view_are_at_the_time_of_the_url_and_back_closes_the_table(self) -> None:
+        page = self.open(f"/?at={self.log.from_ms + 250 * SECOND_MS}")
+        page.run(DELAY_AT_RANDOM % 100)
+        page.command("Page.addScriptToEvaluateOnNewDocument", source=DELAY_AT_RANDOM % 100)
+        page.first_data_ms()
+        page.press("e")
+        table = EventTable(page)
+        table.loaded_rows()
+        self.assertEqual(page.text("#header-button"), "Live")
+        chance = random.Random(1)
+        moves = 2 * [
+            lambda: table.type_filter(chance.choice(["n1", "n2", "n3"])),
+            lambda: table.scroll_by(chance.choice([-1_200, 1_200])),
+            lambda: table.cell(table.visible_rows[1], "time").click(),
+            lambda: page.shown(".event-scroller").send_keys(Keys.ARROW_LEFT * 8),
+            page.driver.refresh,
+        ]
+        chance.shuffle(moves)
+        for move in moves:
+            move()
+            table.loaded_rows()
+            page.wait_for("the rows are those of the URL", lambda: self.shows_its_url(table))
+        page.driver.back()
+        page.wait_for("the table is closed", lambda: not table.rows and page.text("#header-button") == "LiveEsc")
+
+    def shows_its_url(self, table: EventTable) -> bool:
+        """Return whether the rows in view are a stretch of the filtered log, with the first stall from ``at`` on."""
+        text, at_ms = table.parameter("filter"), int(table.parameter("at"))
+        passing = [number for number in self.log.numbers if text in ("", f"n{1 + number % 3}")]
+        second, ms = divmod(at_ms - self.log.from_ms, SECOND_MS)
+        at_time = next(number for number in passing if divmod(number, STALLS_PER_SECOND) >= (second, ms - 1))
+        visible = [number_of(row) for row in table.visible_rows]
+        if at_time not in visible:
+            return False
+        first = passing.index(at_time) - visible.index(at_time)
+        return visible == passing[first : first + len(visible)]
 
     def test_the_copied_command_prints_the_rows_in_view(self) -> None:
         table = self.open_table("&filter=-2,-s0", second=250)
@@ -186,6 +263,10 @@ class LiveTests(PageTestCase):
         node = self.connect(name="<img src=x>")
         self.tell(node, elected(0, 1))
         table = EventTable(self.open("/?events=true"))
+        (only_row,) = table.loaded_rows()
+        table.cell(only_row, "time").click()
+        self.assertEqual((table.rows, table.loaded_rows()), ([only_row], [only_row]))
+        table.page.visit(f"http://127.0.0.1:{self.daemon.http_port}/?events=true")
         table.loaded_rows()
         self.daemon.wait_for_stats(lambda stats: len(stats["clients"]) == 2)  # The table has its own stream.
         self.tell(node, *(elected(shard, 1) for shard in range(1, 60)))

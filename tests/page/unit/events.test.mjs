@@ -2,11 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { historyCommand } from "../../../vizd/page/events/command.js";
-import { parseTerms, queryOf, withChoice } from "../../../vizd/page/events/filter.js";
+import { parseTerms, queryOf, withChoice, withKindOf } from "../../../vizd/page/events/filter.js";
+import { KINDS, kindsOf } from "../../../vizd/page/events/kinds.js";
 import { LIVE_ROWS, LiveRows } from "../../../vizd/page/events/live-rows.js";
 import { KEPT_ROWS, LogRows } from "../../../vizd/page/events/log-rows.js";
 import { findRow, placeOfId, rowsOfBatch } from "../../../vizd/page/events/rows.js";
-import { elected } from "./daemon-data.mjs";
+import { elected, lsm } from "./daemon-data.mjs";
 
 const NODES = [
   { id: 3, name: "node-3", label: "node 3" },
@@ -26,6 +27,43 @@ test("a filter has nodes by name, label or number, shards, and exclusions", () =
 test("a filter has types and kinds in any case, or a part of their names", () => {
   assert.equal(query("wal -WAL.fsync heat").types, "Wal,SlotHeat,-Wal.Fsync");
   assert.equal(query("votes L0Stall").types, "Raft.VoteReq,Raft.VoteGranted,Lsm.L0Stall");
+});
+
+test("the words of each kind's name and fixed text find it, alone and together", () => {
+  for (const kind of KINDS) {
+    const fixed = [...kind.text, ...(kind.value ?? [])].filter((part) => typeof part === "string").join(" ");
+    const name = kind.name.replace(/\.?(?=[A-Z])/g, " ");
+    const words = `${name} ${fixed}`.match(/[a-z]\w*/gi);
+    for (const text of [name, `${name} ${fixed}`, ...words, ...words.map((word) => word.slice(0, 3))]) {
+      const message = `“${text}” for ${kind.name}`;
+      assert.ok(
+        parseTerms(text, NODES).every((term) => term.field === "types"),
+        message,
+      );
+      const types = query(text).types.split(",");
+      assert.ok(types.flatMap(kindsOf).includes(kind), message);
+    }
+  }
+});
+
+test("neighbouring words select the kinds that have them all; a comma, or no common kind, means or", () => {
+  const expected = {
+    election: "Raft.VoteReq,Raft.VoteGranted,Raft.LeaderElected",
+    "L0 stall": "Lsm.L0Stall",
+    "-L0 stall": "-Lsm.L0Stall",
+    "stall, L0": "Lsm.L0Stall,Lsm.L0AdmissionStart,Lsm.L0AdmissionComplete",
+    "dead stall": "Swim.Confirm,Lsm.L0Stall",
+    "compaction done flush done": "Compaction.Finish,Lsm.FlushComplete",
+    "-fsync Wal": "Wal,-Wal.Fsync",
+    sync: "Wal.Fsync",
+  };
+  for (const [text, types] of Object.entries(expected)) assert.equal(query(text).types, types, text);
+  assert.equal(query("writes 5").nodes, "5");
+});
+
+test("a filter for a shard names the kind of a clicked row that has none", () => {
+  const filter = withKindOf(lsm(3, { kind: "DiskProbe" }), { text: "s7, Lsm", hasGauges: false }, NODES);
+  assert.deepEqual(filter, { text: "s7, Lsm, Lsm.DiskProbe", hasGauges: false });
 });
 
 test("gauges are left out, unless a term names nothing else", () => {

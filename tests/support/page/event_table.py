@@ -2,6 +2,7 @@
 
 from typing import NamedTuple
 
+from selenium.webdriver import Keys
 from selenium.webdriver.remote.webelement import WebElement
 
 from tests.support.page.chromium import Page
@@ -108,6 +109,16 @@ class EventTable:
     def click(self, label: str) -> None:
         """Click the button of the table or its menu that has this text."""
         self.page.driver.find_element("xpath", f'//*[@id="events"]//button[text()="{label}"]').click()
+
+    def type_filter(self, text: str) -> None:
+        """Replace the text of the filter, and wait until the URL has it."""
+        field = self.page.shown(".event-filter [type=text]")
+        field.send_keys(Keys.CONTROL, "a", Keys.NULL, text or Keys.BACKSPACE)
+        self.page.wait_for("the filter is used", lambda: self.parameter("filter") == text)
+
+    def parameter(self, name: str) -> str:
+        """Return a parameter of the page's URL; an empty string if it has none."""
+        return self.page.run("return new URLSearchParams(location.search).get(arguments[0]) ?? ''", name)
 
     def scroll_by(self, pixels: int) -> None:
         """Scroll down, or up if ``pixels`` is negative."""
