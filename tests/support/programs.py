@@ -17,6 +17,7 @@ PACKAGES = {
     "firefox-esr": "firefox-esr",
     "git": "git",
     "haproxy": "haproxy",
+    "jq": "jq",
     "mount": "mount",
     "nginx": "nginx-light",
     "node": "nodejs",
