@@ -25,8 +25,8 @@ export const kindsOf = (name) => KINDS.filter((kind) => kind.name === name || ki
 
 /** The kinds with a word that begins with `typed`, which is in lower case and may be a plural. */
 export function kindsWithWord(typed) {
-  // `ms` and `has` are no plurals.
-  const stem = typed.length > 3 ? typed.replace(/s$/, "") : typed;
+  // `ms` is no plural.
+  const stem = typed.length > 2 ? typed.replace(/s$/, "") : typed;
   if (!stem) return [];
   const found = KINDS.filter((kind) => kind.words.some((word) => word.startsWith(stem)));
   // Otherwise any part of a name will do, such as `l0stall` or `sync`.
