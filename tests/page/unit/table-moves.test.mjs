@@ -175,7 +175,8 @@ for (let seed = 1; seed <= SEEDS; seed++) {
     });
     tab.frame();
     for (let count = 0; count < MOVES_PER_SEED; count++) {
-      const name = tab.pick(["filter", ...Object.keys(MOVES)]);
+      // Filters are frequent, because some faults need two in a row.
+      const name = tab.below(3) ? tab.pick(Object.keys(MOVES)) : "filter";
       const entries = tab.entries.length;
       MOVES[name](tab);
       const { instant, isLive } = tab.page.time;
