@@ -54,13 +54,14 @@ def _list_item(headings: Sequence[object], row: Sequence[object]) -> str:
 
 
 def _events() -> Rows:
-    yield "kind", "fields", "class", "key", "mark"
+    yield "kind", "fields", "class", "key"
     for event_type in TYPES:
         if len(event_type.kinds) > 1:
-            yield f"**{event_type.name}**", _event_fields(event_type.fields), "", "", ""
+            yield f"**{event_type.name}**", _event_fields(event_type.fields), "", ""
         for kind in event_type.kinds:
             name, fields = (str(kind), kind.fields) if kind.name else (f"**{kind}**", event_type.fields)
-            yield name, _event_fields(fields), kind.event_class.value, _key(kind), "warning" if kind.is_warning else ""
+            mark = " ⚠" if kind.is_warning else ""
+            yield name + mark, _event_fields(fields), kind.event_class.value, _key(kind)
 
 
 def _event_fields(fields: Iterable[Field]) -> str:
