@@ -15,6 +15,8 @@ _CORRECTED = {
     "1.4.0": re.compile(r"StatsClient\.filter\.types\[\]=(-.+|\w+\.\w+|[a-z_-]+)"),
 }
 """By release: the names that were changed on purpose. ``docs/howto/upgrading.md`` tells the users of each."""
+_RULE_ENUMS = frozenset(("Finding.rule", "Incident.cause", "Insight.no_data[]", "finding.rule", "incident.cause"))
+"""The enums with the names of the rules. Any version may add a rule."""
 
 
 def _is_corrected(version: str, name: str) -> bool:
@@ -23,6 +25,16 @@ def _is_corrected(version: str, name: str) -> bool:
 
 
 def breaking_changes(version: str, recorded: Names, current: Names) -> Iterator[str]:
+    """Yield a line for each difference that breaks the users of a release."""
+    yield from _changed_names(version, recorded, current)
+    yield from _new_required_fields(recorded["websocket"], current["websocket"])
+    # The builds before 1.0.0 are named by their commits. Enums still grew after them.
+    if "." in version:
+        for subject in ("http", "websocket"):
+            yield from _new_answer_values(subject, recorded[subject], current[subject])
+
+
+def _changed_names(version: str, recorded: Names, current: Names) -> Iterator[str]:
     """Yield a line for each name of a release that is missing or has changed. Only a request may accept more."""
     for subject, names in recorded.items():
         for name, before in names.items():
@@ -30,6 +42,27 @@ def breaking_changes(version: str, recorded: Names, current: Names) -> Iterator[
             is_widened_request = _is_request(subject, name) and _accepted(before) <= _accepted(now)
             if now != before and not is_widened_request and not _is_corrected(version, name):
                 yield f"{subject}: {name}: was {before!r}, is {now!r}"
+
+
+def _new_required_fields(recorded: dict[str, str], current: dict[str, str]) -> Iterator[str]:
+    """Yield a line for each field that a message of a client must have, and that an older client does not send."""
+    for name in sorted(current.keys() - recorded.keys()):
+        message_type, _, field = name.partition(".")
+        is_in_old_request = message_type in _CLIENT_MESSAGES and message_type in recorded
+        # Other names are the items or the values of a field.
+        is_field = field.isidentifier()
+        if is_in_old_request and is_field and not current[name].endswith(_OPTIONAL):
+            yield f"websocket: {name}: is a new required field of a request"
+
+
+def _new_answer_values(subject: str, recorded: dict[str, str], current: dict[str, str]) -> Iterator[str]:
+    """Yield a line for each value that an enum of an answer has gained. A generated client refuses such an answer."""
+    enums = {name.partition("=")[0] for name in recorded if "=" in name}
+    closed_enums = enums - _RULE_ENUMS
+    for name in sorted(current.keys() - recorded.keys()):
+        enum, _, _ = name.partition("=")
+        if enum in closed_enums and not _is_request(subject, enum):
+            yield f"{subject}: {name}: is a new value in an answer"
 
 
 def _is_request(subject: str, name: str) -> bool:
