@@ -141,6 +141,10 @@ class DaemonTests(VizctlCase):
         self.send(2, "db-2", 2, 3, 4)
         self.assertEqual(self.items("history", "--limit", "3")[-1]["total_events"], 1)
 
+    def test_tail_says_how_to_connect_nodes_before_it_refuses_a_name(self) -> None:
+        messages = self.vizctl("--url", self.url, "tail", "--nodes", "db-1", status=2).stderr
+        self.assertRegex(messages, "(?s)simulate.*knows no node 'db-1'")
+
     def test_a_mistaken_exclusion_gets_a_hint(self) -> None:
         self.send(1, "db-1", 1)
         self.send(2, "db-2", 2)
@@ -150,6 +154,7 @@ class DaemonTests(VizctlCase):
             warning = f"vizctl: warning: {option}: this selects only 2; to leave out the whole list, use not:1,not:2\n"
             self.assertEqual(self.vizctl(*history, option, "not:1,2").stderr, warning)
         self.assertEqual(self.vizctl(*history, "--nodes", "2,not:1", "--shards", "not:1,not:2").stderr, "")
+        self.assertEqual(self.vizctl(*history, "--nodes", "not:2,1,2").stderr, "")
 
     def test_kinds_exclusions_and_a_range_that_begins_before_the_log(self) -> None:
         self.send(1, "db-1", 1)

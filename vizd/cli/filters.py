@@ -187,7 +187,9 @@ async def resolve_filter(output: Output, api: Api, filter_options: FilterOptions
 def _warn_about_partial_exclusion(output: Output, option: str, words: Sequence[str]) -> None:
     """Warn about a list such as ``not:1,2``. It is valid, but reads as if it left out both."""
     included = ",".join(word for word in words if not word.startswith(ID_EXCLUSION))
-    if included and words[0].startswith(ID_EXCLUSION):
+    # In ``not:2,1,2``, the exclusion has an effect, so the list is meant as it is.
+    narrows_included = any(ID_EXCLUSION + word in words for word in words)
+    if included and words[0].startswith(ID_EXCLUSION) and not narrows_included:
         exclusions = ",".join(ID_EXCLUSION + word.removeprefix(ID_EXCLUSION) for word in words)
         output.print_warning(f"{option}: this selects only {included}; to leave out the whole list, use {exclusions}")
 

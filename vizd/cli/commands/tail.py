@@ -59,12 +59,12 @@ async def print_stream(
     """
     output = Output(options.is_json)
     async with options.api() as api:
-        filter_lists = await resolve_filter(output, api, filter_options)
-        last_events = LastEvents(api, filter_lists)
-        printer = _BatchPrinter(output, api, last_events)
+        printer = _BatchPrinter(output, api)
         await printer.load_names()
         if start is None and not output.node_names:
             output.print_next_steps(api.address.url)
+        filter_lists = await resolve_filter(output, api, filter_options)
+        last_events = LastEvents(api, filter_lists)
         from_ms = await resolve_time(api, start)
         position = None
         if last is not None:
@@ -84,7 +84,7 @@ async def print_stream(
             async for message in stream:
                 match message:
                     case Batch():
-                        await printer.print_batch(message)
+                        await printer.print_batch(message, last_events)
                     case Gap():
                         output.print_gap({name: getattr(message, name) for name in _GAP_FIELDS})
                     case Disconnected():
@@ -96,10 +96,9 @@ async def print_stream(
 class _BatchPrinter:
     """Prints the batches of the live stream, and looks up the names of the nodes that appear in them."""
 
-    def __init__(self, output: Output, api: Api, last_events: LastEvents) -> None:
+    def __init__(self, output: Output, api: Api) -> None:
         self._output = output
         self._api = api
-        self._last_events = last_events
         self._names_loaded_at_s = -math.inf
         """When the names were last requested, by ``time.monotonic``."""
         self._is_stalled = False
@@ -111,14 +110,14 @@ class _BatchPrinter:
             self._names_loaded_at_s = time.monotonic()
             await load_node_names(self._output, self._api)
 
-    async def print_batch(self, batch: Batch) -> None:
+    async def print_batch(self, batch: Batch, last_events: LastEvents) -> None:
         """Print the events of a batch. A provisional batch is skipped, because the daemon sends its events again."""
         if batch.provisional and not self._is_stalled:
             self._output.print_message("the daemon cannot store events now; new events are shown when they are stored")
         self._is_stalled = batch.provisional
         if batch.provisional:
             return
-        events = await self._last_events.new_events_of(batch)
+        events = await last_events.new_events_of(batch)
         if self._needs_names(events):
             # If this request fails, the new node is shown by its number. A lost connection is reported by the stream.
             with suppress(DaemonError):
