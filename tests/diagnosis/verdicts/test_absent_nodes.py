@@ -50,6 +50,17 @@ class TwoMinutesTests(Case):
         self.cluster.close(3)
         self.assert_pages_after(120)
 
+    def test_nodes_that_go_away_within_seconds_page_once(self) -> None:
+        self.cluster.close(3)
+        self.cluster.wait(3)
+        self.cluster.close(2)
+        self.cluster.wait(130)
+        self.assertEqual(self.cluster.titles(), ["CRITICAL: Nodes 2 and 3 disconnected."])
+
+    def test_a_report_of_weeks_ago_makes_no_member(self) -> None:
+        self.cluster.report("Alive", [4], [1], age_ms=30 * 86_400_000, restated=True)
+        self.assertNotIn(4, self.cluster.verdicts())
+
     def test_a_watched_node_pages(self) -> None:
         self.cluster.send(marks=[mark(4, STAND_IN, connected=True)])
         self.cluster.report("Alive", [4], [1])
@@ -97,6 +108,12 @@ class LeaveTests(Case):
         self.cluster.apply(10, 1, 2, 3)
         self.assertEqual(self.cluster.verdicts()[2], "up")
 
+    def test_nor_has_a_watched_one_that_answers_for_2_minutes(self) -> None:
+        self.cluster.send(marks=[mark(4, STAND_IN, connected=True)])
+        self.cluster.report("Leave", [4], [1])
+        self.cluster.wait(120)
+        self.assertEqual(self.cluster.verdicts()[4], "up")
+
     def test_one_that_only_takes_long_to_end_has(self) -> None:
         self.cluster.report("Leave", [2], [1, 2, 3])
         self.cluster.apply(130, 1, 3)
@@ -104,8 +121,39 @@ class LeaveTests(Case):
         self.cluster.wait(300)
         self.assertEqual((self.cluster.verdicts()[2], self.cluster.titles()), ("left", []))
 
+    def test_so_has_one_that_reconnects_while_it_leaves(self) -> None:
+        self.cluster.report("Leave", [2], [1, 2, 3])
+        self.cluster.restart_daemon(has_log=True)
+        self.cluster.reconnect(1, 2, 3)
+        self.cluster.close(2)
+        self.cluster.wait(300)
+        self.assertEqual((self.cluster.verdicts()[2], self.cluster.titles()), ("left", []))
+
+    def test_a_leave_and_a_return_while_the_daemon_was_stopped_hide_no_death(self) -> None:
+        self.cluster.restart_daemon(has_log=True, after_s=900)
+        self.cluster.reconnect(1, 3)
+        for kind, age_ms in (("Leave", 800_000), ("Alive", 750_000), ("Confirm", 30_000)):
+            self.cluster.report(kind, [2], [1, 3], age_ms=age_ms, skew_ms=0)
+        self.assert_pages_after(10, "CRITICAL: Node 2 does not answer.")
+
 
 class LeaderTests(Case):
+    def test_an_election_while_the_daemon_was_stopped_counts(self) -> None:
+        self.cluster.restart_daemon(has_log=True, after_s=60)
+        self.cluster.reconnect(1, 2)
+        self.cluster.send(self.cluster.election(1, 0, 2, age_ms=30_000), skew_ms=0)
+        self.assert_pages_after(15, "CRITICAL: Node 3 sends no data.")
+
+    def test_a_node_that_is_cut_off_much_later_does_not_confirm_its_death(self) -> None:
+        cluster = self.cluster
+        cluster.kill(3)
+        cluster.start(3)
+        cluster.close(3)
+        cluster.wait(30)
+        cluster.partition([1], [2])
+        cluster.report("Confirm", [3], [2])
+        self.assertEqual(cluster.verdicts()[3], "not-reporting")
+
     def test_an_election_in_its_place_pages_after_15_s(self) -> None:
         self.cluster.close(3)
         self.cluster.replace_leader(3, 1)
@@ -132,6 +180,15 @@ class LeaderTests(Case):
 
 
 class BacklogTests(SynchronousTestCase):
+    def test_rare_writes_before_and_after_an_outage_do_not_disprove_it(self) -> None:
+        cluster = NotifiedCluster(shards=1)
+        cluster.apply(1, 1, 2, 3)
+        cluster.fall_silent(1, 2, 3)
+        cluster.wait(30)
+        cluster.reconnect(1, 2, 3)
+        cluster.apply(40, 1, 2, 3)
+        self.assertEqual(cluster.one().impact.unknown_shards, 1)
+
     def test_a_shard_whose_writes_have_paused_keeps_its_outage(self) -> None:
         cluster = NotifiedCluster(shards=2)
         cluster.apply(20, 1, 2, 3)

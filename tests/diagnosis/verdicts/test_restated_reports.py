@@ -36,12 +36,20 @@ class RestatedReportTests(SynchronousTestCase):
     def assert_stays_healthy(self, cluster: NotifiedCluster) -> None:
         cluster.wait(20)
         self.assertEqual((cluster.verdicts(), cluster.all_incidents()), (ALL_UP, []))
+        cluster.apply(1, 1, 2, 3)
         self.assertEqual(cluster.reasons(), {"majority": 1})
 
     def test_reports_about_earlier_processes_open_nothing(self) -> None:
         for kind in ("Suspect", "Confirm", "Leave"):
             for cluster in restated(kind, {1: [2, 3], 2: [3], 3: []}):
                 self.assert_stays_healthy(cluster)
+
+    def test_a_confirmed_node_that_applies_no_writes_may_have_restarted_in_a_partition(self) -> None:
+        for cluster in restated("Confirm", {1: [3], 2: [3], 3: []}):
+            cluster.apply(20, 1, 2)
+            cluster.kill(2)
+            cluster.wait(30)
+            self.assertEqual(cluster.reasons(), {"majority-unseen": 1})
 
     def test_an_old_leave_hides_no_death(self) -> None:
         for cluster in restated("Leave", {1: [3], 2: [3], 3: []}):

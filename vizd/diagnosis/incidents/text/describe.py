@@ -156,7 +156,6 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
     is_starting = cluster.members.planned_start_ends_ms(cluster.members.evidence) is not None
     harmless_kinds = (PARTITIONED,) if is_starting else (PARTITIONED, LEFT)
     without_data = {absence.node for absence in cause.absences if absence.kind not in harmless_kinds}
-    unvouched = {node for node in without_data if not cluster.members.is_still_reached(node)}
     looping = nodes_of(problem for problem in lasting if problem.traits.explains_absence)
     headline = Headline(
         clause=text.title,
@@ -169,7 +168,7 @@ def _present_parts(cluster: Cluster, record: Record, cause: Cause, absences: Seq
         is_recurring=bool(affected.recurring),
         stop_ms=affected.longest_stop_ms(),
         down_nodes=tuple(sorted(down)),
-        away_nodes=tuple(sorted(down | unvouched)),
+        away_nodes=tuple(sorted(down | without_data)),
         looping_nodes=tuple(sorted(looping)),
         cut_nodes=tuple(absence.node for absence in text.absences if text.past_title),
         past_clause=text.past_title,

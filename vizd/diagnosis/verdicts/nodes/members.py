@@ -16,7 +16,7 @@ from vizd.diagnosis.verdicts.nodes.absent_nodes import AbsentNodes
 from vizd.diagnosis.verdicts.nodes.node_evidence import FormerMember, Member, is_reload
 from vizd.diagnosis.verdicts.nodes.node_verdict import NodeJudge
 from vizd.diagnosis.verdicts.nodes.partitions import Link
-from vizd.diagnosis.verdicts.nodes.reports import Reachability, Reports, find_reachability
+from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED, Reachability, Reports, find_reachability
 from vizd.diagnosis.verdicts.status import ALIVE, DEAD, LEFT, SUSPECT, TALKING, UP, NodeStatus, Statuses
 from vizd.eventlog.marks import CLOSED, SILENT, PublisherId
 from vizd.state.coverage import Coverage
@@ -287,6 +287,9 @@ class Members:
             older = [report for report in self.reports.about(node).values() if report.since_ms < member.process_ms]
             one_sided = [report for report in older if report.reporter not in self.reports.by(node)]
             self.reports.end(one_sided, self._time.now_ms)
+            # As after any restart, it may still be cut off from those that had confirmed it.
+            if not member.written_ms:
+                member.missed_by |= {report.reporter for report in one_sided if report.state == CONFIRMED}
         return list(awaited)
 
     def end_reports(self, node: int) -> None:

@@ -170,10 +170,10 @@ class Member(msgspec.Struct, array_like=True):
         """Whether another node was elected in its place since it went away."""
         return self.away_ms is not None and self.deposed_ms >= self.away_ms - _DEPOSING_MS
 
-    def has_outlived(self, leave_ms: int) -> bool:
+    def has_outlived(self, leave_ms: int, now_ms: int) -> bool:
         """Return whether it has worked for too long after a Leave to have left."""
         # A watcher sees few writes. But a node that leaves closes its ports at once, so each answer counts.
-        worked_ms = self.heard_ms if self.is_watched else self.written_ms
+        worked_ms = (self.away_ms or now_ms) if self.is_watched else self.written_ms
         return worked_ms - leave_ms >= _LEAVING_MS
 
     @property

@@ -79,7 +79,7 @@ class NodeTimeouts:
         if member.followed_ms and now_ms - member.followed_ms >= _FOLLOWED_MS:
             member.followed_ms = 0
             self._members.reconsider_node(node)
-        if member.left_ms is not None and member.has_outlived(member.left_ms):
+        if member.left_ms is not None and member.stream == TALKING and member.has_outlived(member.left_ms, now_ms):
             member.left_ms = None
             self._members.reconsider_node(node)
         # If no other node is left, as in a cluster of one, no confirmation is to be expected.
@@ -107,6 +107,9 @@ class NodeTimeouts:
         if self._time.now_ms - expected_since_ms >= RECONNECT_MS:
             self._members.set_stream(node, SILENT)
             member.away_ms = expected_since_ms
+            # An election while the daemon did not run belongs to this absence.
+            if member.deposed_ms > member.heard_ms:
+                member.deposed_ms = max(member.deposed_ms, expected_since_ms)
 
     def _has_expired(self, node: int, member: Member) -> bool:
         """Return whether a node has been away for so long that it is no member any more."""

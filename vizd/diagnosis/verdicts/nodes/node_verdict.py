@@ -33,6 +33,8 @@ from vizd.eventlog.marks import CLOSED, FORGOTTEN
 
 __all__ = ["NodeJudge"]
 
+_CONFIRMED_MS = 20_000
+"""Swim confirms a death within this time. A later report has another cause."""
 _STATE_BY_VERDICT = {PARTITIONED: SUSPECT, UNREACHABLE: "dead", DEAD: "dead", LEFT: "left"}
 """``NodeStatus.state``, for the verdicts that determine it."""
 
@@ -158,8 +160,8 @@ class NodeJudge:
             reporter = self._members.get(report.reporter)
             is_talking = reporter is not None and reporter.stream == TALKING
             # An isolated node suspects all others, so its reports do not show that one of them is down. A new one does
-            # if the stream has closed, and no side reaches the node.
-            is_shared = is_missed_by_all and report.since_ms > member.stream_ms
+            # if the stream has just closed, and no side reaches the node.
+            is_shared = is_missed_by_all and 0 < report.since_ms - member.stream_ms <= _CONFIRMED_MS
             if is_talking and (is_shared or report.reporter not in self._isolated):
                 is_in_doubt = may_be_cut_off and report.since_ms < member.stream_ms
                 states.add(SUSPECT if is_in_doubt else report.state)

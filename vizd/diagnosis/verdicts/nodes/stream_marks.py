@@ -138,7 +138,9 @@ class StreamMarks:
         is_confirmed = any(report.state == CONFIRMED for report in reports)
         if is_confirmed and stream_before in (SILENT, CLOSED):
             member.healed_ms = self._time.now_ms
-        member.left_ms = None
+        # A node that leaves closes its ports at once, but its publisher can still reconnect.
+        if member.is_watched:
+            member.left_ms = None
         # A watched reporter does not always withdraw its report, so the return of the reported node overrules it.
         overruled = [report for report in reports if members.is_watched(report.reporter)]
         members.reports.end(overruled, self._time.now_ms)

@@ -105,7 +105,9 @@ class SwimEvents:
         """Return until when the node of a Suspect, Confirm or Leave may show that this is history; 0 if it can't."""
         now_ms = self._time.now_ms
         if member.stream == TALKING:
-            return now_ms + RESTATING_MS if at_ms < member.process_ms and event.kind != "Leave" else 0
+            if event.kind == "Leave":
+                return 0
+            return now_ms + RESTATING_MS if at_ms < member.process_ms else member.awaited_until_ms
         # An event that no daemon has acked is not restated, however long it has been in its buffer.
         is_old = event.restated or now_ms - at_ms > _CONFIRMING_MS
         due_ms = member.stream_ms + RECONNECT_MS
@@ -115,12 +117,10 @@ class SwimEvents:
         return due_ms if is_old and is_expected else 0
 
     def _is_outdated(self, event: Event, at_ms: int) -> bool:
-        """Return whether a Suspect, Confirm or Leave is no longer true of its node. An Alive is never outdated.
+        """Return whether an event is no longer true of its node.
 
         :param at_ms: when the event happened, by the clock of the log.
         """
-        if event.kind == "Alive":
-            return False
         members = self._members
         reporter = event.node
         node = event.data["node"]
@@ -129,11 +129,13 @@ class SwimEvents:
             is_back = event.restated and at_ms < (member.vouched_ms or 0)
             # A process that connects while it leaves says so itself.
             is_of_earlier_process = reporter != node and at_ms < member.process_ms
-            if is_back or is_of_earlier_process or member.has_outlived(at_ms):
+            if is_back or is_of_earlier_process or member.has_outlived(at_ms, self._time.now_ms):
                 return True
         # An old, restated event must not bring back a node that would be forgotten by now.
         if member is None or member.incarnation is None:
             return at_ms < self._time.now_ms - members.forget_after_ms
+        if event.kind == "Alive":
+            return False
         # A node may go on to confirm a suspicion that a return, a start, a write or an election has overruled.
         is_just_overruled = member.overruled_ms > 0 and at_ms - member.overruled_ms < _CONFIRMING_MS
         may_be_overruled = is_just_overruled or members.is_watched(reporter) or reporter in member.missed_by
@@ -167,7 +169,7 @@ class SwimEvents:
             ended.add(withdrawn)
         # A reporter that has restarted may list a dead node as alive. So the report has further effects only if the
         # stream of the node does not contradict it.
-        if member.stream in (TALKING, NEVER_OPENED):
+        if member.stream in (TALKING, NEVER_OPENED, INTERRUPTED):
             if at_ms >= (member.left_ms or 0):
                 member.left_ms = None
             # A node refutes all suspicions at once, so those of other reporters end, too.

@@ -137,6 +137,11 @@ class Progress(msgspec.Struct, array_like=True):
         return max(_MIN_PAUSE_MS, _USUAL_GAPS * self.gap_ms)
 
     @property
+    def steady_pause_ms(self) -> int:
+        """The longest pause in writes that disprove an outage. A longer one could hide it, however usual it is."""
+        return min(self.longest_pause_ms, _USED_GAP_MS)
+
+    @property
     def overdue_after_ms(self) -> int:
         """The next write is overdue if there is none for this time."""
         return max(self.gap_ms, _OVERDUE_MS) + _OVERDUE_MS

@@ -130,7 +130,7 @@ class ShardEvents:
         replica = shard.group.replicas[node]
         replica.counts_writes = True
         at_ms = event_time_ms(event, self._members, self._time.now_ms)
-        if at_ms - replica.applied_ms > shard.progress.longest_pause_ms:
+        if at_ms - replica.applied_ms > shard.progress.steady_pause_ms:
             replica.steady_since_ms = at_ms
         replica.applied_ms = at_ms
         self._members.note_write(node, shard.leadership.winner, at_ms)

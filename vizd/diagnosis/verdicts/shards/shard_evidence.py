@@ -84,7 +84,7 @@ class Shard(msgspec.Struct, array_like=True):
 
     def has_written_throughout(self, from_ms: int, to_ms: int) -> bool:
         """Return whether it has kept its leader in this time, and a replica has applied writes as steadily as usual."""
-        last_due_ms = max(from_ms, to_ms - self.progress.longest_pause_ms)
+        last_due_ms = max(from_ms, to_ms - self.progress.steady_pause_ms)
         steady = (replica for replica in self.group.replicas.values() if replica.steady_since_ms <= from_ms)
         return self.progress.elected_ms < from_ms and any(replica.applied_ms > last_due_ms for replica in steady)
 
