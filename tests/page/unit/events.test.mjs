@@ -61,6 +61,15 @@ test("neighbouring words select the kinds that have them all; a comma, or no com
   assert.equal(query("writes 5").nodes, "5");
 });
 
+test("a minus covers the next words only if they are in the order of a row", () => {
+  assert.equal(query("-compaction done").types, "-Compaction.Finish");
+  assert.equal(query("-L0 stalls").types, "-Lsm.L0Stall");
+  assert.equal(query("-asks for votes").types, "-Raft.VoteReq");
+  for (const text of ["-start flush", "-stall L0", "-granted votes", "-Lsm.FlushStart flush"]) {
+    assert.deepEqual(query(text), query(text.replace(" ", ", ")), text);
+  }
+});
+
 test("a filter for a shard names the kind of a clicked row that has none", () => {
   const filter = withKindOf(lsm(3, { kind: "DiskProbe" }), { text: "s7, Lsm", hasGauges: false }, NODES);
   assert.deepEqual(filter, { text: "s7, Lsm, Lsm.DiskProbe", hasGauges: false });

@@ -6,7 +6,7 @@
  */
 import { fieldsOf } from "../text/describe.js";
 import { EVENT_TYPES } from "../text/event-texts.js";
-import { KINDS, kindName, kindsOf, kindsWithPair, kindsWithWord } from "./kinds.js";
+import { KINDS, kindName, kindsOf, kindsWithOrder, kindsWithPair, kindsWithWord } from "./kinds.js";
 
 /** @type {EventFilter} */
 export const DEFAULT_FILTER = { text: "", hasGauges: false };
@@ -49,13 +49,24 @@ function termOf(word, nodes) {
 /** One term for the kinds that fit both `term` and the `next` word; undefined if there are none. */
 function joined(term, next) {
   if (term?.field !== "types" || next.isExcluded) return undefined;
-  // `writes 5` and `-fsync Wal` are two terms. `after 5` and `-L0 stall` are one, because a row reads so.
-  const isAmbiguous = term.isExcluded || next.field !== "types";
-  const ofNext = isAmbiguous ? kindsWithPair(term.lastName, next.lastName) : next.values.flatMap(kindsOf);
+  const ofNext = kindsContinuing(term, next);
   const common = term.values.flatMap(kindsOf).filter((kind) => ofNext.includes(kind));
   if (!common.length) return undefined;
   const values = common.map((kind) => kind.name);
   return { ...term, word: `${term.word} ${next.word}`, lastName: next.lastName, values };
+}
+
+/** The kinds in which the `next` word can continue `term`. */
+function kindsContinuing(term, next) {
+  const withPair = kindsWithPair(term.lastName, next.lastName);
+  // `writes 5` is two terms. `after 5` is one, because a row reads so.
+  if (next.field !== "types") return withPair;
+  if (!term.isExcluded) return next.values.flatMap(kindsOf);
+  // `-flush start` leaves out one kind, but `-start flush` selects the other flushes.
+  const inOrder = kindsWithOrder(term.lastName, next.lastName);
+  // A longer phrase can repeat a word of the name, as in `-asks for votes`.
+  const isPhrase = term.word.includes(" ");
+  return isPhrase ? [...inOrder, ...withPair] : inOrder;
 }
 
 function meaningOf(name, nodes) {

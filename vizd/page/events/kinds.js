@@ -23,17 +23,29 @@ function wordsOf(name, { text, value = [], topic = "" }) {
 /** The kinds of a type, or the one with this name. */
 export const kindsOf = (name) => KINDS.filter((kind) => kind.name === name || kind.type === name);
 
+/** A word without the ending of its plural. `ms` is no plural. */
+const stemOf = (typed) => (typed.length > 2 ? typed.replace(/s$/, "") : typed);
+
+/** The index of the first word of a kind that begins with `typed`, or -1. */
+const positionIn = (kind, typed) => kind.words.findIndex((word) => word.startsWith(stemOf(typed)));
+
+export const hasInName = (kind, typed) => kind.name.toLowerCase().includes(stemOf(typed));
+
 /** The kinds with a word that begins with `typed`, which is in lower case and may be a plural. */
 export function kindsWithWord(typed) {
-  // `ms` is no plural.
-  const stem = typed.length > 2 ? typed.replace(/s$/, "") : typed;
-  if (!stem) return [];
-  const found = KINDS.filter((kind) => kind.words.some((word) => word.startsWith(stem)));
+  if (!typed) return [];
+  const found = KINDS.filter((kind) => positionIn(kind, typed) >= 0);
   // Otherwise any part of a name will do, such as `l0stall` or `sync`.
-  return found.length ? found : KINDS.filter((kind) => kind.name.toLowerCase().includes(stem));
+  return found.length ? found : KINDS.filter((kind) => hasInName(kind, typed));
 }
 
-/** The kinds in which the word `second` follows the word `first`. */
+/** The kinds that have both words, and `first` before any `second`. */
+export function kindsWithOrder(first, second) {
+  const withFirst = KINDS.filter((kind) => positionIn(kind, first) >= 0);
+  return withFirst.filter((kind) => positionIn(kind, first) < positionIn(kind, second));
+}
+
+/** The kinds in which the word `second` directly follows the word `first`. */
 export function kindsWithPair(first, second) {
   return KINDS.filter(({ words }) => words.some((word, index) => word === first && words[index + 1] === second));
 }
