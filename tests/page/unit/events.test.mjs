@@ -70,6 +70,14 @@ test("a minus covers the next words only if they are in the order of a row", () 
   }
 });
 
+test("a word in the text of a gauge shows it only with Gauges, or if it finds nothing else", () => {
+  assert.match(query("leader", false).types, /,-Requests$/);
+  assert.match(query("term", false).types, /,-Watch\.Position$/);
+  assert.doesNotMatch(query("leader", true).types, /-/);
+  assert.equal(query("commit", false).types, "Watch.Position");
+  assert.doesNotMatch(query("write", false).types, /-Lsm\.WritePressureUpdate/);
+});
+
 test("a filter for a shard names the kind of a clicked row that has none", () => {
   const filter = withKindOf(lsm(3, { kind: "DiskProbe" }), { text: "s7, Lsm", hasGauges: false }, NODES);
   assert.deepEqual(filter, { text: "s7, Lsm, Lsm.DiskProbe", hasGauges: false });

@@ -6,7 +6,7 @@
  */
 import { fieldsOf } from "../text/describe.js";
 import { EVENT_TYPES } from "../text/event-texts.js";
-import { KINDS, kindName, kindsOf, kindsWithOrder, kindsWithPair, kindsWithWord } from "./kinds.js";
+import { KINDS, hasInName, kindName, kindsOf, kindsWithOrder, kindsWithPair, kindsWithWord } from "./kinds.js";
 
 /** @type {EventFilter} */
 export const DEFAULT_FILTER = { text: "", hasGauges: false };
@@ -162,11 +162,19 @@ function hiddenKinds(terms, hasGauges) {
   // The daemon lets an event without a shard pass, but "only this shard" does not mean those.
   const needsShard = valuesOf(terms, "shards").length > 0;
   const isHidden = (kind) => (kind.isGauge && !hasGauges) || (needsShard && kind.hasNoShard);
-  const included = valuesOf(terms, "types").map(kindsOf);
-  // The user wants to see what a term names, so none of them is hidden entirely.
-  const wanted = included.filter((kinds) => kinds.every(isHidden)).flat();
-  const selected = included.length ? included.flat() : KINDS;
+  const included = terms.filter((term) => term.field === "types" && !term.isExcluded);
+  const wanted = included.flatMap((term) => wantedKinds(term, isHidden));
+  const selected = included.length ? valuesOf(terms, "types").flatMap(kindsOf) : KINDS;
   const hidden = selected.filter((kind) => isHidden(kind) && !wanted.includes(kind));
   const isWholeType = (type) => kindsOf(type).every((kind) => hidden.includes(kind));
   return hidden.map(({ type, name }) => (isWholeType(type) ? type : name));
+}
+
+/** The kinds that a term shows even if they would be hidden. */
+function wantedKinds({ values, lastName }, isHidden) {
+  const kinds = values.flatMap(kindsOf);
+  // The user wants to see what a term selects, so no term is hidden entirely.
+  if (kinds.every(isHidden)) return kinds;
+  // A word of the text is not enough: `leader` would bury the elections in the counts of requests.
+  return kinds.filter((kind) => values.includes(kind.name) && hasInName(kind, lastName));
 }
