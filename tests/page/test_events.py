@@ -165,6 +165,8 @@ class KnownLogTests(PageTestCase):
         self.assertEqual(page.text(".event-edge.below"), "No event matches. Gauges, such as fsyncs, are hidden.")
         table.type_filter("fsync >50")
         page.wait_for("it says so", lambda: "does not search values" in table.status)
+        table.type_filter("fsync 2")
+        page.wait_for("it explains the number", lambda: "“2” selects a node" in table.status)
         table.type_filter("fsync")
         table.loaded_rows()
         row = table.visible_rows[5]

@@ -6,6 +6,7 @@ import { parseTerms, queryOf, withChoice, withKindOf } from "../../../vizd/page/
 import { KINDS, kindsOf } from "../../../vizd/page/events/kinds.js";
 import { LIVE_ROWS, LiveRows } from "../../../vizd/page/events/live-rows.js";
 import { KEPT_ROWS, LogRows } from "../../../vizd/page/events/log-rows.js";
+import { hintOf } from "../../../vizd/page/events/notes.js";
 import { findRow, placeOfId, rowsOfBatch } from "../../../vizd/page/events/rows.js";
 import { elected, lsm } from "./daemon-data.mjs";
 
@@ -76,6 +77,13 @@ test("a word in the text of a gauge shows it only with Gauges, or if it finds no
   assert.doesNotMatch(query("leader", true).types, /-/);
   assert.equal(query("commit", false).types, "Watch.Position");
   assert.doesNotMatch(query("write", false).types, /-Lsm\.WritePressureUpdate/);
+});
+
+test("a hint says that a number after a word is a node, and that not is no minus", () => {
+  const hint = (text) => hintOf(parseTerms(text, NODES));
+  assert.equal(hint("term 3"), "“3” selects a node. The table does not search values.");
+  assert.match(hint("Not Wal"), /A minus leaves something out/);
+  for (const text of ["3", "term node 3", "not leader", "after 5"]) assert.equal(hint(text), "", text);
 });
 
 test("a filter for a shard names the kind of a clicked row that has none", () => {

@@ -5,11 +5,14 @@ import { hidesGauges } from "./filter.js";
 export const LOADING = "Loading.";
 const NO_VALUES = "The table does not search values.";
 
+const isBareNumber = (term) => term.field === "nodes" && /^\d+$/.test(term.word);
+const numberText = (term) => `“${term.word}” selects a node. ${NO_VALUES}`;
+
 /**
  * The line above the table, and whether it is a warning.
  * @returns {[string, boolean?]}
  */
-export function statusOf(/** @type {TableState} */ { page, source, place, unknownWord, isLoading }, isHeld) {
+export function statusOf(/** @type {TableState} */ { page, source, place, terms, unknownWord, isLoading }, isHeld) {
   const knowsNodes = page.hasHistory || page.isEmpty;
   if (unknownWord && knowsNodes) return [`“${unknownWord}” is no node, shard, type or kind. ${NO_VALUES}`, true];
   if (source?.request.failureText) return [source.request.failureText, true];
@@ -19,8 +22,22 @@ export function statusOf(/** @type {TableState} */ { page, source, place, unknow
   if (isDragged && source.isLive) return ["Stopped following new events."];
   if (isLoading && !isDragged) return [LOADING];
   if (place.state === "lost") return ["The log does not have the event of this link.", true];
-  if (!place.isLive || page.time.file) return ["Complete: the table reads the log as you scroll."];
-  return ["Following new events. Scroll or pause to stop."];
+  const isComplete = !place.isLive || page.time.file;
+  const mode = isComplete
+    ? "Complete: the table reads the log as you scroll."
+    : "Following new events. Scroll or pause to stop.";
+  const hint = hintOf(terms);
+  return hint ? [`${mode} ${hint}`, true] : [mode];
+}
+
+/** What a word of the filter does, if the user may have meant something else; otherwise empty. */
+export function hintOf(terms) {
+  if (terms.some((term) => term.word.toLowerCase() === "not")) {
+    return "“not” selects the rows with this word. A minus leaves something out, as in -Wal.";
+  }
+  // In `term 2`, the number looks like a value.
+  const number = terms.find((term, index) => isBareNumber(term) && terms[index - 1]?.field === "types");
+  return number ? numberText(number) : "";
 }
 
 /** The line above the oldest row that is loaded. It stays as long as its rows, or they would move. */
@@ -43,7 +60,7 @@ export function textBelow(/** @type {TableState} */ state) {
 function emptyText(/** @type {TableState} */ { terms, filter }) {
   const sentences = ["No event matches."];
   if (hidesGauges(terms, filter.hasGauges)) sentences.push("Gauges, such as fsyncs, are hidden.");
-  const number = terms.find((term) => term.field === "nodes" && /^\d+$/.test(term.word));
-  if (number) sentences.push(`“${number.word}” selects a node.`, NO_VALUES);
+  const number = terms.find(isBareNumber);
+  if (number) sentences.push(numberText(number));
   return sentences.join(" ");
 }
