@@ -11,7 +11,7 @@ from vizd.diagnosis.verdicts.nodes.members import Members
 from vizd.diagnosis.verdicts.nodes.node_evidence import RESTATING_MS, Member
 from vizd.diagnosis.verdicts.nodes.reports import CONFIRMED
 from vizd.diagnosis.verdicts.status import ENDED, NEVER_OPENED, TALKING
-from vizd.eventlog.marks import CLOSED, FORGOTTEN, SILENT, PublisherMark
+from vizd.eventlog.marks import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, PublisherMark
 
 __all__ = ["ProcessChange", "StreamMarks"]
 
@@ -138,8 +138,8 @@ class StreamMarks:
         is_confirmed = any(report.state == CONFIRMED for report in reports)
         if is_confirmed and stream_before in (SILENT, CLOSED):
             member.healed_ms = self._time.now_ms
-        # A node that leaves closes its ports at once, but its publisher can still reconnect.
-        if member.is_watched:
+        # A node that leaves closes its ports at once. But until it closes its stream, its publisher can reconnect.
+        if member.is_watched or stream_before not in (INTERRUPTED, SILENT):
             member.left_ms = None
         # A watched reporter does not always withdraw its report, so the return of the reported node overrules it.
         overruled = [report for report in reports if members.is_watched(report.reporter)]

@@ -62,8 +62,8 @@ class SwimEvents:
             self._process_alive(node, member, reporter, at_ms)
         elif event.kind == "Leave":
             member.is_alive = False
-            # The node itself knows best: an earlier Leave may have been wrong.
-            if member.left_ms is None or (reporter == node and at_ms > member.left_ms):
+            # The node itself knows best: a much earlier Leave may have been wrong.
+            if member.left_ms is None or (reporter == node and at_ms > member.left_ms + _CONFIRMING_MS):
                 member.left_ms = at_ms
         elif reporter != node:
             state = CONFIRMED if event.kind == "Confirm" else SUSPECT
