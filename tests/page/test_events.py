@@ -140,6 +140,17 @@ class KnownLogTests(PageTestCase):
         self.assertEqual(page.shown(".event-row[data-open]").get_attribute("data-id"), row.id)
         self.assertEqual({each.node for each in table.loaded_rows()}, {row.node})
 
+    def test_an_arrow_leads_from_the_filter_to_a_row_and_back_returns_from_the_incidents(self) -> None:
+        table = self.open_table("&filter=n2", second=250)
+        page = table.page
+        page.shown(".event-filter input").send_keys(Keys.ARROW_DOWN)
+        page.shown(".event-row:focus-within")
+        page.driver.switch_to.active_element.send_keys("i")
+        page.wait_for("the table is closed", lambda: not table.rows)
+        page.driver.back()
+        page.shown(".event-row")
+        self.assertEqual(table.parameter("filter"), "n2")
+
     def test_the_link_of_a_row_opens_it_among_equal_events_and_with_any_filter(self) -> None:
         table = self.open_table("&filter=fsync", second=250)
         first, second = next(pair for pair in pairwise(table.visible_rows[3:]) if pair[0].time == pair[1].time)

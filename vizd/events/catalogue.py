@@ -302,6 +302,7 @@ _SWIM = EventType(
             lifecycle="membership",
             expires_after_ms=LOG_AGE,
             text="confirmed dead",
+            topic="death died",
             is_warning=True,
         ),
         _kind("Leave", TRANSITION, key="node", lifecycle="membership", expires_after_ms=LOG_AGE, text="left"),

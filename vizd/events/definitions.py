@@ -94,7 +94,7 @@ class Kind:
     :ivar expires_after_ms: how long the event is part of the state; ``None``: until another event of its key replaces
         it; ``LOG_AGE``: as long as the log contains it.
     :ivar page_text: replaces ``text`` on the page, if the two differ.
-    :ivar topic: a word that finds the kind in the page's table, besides those of its name and its text.
+    :ivar topic: words that find the kind in the page's table, besides those of its name and its text.
     :ivar is_warning: the page's table marks its events as a sign of trouble.
     :ivar type: the type that it belongs to. ``EventType`` sets it.
     """

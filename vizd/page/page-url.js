@@ -86,7 +86,7 @@ export class PageUrl {
       // The link has a time, too. Keep it, and put the window where `openIncident` put it for the link's author.
       page.time.showStart(linked.from_ms);
       page.fetchShownTime();
-    } else if (isWhole && !lasts(linked)) {
+    } else if (isWhole && !lasts(linked) && !page.selection.hasEvents) {
       page.openIncident(linked);
     }
   }

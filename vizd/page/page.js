@@ -119,6 +119,7 @@ export class Page extends PageState {
 
   /** Open the list of all incidents, or close it. */
   toggleIncidents() {
+    if (this.selection.hasEvents) this.close();
     if (this.selection.hasIncidents) this.#open({});
     else this.openIncidents();
   }
@@ -150,6 +151,8 @@ export class Page extends PageState {
       openArchived(incident.id);
       return;
     }
+    // This adds an entry to the history, so that Back returns to the table.
+    if (this.selection.hasEvents) this.close();
     this.selection = { incident: incident.id };
     const end = endOf(incident);
     this.time.fitWindow(incident.from_ms, end ?? this.time.now);

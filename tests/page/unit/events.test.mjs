@@ -139,6 +139,21 @@ test("the answer and the stream give each event once, in any order", () => {
   }
 });
 
+test("a streamed election follows the votes of the same millisecond", () => {
+  const raft = (kind) => ({ ts: 1_010, node: 1, event: { type: "Raft", data: { shard: 1, term: 2, kind } } });
+  const [win, vote] = [raft({ kind: "LeaderElected", node: 1 }), raft({ kind: "VoteGranted", from: 2 })];
+  const live = new LiveRows();
+  live.receive({ data: { ...batch(1_000), events: [win, vote] } });
+  assert.deepEqual(
+    live.rows.map((row) => row.event),
+    [vote, win],
+  );
+});
+
+test("the headline's word for a death finds its confirmations", () => {
+  assert.deepEqual(query("node 3 died"), { types: "Swim.Confirm", nodes: "3", shards: "" });
+});
+
 test("the live rows are bounded, and incomplete while events between them are left out", () => {
   const live = new LiveRows();
   live.receive({ data: batch(0, 0), sent: 1, of: 2 });

@@ -1,5 +1,6 @@
 /** The newest rows: an answer of `/api/history`, followed by the stream. They can arrive in any order. Pure. */
-import { sum } from "../data/lists.js";
+import { sortedBy, sum } from "../data/lists.js";
+import { fieldsOf } from "../text/describe.js";
 import { rowsOfAnswer, rowsOfBatch } from "./rows.js";
 
 /** More than a screen shows, so that the user can begin to scroll. It also limits the batches that are kept. */
@@ -35,7 +36,9 @@ export class LiveRows {
 
   /** Take a batch of the stream. It says how many events were `sent`, `of` how many. */
   receive({ data, sent = 0, of = 0 }) {
-    const newest = rowsOfBatch(data).slice(-LIVE_ROWS);
+    // A batch with a budget has its transitions first. At equal times, a leader would be elected before its votes.
+    const events = sortedBy(data.events, (event) => (fieldsOf(event).facts.isTransition ? 1 : 0));
+    const newest = rowsOfBatch({ ...data, events }).slice(-LIVE_ROWS);
     // Each feed counts from 0. With the id of its event, a row cannot be taken for one of another feed.
     const idOf = (row) => `streamed-${this.#streamedCount++}-${row.id}`;
     const rows = newest.map((row) => ({ ...row, id: idOf(row), isStreamed: true }));

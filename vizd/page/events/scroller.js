@@ -46,7 +46,7 @@ export class Scroller {
     add(this.root, "div.event-table", [this.head, this.body], { role: "table", "aria-label": "Events" });
     this.below = add(this.root, "p.event-edge.below");
     this.root.addEventListener("scroll", () => this.#onScroll());
-    this.root.addEventListener("keydown", (event) => this.#onKey(event));
+    this.root.addEventListener("keydown", (event) => this.selectByKey(event));
     this.root.addEventListener("pointerdown", () => (this.isPressed = true));
     for (const name of ["pointerup", "pointercancel", "contextmenu"]) addEventListener(name, () => this.#release());
     // A browser need not report the release of its scrollbar.
@@ -202,7 +202,7 @@ export class Scroller {
     this.on.scrolled();
   }
 
-  #onKey(event) {
+  selectByKey(event) {
     const move = MOVES[event.key];
     const { views } = this;
     if (!move || !views.length) return;
