@@ -177,7 +177,7 @@ class Cases:
                 self.assertIn("'-1' is not an id", error.message)
                 await self.until(messages, lambda each: isinstance(each, Connected))
                 filters = [client["filter"] for client in daemon.get("/api/stats")[1]["clients"]]
-                self.assertEqual(filters[-1], {"types": ["Wal.Fsync"], "nodes": [3]})
+                self.assertEqual(filters[-1], {"kinds": ["Wal.Fsync"], "nodes": [3]})
 
         return self.run_with(talk())
 

@@ -68,9 +68,10 @@ class TwoMinutesTests(Case):
         self.cluster.send(marks=[mark(4, STAND_IN, connected=False, end=SILENT)])
         self.assert_pages_after(115, "CRITICAL: Node 4 sends no data.")
 
-    def test_so_does_a_member_that_is_known_only_from_an_old_report(self) -> None:
+    def test_a_member_that_is_known_only_from_swim_as_alive_does_not(self) -> None:
         self.cluster.report("Alive", [4], [1], age_ms=600_000, restated=True)
-        self.assert_pages_after(120, "CRITICAL: Node 4 sends no data.")
+        self.cluster.wait(300)
+        self.assertEqual(self.cluster.titles(), [])
 
     def test_a_node_that_has_left_or_is_forgotten_does_not(self) -> None:
         cluster = NotifiedCluster(5, shards=1)

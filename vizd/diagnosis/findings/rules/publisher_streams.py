@@ -12,7 +12,7 @@ from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.nodes.members import PLANNED_START_MS
 from vizd.diagnosis.verdicts.phrases import duration_text, exact_duration_text
-from vizd.diagnosis.verdicts.status import ENDED, FORGOTTEN, LEFT, TALKING, NodeStatus
+from vizd.diagnosis.verdicts.status import ALIVE, ENDED, FORGOTTEN, LEFT, TALKING, NodeStatus
 from vizd.eventlog.marks import CLOSED, SILENT, PublisherMark
 
 __all__ = ["NodeSilent", "NodeMissing", "ClusterSilent", "NodeLossy", "ClockSkew", "DaemonLate"]
@@ -131,7 +131,9 @@ class NodeMissing(Rule):
     def _count_down(self, status: NodeStatus) -> bool:
         """Update the wait for a node. Return whether it is over, so that no evidence excuses the absence any more."""
         node = status.node
-        if status.stream == TALKING or status.state in (FORGOTTEN, LEFT):
+        # A node without a name has never published, and is not watched. Swim's word that it is alive is all its data.
+        is_vouched = status.name is None and status.state == ALIVE
+        if status.stream == TALKING or status.state in (FORGOTTEN, LEFT) or is_vouched:
             self._waits_ms.pop(node, None)
             return False
         time = self.cluster.time

@@ -146,9 +146,8 @@ class SwimEvents:
             if event.kind == "Suspect" and not member.awaits_contact:
                 return at_ms < member.process_ms + _OLD_SUSPICION_MS
             return at_ms < member.process_ms
-        # A restated event may be about an earlier process that the daemon has never seen. Nor does it explain why a
-        # node has gone away since.
-        return (member.is_new or member.is_away) and event.restated and at_ms < member.process_ms
+        # A restated event may be about an earlier process that the daemon has never seen.
+        return member.is_new and event.restated and at_ms < member.process_ms
 
     def _process_report(self, member: Member, report: Report) -> None:
         """Process a suspicion or a confirmation of a member."""
