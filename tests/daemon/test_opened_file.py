@@ -325,6 +325,19 @@ class FileWithoutFoldsTests(SynchronousTestCase):
         info = served.json("/api/stats")["file"]
         self.assertEqual((info["exact"], info["to_ms"], info["damage"]), (False, end_ms, []))
 
+    def test_the_reports_from_before_the_file_count_from_its_start(self) -> None:
+        cluster = LoggedCluster()
+        cluster.connect(1, 2, 3, 4)
+        cluster.happen([window_event("Swim.Leave", 1, None, cluster.now_ms, node=4)], mark(4, connected=False))
+        cluster.happen([window_event("Swim.Confirm", 1, None, cluster.now_ms, node=node) for node in (3, 5)])
+        cluster.wait(30)
+        from_ms = cluster.now_ms
+        cluster.happen(fsyncs(1))
+        file = serve_log(cluster.log, cluster.folds).get(f"/api/export?from={from_ms}").body
+        statuses = serve_file(without_folds(file)).json("/api/cluster")["statuses"]
+        verdicts = {each["node"]: each["verdict"] for each in statuses if "verdict" in each}
+        self.assertEqual(verdicts, {1: "up", 2: "up", 3: "partitioned", 4: "left", 5: "unreachable"})
+
     def test_a_watcher_is_no_node(self) -> None:
         cluster = LoggedCluster()
         cluster.connect(1)

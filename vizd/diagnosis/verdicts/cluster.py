@@ -54,6 +54,7 @@ class Cluster:
     :ivar history: the verdicts at any time of the log.
     :ivar client_writes: on which nodes the writes of clients fail.
     :ivar spans: the flushes, compactions and stalls that have not ended.
+    :ivar swim_events: turns Swim events into evidence.
     :ivar events: the events of the current window that were decoded, by their index.
     :ivar process_changes: the restarts and disconnects in that window, by the index of the mark that shows each.
     :ivar replaced_marks: the indexes of the marks in that window that are not from the newest process of a member.
@@ -93,7 +94,7 @@ class Cluster:
         self.process_changes: dict[int, ProcessChange] = {}
         self.replaced_marks: set[int] = set()
         self._stream_marks = StreamMarks(self.time, self.members)
-        self._swim_events = SwimEvents(self.time, self.members)
+        self.swim_events = SwimEvents(self.time, self.members)
         self._watch_events = WatchEvents(self.time, self.members)
         self._node_timeouts = NodeTimeouts(self.time, self.members, has_replicas=self.shards.has_replicas)
 
@@ -136,7 +137,7 @@ class Cluster:
     def _process_event(self, event: Event) -> None:
         type_name = event.facet.kind.type.name
         if type_name == "Swim":
-            self._swim_events.process_event(event)
+            self.swim_events.process_event(event)
         elif type_name == "Raft":
             self.shards.events.process_raft_event(event)
         # The other events say what a process does now, which is no longer true of a replaced one.

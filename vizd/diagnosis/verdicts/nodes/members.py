@@ -247,9 +247,6 @@ class Members:
         """Set the state of a member's stream to one of ``status.STREAMS``, and update its ``away_ms``."""
         now_ms = self._time.now_ms
         member = self.evidence[node]
-        # An incident file introduces a dead node with a stream that ends at once. The reports about it are no history.
-        if member.stream == TALKING and member.process_ms == now_ms:
-            member.awaited_until_ms = 0
         member.stream = stream
         member.stream_ms = now_ms
         member.may_reconnect = stream == CLOSED and not member.is_watched

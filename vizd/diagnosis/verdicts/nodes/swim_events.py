@@ -31,6 +31,8 @@ class SwimEvents:
     def __init__(self, time: LogTime, members: Members) -> None:
         self._time = time
         self._members = members
+        self.are_current = False
+        """The events are the newest about their nodes, so none is about an earlier process, however old it is."""
 
     def process_event(self, event: Event) -> None:
         """Process a Swim event. The node that it is about becomes a member, unless it was removed."""
@@ -56,7 +58,7 @@ class SwimEvents:
         member = members.get_or_add(node)
         members.reconsider_reported(node)
         before = self._facts_for_all_shards(node, member)
-        if event.kind != "Alive" and not member.has_left:
+        if event.kind != "Alive" and not member.has_left and not self.are_current:
             member.awaited_until_ms = self._awaited_until_ms(event, member, at_ms)
         if event.kind == "Alive":
             self._process_alive(node, member, reporter, at_ms)
@@ -125,7 +127,7 @@ class SwimEvents:
         reporter = event.node
         node = event.data["node"]
         member = members.get(node)
-        if event.kind == "Leave" and member is not None:
+        if event.kind == "Leave" and member is not None and not self.are_current:
             is_back = event.restated and at_ms < (member.vouched_ms or 0)
             # A process that connects while it leaves says so itself.
             is_of_earlier_process = reporter != node and at_ms < member.process_ms
@@ -146,8 +148,9 @@ class SwimEvents:
             if event.kind == "Suspect" and not member.awaits_contact:
                 return at_ms < member.process_ms + _OLD_SUSPICION_MS
             return at_ms < member.process_ms
-        # A restated event may be about an earlier process that the daemon has never seen.
-        return member.is_new and event.restated and at_ms < member.process_ms
+        # A restated event may be about an earlier process that the daemon has never seen. Nor does it explain why a
+        # node has gone away since.
+        return (member.is_new or member.is_away) and event.restated and at_ms < member.process_ms
 
     def _process_report(self, member: Member, report: Report) -> None:
         """Process a suspicion or a confirmation of a member."""
