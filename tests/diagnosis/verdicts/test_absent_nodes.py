@@ -5,7 +5,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.folds.notified_cluster import NotifiedCluster
 from tests.support.folds.windows import mark
 from vizd.diagnosis.findings.thresholds import Thresholds
-from vizd.eventlog.marks import SILENT
+from vizd.eventlog.marks import SILENT, SilenceRequest
 from vizd.events.watchers import STAND_IN
 
 DISCONNECTED = "CRITICAL: Node 3 disconnected."
@@ -68,10 +68,14 @@ class TwoMinutesTests(Case):
         self.cluster.send(marks=[mark(4, STAND_IN, connected=False, end=SILENT)])
         self.assert_pages_after(115, "CRITICAL: Node 4 sends no data.")
 
-    def test_a_member_that_is_known_only_from_swim_as_alive_does_not(self) -> None:
+    def test_so_does_a_member_that_is_known_only_from_an_old_report(self) -> None:
         self.cluster.report("Alive", [4], [1], age_ms=600_000, restated=True)
-        self.cluster.wait(300)
-        self.assertEqual(self.cluster.titles(), [])
+        self.assert_pages_after(120, "CRITICAL: Node 4 sends no data.")
+
+    def test_a_silenced_node_pages_only_when_its_silence_ends(self) -> None:
+        self.cluster.send(marks=[SilenceRequest(300_000, nodes=(3,)).to_mark()])
+        self.cluster.close(3)
+        self.assert_pages_after(300)
 
     def test_a_node_that_has_left_or_is_forgotten_does_not(self) -> None:
         cluster = NotifiedCluster(5, shards=1)

@@ -1,6 +1,6 @@
 """The notifications that a receiver gets from a simulated daemon."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from vizd.diagnosis.notify.inputs import Settings
 from vizd.diagnosis.notify.message import Message
@@ -37,7 +37,9 @@ class Messages:
 
     def deliver(self, at_ms: int) -> None:
         """Send what is due. The daemon does this twice a second."""
-        self._schedule.advance(at_ms / 1_000, cluster_situation(self._folds))
+        silenced = frozenset(node for silence in self._folds.silences.current for node in silence.nodes)
+        situation = replace(cluster_situation(self._folds), silenced_nodes=silenced)
+        self._schedule.advance(at_ms / 1_000, situation)
         if message := self._schedule.take(self._receiver.key):
             self.received.append((at_ms, message))
             self._schedule.finish(self._receiver.key, is_sent=True)

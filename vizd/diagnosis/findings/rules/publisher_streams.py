@@ -12,7 +12,7 @@ from vizd.diagnosis.findings.traits import Traits
 from vizd.diagnosis.verdicts.event import Event
 from vizd.diagnosis.verdicts.nodes.members import PLANNED_START_MS
 from vizd.diagnosis.verdicts.phrases import duration_text, exact_duration_text
-from vizd.diagnosis.verdicts.status import ALIVE, ENDED, FORGOTTEN, LEFT, TALKING, NodeStatus
+from vizd.diagnosis.verdicts.status import ENDED, FORGOTTEN, LEFT, NEVER_OPENED, TALKING, NodeStatus
 from vizd.eventlog.marks import CLOSED, SILENT, PublisherMark
 
 __all__ = ["NodeSilent", "NodeMissing", "ClusterSilent", "NodeLossy", "ClockSkew", "DaemonLate"]
@@ -131,9 +131,7 @@ class NodeMissing(Rule):
     def _count_down(self, status: NodeStatus) -> bool:
         """Update the wait for a node. Return whether it is over, so that no evidence excuses the absence any more."""
         node = status.node
-        # A node without a name has never published, and is not watched. Swim's word that it is alive is all its data.
-        is_vouched = status.name is None and status.state == ALIVE
-        if status.stream == TALKING or status.state in (FORGOTTEN, LEFT) or is_vouched:
+        if status.stream == TALKING or status.state in (FORGOTTEN, LEFT):
             self._waits_ms.pop(node, None)
             return False
         time = self.cluster.time
@@ -144,8 +142,11 @@ class NodeMissing(Rule):
         remaining_ms, as_of_ms = self._waits_ms.get(node) or (whole_ms, began_ms or time.now_ms)
         remaining_ms -= time.now_ms - max(as_of_ms, time.listening_ms)
         # An absence that has paged stays critical. Otherwise it would end, and page again.
-        has_paged = status.state == "dead" or self.cases.is_problem({"node": node})
-        if has_paged or (member.is_deposed and member.stream in _NO_STREAM):
+        has_paged = self.cases.is_problem({"node": node})
+        # A node that has never connected can recover without sending data.
+        has_failed = member.stream != NEVER_OPENED and status.state == "dead"
+        is_replaced = member.stream in _NO_STREAM and member.is_deposed
+        if has_paged or has_failed or is_replaced:
             remaining_ms = 0
         self._waits_ms.set_newest(node, (remaining_ms, time.now_ms))
         return remaining_ms <= 0
