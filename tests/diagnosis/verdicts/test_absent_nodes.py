@@ -57,8 +57,8 @@ class TwoMinutesTests(Case):
         self.cluster.wait(130)
         self.assertEqual(self.cluster.titles(), ["CRITICAL: Nodes 2 and 3 disconnected."])
 
-    def test_a_report_of_weeks_ago_makes_no_member(self) -> None:
-        self.cluster.report("Alive", [4], [1], age_ms=30 * 86_400_000, restated=True)
+    def test_a_confirmation_of_weeks_ago_makes_no_member(self) -> None:
+        self.cluster.report("Confirm", [4], [1], age_ms=30 * 86_400_000, restated=True)
         self.assertNotIn(4, self.cluster.verdicts())
 
     def test_a_watched_node_pages(self) -> None:
@@ -69,7 +69,7 @@ class TwoMinutesTests(Case):
         self.assert_pages_after(115, "CRITICAL: Node 4 sends no data.")
 
     def test_so_does_a_member_that_is_known_only_from_an_old_report(self) -> None:
-        self.cluster.report("Alive", [4], [1], age_ms=600_000, restated=True)
+        self.cluster.report("Alive", [4], [1], age_ms=30 * 86_400_000, restated=True)
         self.assert_pages_after(120, "CRITICAL: Node 4 sends no data.")
 
     def test_a_silenced_node_pages_only_when_its_silence_ends(self) -> None:
@@ -134,6 +134,13 @@ class LeaveTests(Case):
         self.cluster.wait(300)
         self.assertEqual((self.cluster.verdicts()[2], self.cluster.titles()), ("left", []))
 
+    def test_a_reconnect_ends_a_stored_leave_that_is_older_than_the_process(self) -> None:
+        self.cluster.report("Leave", [2], [2], age_ms=60_000, skew_ms=0)
+        self.cluster.restart_daemon(has_log=True)
+        self.assertEqual(self.cluster.verdicts()[2], "left")
+        self.cluster.reconnect(1, 2, 3)
+        self.assertEqual(self.cluster.verdicts()[2], "up")
+
     def test_a_leave_and_a_return_while_the_daemon_was_stopped_hide_no_death(self) -> None:
         self.cluster.restart_daemon(has_log=True, after_s=900)
         self.cluster.reconnect(1, 3)
@@ -143,6 +150,13 @@ class LeaveTests(Case):
 
 
 class LeaderTests(Case):
+    def test_a_death_while_the_daemon_was_stopped_pages_once(self) -> None:
+        self.cluster.restart_daemon(has_log=True, after_s=60)
+        self.cluster.reconnect(1, 2)
+        self.cluster.report("Confirm", [3], [1, 2], age_ms=30_000, skew_ms=0)
+        self.cluster.wait(100)
+        self.assertEqual(self.cluster.titles(), ["CRITICAL: Node 3 does not answer."])
+
     def test_an_election_while_the_daemon_was_stopped_counts(self) -> None:
         self.cluster.restart_daemon(has_log=True, after_s=60)
         self.cluster.reconnect(1, 2)

@@ -51,6 +51,15 @@ class RestatedReportTests(SynchronousTestCase):
             cluster.wait(30)
             self.assertEqual(cluster.reasons(), {"majority-unseen": 1})
 
+    def test_later_writes_end_that_doubt(self) -> None:
+        for cluster in restated("Confirm", {1: [3], 2: [3], 3: []}):
+            cluster.wait(20)
+            cluster.apply(2, 1, 2, 3)
+            cluster.wait(60)
+            cluster.leave(2)
+            cluster.wait(30)
+            self.assertEqual(cluster.reasons(), {"majority": 1})
+
     def test_an_old_leave_hides_no_death(self) -> None:
         for cluster in restated("Leave", {1: [3], 2: [3], 3: []}):
             cluster.wait(20)

@@ -139,7 +139,9 @@ class StreamMarks:
         if is_confirmed and stream_before in (SILENT, CLOSED):
             member.healed_ms = self._time.now_ms
         # A node that leaves closes its ports at once. But until it closes its stream, its publisher can reconnect.
-        if member.is_watched or stream_before not in (INTERRUPTED, SILENT):
+        may_be_leaving = not member.is_watched and stream_before in (INTERRUPTED, SILENT)
+        # A keyframe of 1.4.0 can have the Leave of an earlier process.
+        if not may_be_leaving or (member.left_ms or 0) < member.process_ms:
             member.left_ms = None
         # A watched reporter does not always withdraw its report, so the return of the reported node overrules it.
         overruled = [report for report in reports if members.is_watched(report.reporter)]

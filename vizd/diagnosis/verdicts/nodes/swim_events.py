@@ -133,11 +133,12 @@ class SwimEvents:
             is_of_earlier_process = reporter != node and at_ms < member.process_ms
             if is_back or is_of_earlier_process or member.has_outlived(at_ms, self._time.now_ms):
                 return True
+        # In a stable cluster, the last Alive about a node is as old as its process.
+        if event.kind == "Alive":
+            return False
         # An old, restated event must not bring back a node that would be forgotten by now.
         if member is None or member.incarnation is None:
             return at_ms < self._time.now_ms - members.forget_after_ms
-        if event.kind == "Alive":
-            return False
         # A node may go on to confirm a suspicion that a return, a start, a write or an election has overruled.
         is_just_overruled = member.overruled_ms > 0 and at_ms - member.overruled_ms < _CONFIRMING_MS
         may_be_overruled = is_just_overruled or members.is_watched(reporter) or reporter in member.missed_by

@@ -368,6 +368,6 @@ def _reaches_leader(members: Members, node: int, leader: int | None) -> bool:
 
 
 def _has_confirmed(members: Members, reporter: int, node: int) -> bool:
-    """Return whether ``reporter`` has confirmed ``node`` as dead, and has not withdrawn that."""
+    """Return whether ``reporter`` has confirmed ``node`` as dead, and that is neither withdrawn nor in doubt."""
     report = members.reports.about(node).get(reporter)
-    return report is not None and report.state == CONFIRMED
+    return report is not None and report.state == CONFIRMED and not members.is_awaited(node)

@@ -138,7 +138,8 @@ class ShardEvents:
         if node == shard.leadership.winner:
             self._process_commit(number, shard, node)
         self._members.end_start(node)
-        if self._members.reports:
+        is_doubted = node in self._members and bool(self._members[node].missed_by)
+        if self._members.reports or is_doubted:
             self._note_contact(shard, at_ms)
 
     def _note_contact(self, shard: Shard, at_ms: int) -> None:
@@ -149,6 +150,8 @@ class ShardEvents:
             if abs(at_ms - replica.applied_ms) <= _TOGETHER_MS
         }
         if shard.leadership.winner in applied_ms and len(applied_ms) > 1:
+            for node in applied_ms.keys() & self._members.evidence.keys():
+                self._members[node].has_contact = True
             self._members.overrule_reports(applied_ms.keys(), before_ms=min(applied_ms.values()) - _TOGETHER_MS)
 
     def _process_commit(self, number: int, shard: Shard, leader: int) -> None:
