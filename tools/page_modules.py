@@ -71,7 +71,6 @@ def _kind_entry(kind: Kind) -> str:
         "subject": kind.subject or kind.type.subject,
         "isOfEngine": kind.type.shard == OWNER_SHARD,
         "isGauge": kind.event_class is EventClass.GAUGE,
-        "isTransition": kind.event_class is EventClass.TRANSITION,
         "isWarning": kind.is_warning,
         "hasNoShard": not has_shard,
     }

@@ -161,6 +161,16 @@ class RecordedTests(PageTestCase):
         page.wait_for("the page is live", lambda: page.mode == "live")
         page.wait_for("the calm story scrolls, and leaves nothing out", lambda: not page.find("[data-left-out]"))
 
+    def test_back_shows_an_incident_at_once_and_not_with_a_later_answer(self) -> None:
+        page = self.open()
+        page.wait_for("the incident is listed", lambda: page.find(".incident"))
+        incidents = self.daemon.get("/api/incidents")[1]["incidents"]
+        [incident_id] = [each["id"] for each in incidents if each["nodes"] == [2]]
+        page.run(_STOP_HISTORY.replace("api/history", "api/incidents"))
+        page.run(f"history.replaceState(null, '', '?incident={incident_id}'); history.pushState(null, '', '/')")
+        page.driver.back()
+        page.wait_for("the page is at its time", lambda: page.mode == "past")
+
 
 class LostWritesTests(PageTestCase):
     """Five minutes ago, two nodes were elected for shard 7 in the same term."""

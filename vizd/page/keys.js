@@ -9,8 +9,9 @@ export function listenToKeys(/** @type {Page} */ page) {
     if (page.isWall || document.querySelector("dialog[open]")) return;
     const target = /** @type {Element} */ (event.target);
     const key = keyOf(event);
-    // The keys that select a row also work from the buttons and the filter. A menu needs them itself.
-    const isForRows = page.selection.hasEvents && key && !event.defaultPrevented && !target.closest("select, details");
+    // The keys that select a row also work from the buttons and the filter. A menu or an input method needs them.
+    const isTaken = event.defaultPrevented || event.isComposing || target.closest("select, details");
+    const isForRows = page.selection.hasEvents && key && !isTaken;
     if (isForRows) page.scene.table.scroller.selectByKey(event);
     if (target.matches("input, textarea, select")) {
       if (key === "Escape") leaveFilter(target);

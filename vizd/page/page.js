@@ -290,6 +290,8 @@ export class Page extends PageState {
     this.time.goLive();
     this.time.setWindow(USUAL_WINDOW_S);
     this.url.restore();
+    // The incidents are loaded already. Their next answer would move a view that the user has changed since.
+    this.url.showLinkedIncident();
     this.#timeChanged();
   }
 

@@ -139,14 +139,15 @@ test("the answer and the stream give each event once, in any order", () => {
   }
 });
 
-test("a streamed election follows the votes of the same millisecond", () => {
+test("a streamed election follows the votes of the same millisecond, and a step down precedes them", () => {
   const raft = (kind) => ({ ts: 1_010, node: 1, event: { type: "Raft", data: { shard: 1, term: 2, kind } } });
   const [win, vote] = [raft({ kind: "LeaderElected", node: 1 }), raft({ kind: "VoteGranted", from: 2 })];
+  const stepDown = raft({ kind: "StepDown" });
   const live = new LiveRows();
-  live.receive({ data: { ...batch(1_000), events: [win, vote] } });
+  live.receive({ data: { ...batch(1_000), events: [stepDown, win, vote] } });
   assert.deepEqual(
     live.rows.map((row) => row.event),
-    [vote, win],
+    [stepDown, vote, win],
   );
 });
 

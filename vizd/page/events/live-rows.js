@@ -37,7 +37,7 @@ export class LiveRows {
   /** Take a batch of the stream. It says how many events were `sent`, `of` how many. */
   receive({ data, sent = 0, of = 0 }) {
     // A batch with a budget has its transitions first. At equal times, a leader would be elected before its votes.
-    const events = sortedBy(data.events, (event) => (fieldsOf(event).facts.isTransition ? 1 : 0));
+    const events = sortedBy(data.events, (event) => (fieldsOf(event).kind === "LeaderElected" ? 1 : 0));
     const newest = rowsOfBatch({ ...data, events }).slice(-LIVE_ROWS);
     // Each feed counts from 0. With the id of its event, a row cannot be taken for one of another feed.
     const idOf = (row) => `streamed-${this.#streamedCount++}-${row.id}`;

@@ -13,7 +13,7 @@ export const EVENT_TYPES = {
   Wal: { label: "Wal", title: "Write-ahead log", countName: "wal", subjectShard: "", kinds: {
     "SegmentRoll": { text: ["segment rolled"], separator: ", ", value: [["bytes", "bytes"]], subject: "node", isOfEngine: true },
     "Fsync": { text: ["fsync"], separator: " ", value: [["ms", "ms"]], subject: "node", isOfEngine: true, isGauge: true },
-    "CorruptionTruncated": { text: ["tail cut after a crash"], subject: "node", isOfEngine: true, isTransition: true, isWarning: true },
+    "CorruptionTruncated": { text: ["tail cut after a crash"], subject: "node", isOfEngine: true, isWarning: true },
     "SegmentGc": { text: ["segment removed"], subject: "node", isOfEngine: true },
   } },
   Compaction: { label: "Comp", title: "Compaction", countName: "compaction", subjectShard: "", kinds: {
@@ -43,20 +43,20 @@ export const EVENT_TYPES = {
   Raft: { label: "Raft", title: "Raft", countName: "raft", subjectShard: "shard", kinds: {
     "VoteReq": { text: [["node", "from"], " asks for votes"], separator: ", ", value: ["term ", ["plain", "term"]], topic: "election", subject: "from" },
     "VoteGranted": { text: [["node", "from"], " votes for ", ["node", "publisher"]], separator: ", ", value: ["term ", ["plain", "term"]], topic: "election", subject: "from" },
-    "LeaderElected": { text: [["node", "node", "publisher"], " elected"], separator: ", ", value: ["term ", ["plain", "term"]], topic: "election", subject: "node", isTransition: true },
-    "StepDown": { text: [["node", "publisher"], " steps down"], separator: ", ", value: ["term ", ["plain", "term"]], isTransition: true },
+    "LeaderElected": { text: [["node", "node", "publisher"], " elected"], separator: ", ", value: ["term ", ["plain", "term"]], topic: "election", subject: "node" },
+    "StepDown": { text: [["node", "publisher"], " steps down"], separator: ", ", value: ["term ", ["plain", "term"]] },
   } },
   Swim: { label: "Swim", title: "Membership", countName: "swim", subjectShard: "", kinds: {
-    "Alive": { text: ["alive"], subject: "node", isTransition: true, hasNoShard: true },
-    "Suspect": { text: ["suspect"], subject: "node", isTransition: true, isWarning: true, hasNoShard: true },
-    "Confirm": { text: ["confirmed dead"], topic: "death died", subject: "node", isTransition: true, isWarning: true, hasNoShard: true },
-    "Leave": { text: ["left"], subject: "node", isTransition: true, hasNoShard: true },
+    "Alive": { text: ["alive"], subject: "node", hasNoShard: true },
+    "Suspect": { text: ["suspect"], subject: "node", isWarning: true, hasNoShard: true },
+    "Confirm": { text: ["confirmed dead"], topic: "death died", subject: "node", isWarning: true, hasNoShard: true },
+    "Leave": { text: ["left"], subject: "node", hasNoShard: true },
   } },
   Shard: { label: "Shard", title: "Shard moves", countName: "shard", subjectShard: "shard", kinds: {
-    "Plan": { text: ["move planned"], isTransition: true },
-    "SnapshotStart": { text: ["snapshot started"], isTransition: true },
-    "SnapshotDone": { text: ["snapshot done"], isTransition: true },
-    "Cutover": { text: ["cut over"], isTransition: true },
+    "Plan": { text: ["move planned"] },
+    "SnapshotStart": { text: ["snapshot started"] },
+    "SnapshotDone": { text: ["snapshot done"] },
+    "Cutover": { text: ["cut over"] },
   } },
   Cache: { label: "Cache", title: "Cache", countName: "cache", subjectShard: "", kinds: {
     "": { text: [["plain", "name"], " cache"], separator: ", ", value: [["ratio", "hit_ratio"], " hit"], isGauge: true, hasNoShard: true },
@@ -68,13 +68,13 @@ export const EVENT_TYPES = {
     "": { text: ["requests: ", ["plain", "succeeded"], " succeeded, ", ["plain", "not_leader"], " not leader"], separator: ", ", value: [["plain", "failed"], " failed"], subject: "node", isGauge: true, hasNoShard: true },
   } },
   Watch: { label: "Watch", title: "Watcher", countName: "watch", subjectShard: "", kinds: {
-    "Leads": { text: ["seen as leader"], subject: "node", isOfEngine: true, isTransition: true },
-    "Follows": { text: ["seen open, not leader"], subject: "node", isOfEngine: true, isTransition: true },
+    "Leads": { text: ["seen as leader"], subject: "node", isOfEngine: true },
+    "Follows": { text: ["seen open, not leader"], subject: "node", isOfEngine: true },
     "Position": { text: ["commit index ", ["plain", "commit_index"]], separator: ", ", value: ["term ", ["plain", "term"]], subject: "node", isOfEngine: true, isGauge: true },
-    "Peer": { text: ["listed as a member by ", ["node", "publisher"]], subject: "node", isOfEngine: true, isTransition: true, hasNoShard: true },
+    "Peer": { text: ["listed as a member by ", ["node", "publisher"]], subject: "node", isOfEngine: true, hasNoShard: true },
     "Trouble": { text: [["plain", "address"], " ", ["plain", "reason"]], subject: "node", isOfEngine: true, hasNoShard: true },
     "TroubleOver": { text: [["plain", "address"], " can be watched"], subject: "node", isOfEngine: true, hasNoShard: true },
-    "Located": { text: ["watched at ", ["plain", "address"]], subject: "node", isOfEngine: true, isTransition: true, hasNoShard: true },
+    "Located": { text: ["watched at ", ["plain", "address"]], subject: "node", isOfEngine: true, hasNoShard: true },
   } },
 };
 
