@@ -120,6 +120,19 @@ class Storing(ServerTests):
         self.assertEqual(node.acks[-1].stored_through, last_seq)
         self.daemon.until(lambda: self.daemon.comings_and_goings() == [True, False], "the disconnect is marked")
 
+    def test_so_does_a_node_that_closes_it_while_an_ack_is_being_written(self) -> None:
+        for number in range(1, 101):
+            node = self.connected(node=number, node_name=f"db-{number}")
+            self.daemon.hold()
+            last_seq = node.send(5)
+            node.heartbeat()
+            node.ack()
+            node.no_more()
+            self.daemon.tick()
+            self.daemon.release()
+            self.assertEqual(node.ended(), (StatusCode.OK, ""))
+            self.assertEqual(node.acks[-1].stored_through, last_seq)
+
     def test_an_event_without_ts_gets_the_daemons_clock(self) -> None:
         node = self.connected()
         node.stored_through(node.send([VizEvent(raft={"step_down": {}})]))

@@ -226,7 +226,7 @@ class PublishCalls:
         try:
             await self._read_messages(call, stream)
         finally:
-            acknowledging.cancel()
+            await call.stop_acks(acknowledging, LAST_ACK_TIMEOUT_S)
             with contextlib.suppress(asyncio.CancelledError, *_CONNECTION_ERRORS):
                 await acknowledging
         await call.wait_until_stored(stream.known)

@@ -5,6 +5,7 @@ reads the messages of the node. All of this runs in the gRPC thread.
 """
 
 import asyncio
+import contextlib
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, NamedTuple
@@ -79,6 +80,7 @@ class PublishCall:
         self._advised_in_flight = 0
         """How many events the last answer has advised the node to send beyond the acked ones; 0: no advice."""
         self._last_acked = _Progress(stored_through=0, received_through=0)
+        self._sending_ack = asyncio.Lock()
         self._rejected: list[Rejected] = []
         self._rejected_count = 0
 
@@ -150,7 +152,20 @@ class PublishCall:
         while True:
             await self.ack_needed.wait()
             self.ack_needed.clear()
-            await self.send_ack(known)
+            async with self._sending_ack:
+                await self.send_ack(known)
+
+    async def stop_acks(self, task: asyncio.Task[None], timeout_s: float) -> None:
+        """Cancel the task of ``send_acks`` between two acks, or after the timeout.
+
+        gRPC goes on with a write that is cancelled. It would refuse the next one, and the node would get no status.
+        """
+        try:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(timeout_s):
+                    await self._sending_ack.acquire()
+        finally:
+            task.cancel()
 
     async def wait_until_stored(self, known: KnownPublisher) -> None:
         """Wait until all received events are stored."""
