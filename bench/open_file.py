@@ -16,6 +16,7 @@ import tempfile
 import time
 import urllib.request
 from collections.abc import Callable, Coroutine
+from functools import partial
 from itertools import pairwise
 from pathlib import Path
 from statistics import median
@@ -41,7 +42,7 @@ MIB = 1 << 20
 FIRST_REQUESTS = ("", "api/incidents", "api/cluster", "api/state", "api/coverage", "api/timeline")
 
 
-def longest_slice_ms(work: Callable[[Callable[[], Any]], Coroutine[Any, Any, Any]]) -> float:
+def longest_slice_ms(work: Callable[[Callable[[], Any]], Coroutine[Any, Any, Any]], clock: Clock) -> float:
     """Run work that awaits its argument between slices. Return the CPU time of the longest slice."""
     gc.freeze()  # Otherwise a collection would include the objects of the simulation.
     times_s = [time.process_time()]
@@ -51,6 +52,7 @@ def longest_slice_ms(work: Callable[[Callable[[], Any]], Coroutine[Any, Any, Any
 
     errors: list[Any] = []
     ensureDeferred(work(wait)).addErrback(errors.append)
+    clock.advance(0)  # An export waits for its turn to compute an earlier state.
     for each in errors:
         each.raiseException()
     return 1_000 * max(after - before for before, after in pairwise([*times_s, time.process_time()]))
@@ -65,8 +67,8 @@ def make_file(events: int, rate: int) -> tuple[bytes, float]:
     while log.head.total_events < events:
         minutes += 1 / 60
         filler.fill(minutes)
-    file, parts = io.BytesIO(), serve_log(log, folds).parts
-    slice_ms = longest_slice_ms(lambda wait: write_file(parts, file, None, None, wait))
+    file, served = io.BytesIO(), serve_log(log, folds)
+    slice_ms = longest_slice_ms(lambda wait: write_file(served.parts, file, None, None, wait), served.clock)
     return file.getvalue(), slice_ms
 
 
@@ -117,7 +119,8 @@ def main() -> int:
         content, export_ms = make_file(options.events, rate)
         times_s.append(measure(f"{rate:,} events/s", content, options.rounds))
         for _ in range(2):  # The first time includes the files of the page, which a daemon has made at its start.
-            load_ms = longest_slice_ms(lambda wait, it=content: open_file(io.BytesIO(it), admission, Clock(), wait))
+            clock = Clock()
+            load_ms = longest_slice_ms(partial(open_file, io.BytesIO(content), admission, clock), clock)
         print(f"  longest slice in a daemon: {export_ms:.0f} ms to write it, {load_ms:.0f} ms to open it", flush=True)
         if options.fallbacks:
             measure("  without its end", content[: len(content) * 99 // 100], 1)
