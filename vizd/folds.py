@@ -202,6 +202,12 @@ class Folds:
         if oldest_ms is not None and not self.try_to_trim(oldest_ms):
             self.failed_ms = window.end_ms
 
+    def fold_initial_state(self, window: Window) -> None:
+        """Fold a first window that stands for the state at the start of an incident file."""
+        # The nodes only seem to connect in this window, so that does not outdate the reports about them.
+        with self.cluster.swim_events.taken_as_current():
+            self.fold(window, oldest_ms=None)
+
     def _skip_to(self, window: Window) -> None:
         """Note that the windows between the last one and this one could not be read."""
         events_before = window.position.total_events - sum(window.counts)

@@ -50,10 +50,7 @@ def rebuild_log(content: FileContent, folds: Folds) -> Steps[FileLog]:
 
     # The folds receive the state at the start as a window, but the log starts after it.
     state_window = Window(seq=1, start_ms=state_draft.opened_ms, origin="", draft=state_draft, events_before=0)
-    # The nodes only seem to connect in this window, so that does not outdate the reports about them.
-    folds.cluster.swim_events.are_current = True
-    folds.fold(state_window, oldest_ms=None)
-    folds.cluster.swim_events.are_current = False
+    folds.fold_initial_state(state_window)
     log = FileLog(_derive_epoch(content), state_window.position)
     builder = _LogBuilder(log, state_window.position, content)
     for draft in drafts:

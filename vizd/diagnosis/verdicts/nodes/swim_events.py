@@ -9,6 +9,9 @@ about a node:
     Leave      it leaves the cluster in order
 """
 
+from collections.abc import Iterator
+from contextlib import contextmanager
+
 from vizd.diagnosis.verdicts.event import Event, LogTime
 from vizd.diagnosis.verdicts.event_time import event_time_ms
 from vizd.diagnosis.verdicts.nodes.members import Members
@@ -31,8 +34,16 @@ class SwimEvents:
     def __init__(self, time: LogTime, members: Members) -> None:
         self._time = time
         self._members = members
-        self.are_current = False
-        """The events are the newest about their nodes, so none is about an earlier process, however old it is."""
+        self._are_current = False
+
+    @contextmanager
+    def taken_as_current(self) -> Iterator[None]:
+        """Take the events in this context as the newest about their nodes, however old they are."""
+        self._are_current = True
+        try:
+            yield
+        finally:
+            self._are_current = False
 
     def process_event(self, event: Event) -> None:
         """Process a Swim event. The node that it is about becomes a member, unless it was removed."""
@@ -58,7 +69,7 @@ class SwimEvents:
         member = members.get_or_add(node)
         members.reconsider_reported(node)
         before = self._facts_for_all_shards(node, member)
-        if event.kind != "Alive" and not member.has_left and not self.are_current:
+        if event.kind != "Alive" and not member.has_left and not self._are_current:
             member.awaited_until_ms = self._awaited_until_ms(event, member, at_ms)
         if event.kind == "Alive":
             self._process_alive(node, member, reporter, at_ms)
@@ -123,35 +134,56 @@ class SwimEvents:
 
         :param at_ms: when the event happened, by the clock of the log.
         """
-        members = self._members
-        reporter = event.node
-        node = event.data["node"]
-        member = members.get(node)
-        if event.kind == "Leave" and member is not None and not self.are_current:
-            is_back = event.restated and at_ms < (member.vouched_ms or 0)
-            # A process that connects while it leaves says so itself.
-            is_of_earlier_process = reporter != node and at_ms < member.process_ms
-            if is_back or is_of_earlier_process or member.has_outlived(at_ms, self._time.now_ms):
-                return True
         # In a stable cluster, the last Alive about a node is as old as its process.
         if event.kind == "Alive":
             return False
-        # An old, restated event must not bring back a node that would be forgotten by now.
-        if member is None or member.incarnation is None:
-            return at_ms < self._time.now_ms - members.forget_after_ms
+        member = self._members.get(event.data["node"])
+        if member is None:
+            return self._has_expired(at_ms)
+        if event.kind == "Suspect":
+            return self._is_suspect_outdated(event, member, at_ms)
+        if event.kind == "Confirm":
+            return self._is_confirm_outdated(event, member, at_ms)
+        return self._is_leave_outdated(event, member, at_ms)
+
+    def _is_suspect_outdated(self, event: Event, member: Member, at_ms: int) -> bool:
+        """Return whether a suspicion comes from a probe of an earlier process."""
+        has_started_again = member.is_restart and not member.awaits_contact
+        if has_started_again and event.node != event.data["node"]:
+            return at_ms < member.process_ms + _OLD_SUSPICION_MS
+        return self._predates_process(event, member, at_ms)
+
+    def _is_confirm_outdated(self, event: Event, member: Member, at_ms: int) -> bool:
+        """Return whether a confirmation follows a suspicion that has ended, or is about an earlier process."""
+        reporter = event.node
         # A node may go on to confirm a suspicion that a return, a start, a write or an election has overruled.
         is_just_overruled = member.overruled_ms > 0 and at_ms - member.overruled_ms < _CONFIRMING_MS
-        may_be_overruled = is_just_overruled or members.is_watched(reporter) or reporter in member.missed_by
-        if event.kind == "Confirm" and member.stream == TALKING and may_be_overruled:
-            return reporter not in members.reports.about(node)
-        # The event may be about the process before the restart.
-        if member.is_restart and reporter != node:
-            if event.kind == "Suspect" and not member.awaits_contact:
-                return at_ms < member.process_ms + _OLD_SUSPICION_MS
-            return at_ms < member.process_ms
+        may_be_overruled = is_just_overruled or self._members.is_watched(reporter) or reporter in member.missed_by
+        if member.stream == TALKING and may_be_overruled:
+            return reporter not in self._members.reports.about(event.data["node"])
+        return self._predates_process(event, member, at_ms)
+
+    def _is_leave_outdated(self, event: Event, member: Member, at_ms: int) -> bool:
+        """Return whether the node has come back or has gone on working since a Leave."""
+        is_back = event.restated and at_ms < (member.vouched_ms or 0)
+        # A process that connects while it leaves says so itself.
+        has_connected_since = event.node != event.data["node"] and at_ms < member.process_ms
+        is_disproved = is_back or has_connected_since or member.has_outlived(at_ms, self._time.now_ms)
+        return (is_disproved and not self._are_current) or self._predates_process(event, member, at_ms)
+
+    def _predates_process(self, event: Event, member: Member, at_ms: int) -> bool:
+        """Return whether an event is too old to be about the present process of a member."""
+        if member.incarnation is None:
+            return self._has_expired(at_ms)
+        is_replaced = member.is_restart and event.node != event.data["node"]
         # A restated event may be about an earlier process that the daemon has never seen. Nor does it explain why a
         # node has gone away since.
-        return (member.is_new or member.is_away) and event.restated and at_ms < member.process_ms
+        may_be_replaced = event.restated and (member.is_new or member.is_away)
+        return at_ms < member.process_ms and (is_replaced or may_be_replaced)
+
+    def _has_expired(self, at_ms: int) -> bool:
+        """Return whether a node that went away at this time would be forgotten by now."""
+        return at_ms < self._time.now_ms - self._members.forget_after_ms
 
     def _process_report(self, member: Member, report: Report) -> None:
         """Process a suspicion or a confirmation of a member."""
